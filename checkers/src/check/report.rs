@@ -77,6 +77,29 @@ impl Finding {
         }
     }
 
+    /// The everyday name of this case, such as "Stale read", if the checker gave one.
+    pub fn title(&self) -> Option<&str> {
+        self.details["title"].as_str()
+    }
+
+    /// The full argument, if the summary leaves steps out.
+    pub fn proof(&self) -> Option<&str> {
+        self.details["proof"].as_str()
+    }
+
+    /// The indices of the operations with a wrong answer; by default the last of `ops`.
+    pub fn wrong(&self) -> Vec<u64> {
+        match self.details["wrong"].as_array() {
+            Some(wrong) => wrong.iter().filter_map(serde_json::Value::as_u64).collect(),
+            None => self.ops.last().copied().into_iter().collect(),
+        }
+    }
+
+    /// The name that the summary uses for the operation at `index`, such as "T1".
+    pub fn label(&self, index: u64) -> Option<&str> {
+        self.details["labels"][index.to_string()].as_str()
+    }
+
     /// The indices of all operations it takes: those it tells of, and those of the smallest part of
     /// the history that shows the same.
     pub fn events(&self) -> impl Iterator<Item = u64> + '_ {
