@@ -1,9 +1,8 @@
-//! Seconds to decide weak isolation and causality: `cargo bench -p faultbench-checkers --bench
-//! causal`.
+//! Benchmarks the weak isolation and causal consistency checkers.
 //!
-//! The history is serializable: 100 sessions of 1000 transactions of 20 operations on 10,000 keys,
-//! four of five operations reads. "check" is everything after the operations were taken in:
-//! finding the writer of each read, and deciding.
+//! Run with `cargo bench -p faultbench-checkers --bench causal`. The history is serializable: 100
+//! sessions of 1000 transactions, each with 20 operations (80% reads) on 10,000 keys. The check
+//! time includes finding the writer of each read, but not recording the operations.
 
 use std::time::Instant;
 
@@ -32,7 +31,7 @@ impl Random {
     }
 }
 
-/// Units of a serial execution, with the sessions taking random turns.
+/// Records a serial execution, assigning each unit to a random session.
 fn record(units: u64, accesses: usize) -> Recorder {
     let mut random = Random(SEED);
     let mut recorder = Recorder::new(&Value::Int(0));
@@ -76,7 +75,7 @@ fn main() {
         let found = isolation::violations(&history, level, &mut budget.meter());
         println!(
             "100k transactions, 2M operations, {name}: {} in {:.3} s (writers {resolved:.3} s); \
-             made and taken in {lowered:.3} s",
+             generated and recorded in {lowered:.3} s",
             found.map_or("unknown", |found| if found.is_empty() {
                 "valid"
             } else {

@@ -1,9 +1,8 @@
-//! Seconds to decide histories made up from seeds: `cargo bench -p faultbench-checkers --bench
-//! linearizable`.
+//! Benchmarks the linearizability checker on generated histories.
 //!
-//! "read" is the time to read the events as JSON lines from memory, "lower" that to take them in
-//! besides, "decide" that to answer. With `-- --write DIR` the histories are written there instead,
-//! for other tools and for the command line.
+//! Run with `cargo bench -p faultbench-checkers --bench linearizable`. "read" is the time to parse
+//! JSON lines from memory, "lower" the time to convert the events for the checker, and "decide" the
+//! time to reach a verdict. `-- --write DIR` saves the histories instead of checking them.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -19,9 +18,8 @@ use faultbench_checkers::registry::model_named;
 use faultbench_checkers::testing::synthetic::{Container, ContainerLoad, RegisterLoad};
 use faultbench_checkers::{Op, OpType, Process, Value};
 
-/// Memory of the searches.
 const BYTES_MAX: u64 = 1 << 30;
-/// Time of a check.
+/// Time limit per check.
 const WALL_MAX: Duration = Duration::from_secs(10);
 
 const SINGLE_KEY: RegisterLoad = RegisterLoad {
@@ -88,13 +86,13 @@ const CONTAINERS: [Container; 4] = [
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let write = arguments.iter().position(|argument| argument == "--write");
-    let folder = write.and_then(|at| arguments.get(at + 1)).map(Path::new);
+    let dir = write.and_then(|at| arguments.get(at + 1)).map(Path::new);
     for (name, load) in REGISTERS {
-        measure(name, "cas-register", &load.history(), folder);
+        measure(name, "cas-register", &load.history(), dir);
     }
     let (name, load) = REGISTERS[REGISTERS.len() - 1];
     let name = format!("{name}-wrong");
-    measure(&name, "cas-register", &exhausting(&load), folder);
+    measure(&name, "cas-register", &exhausting(&load), dir);
     for container in CONTAINERS {
         let load = ContainerLoad {
             container,
@@ -104,9 +102,9 @@ fn main() {
             seed: 9,
         };
         let name = format!("{}-1m-distinct", container.model());
-        measure(&name, container.model(), &load.history(), folder);
+        measure(&name, container.model(), &load.history(), dir);
     }
-    if folder.is_none() {
+    if dir.is_none() {
         compare_methods(&RegisterLoad {
             calls: 200_000,
             ..SINGLE_KEY
@@ -114,11 +112,11 @@ fn main() {
     }
 }
 
-/// Reads at the end of a history, by one process, that nothing overlaps.
+/// Number of sequential reads that [`exhausting`] appends.
 const LAST_READS: i64 = 2000;
 
-/// The history with reads of all values in turn after it: more than its indefinite writes can
-/// explain, in however many ways.
+/// Generates an invalid history that is expensive to refute. It ends with reads that cycle through
+/// all values more often than the indefinite writes can explain.
 fn exhausting(load: &RegisterLoad) -> Vec<Op> {
     let mut history = load.history();
     let values = i64::from(load.values.unwrap_or(1));
@@ -145,16 +143,16 @@ fn exhausting(load: &RegisterLoad) -> Vec<Op> {
     history
 }
 
-/// Judges the history, or writes it to the folder.
-fn measure(name: &str, model: &str, history: &[Op], folder: Option<&Path>) {
+/// Checks the history, or saves it if `dir` is given.
+fn measure(name: &str, model: &str, history: &[Op], dir: Option<&Path>) {
     let mut json = Vec::new();
     history
         .iter()
         .for_each(|op| formats::json_lines::write(op, &mut json));
-    let Some(folder) = folder else {
+    let Some(dir) = dir else {
         return check(name, model, json.leak());
     };
-    let path = folder.join(name).with_extension("jsonl");
+    let path = dir.join(name).with_extension("jsonl");
     match std::fs::write(&path, json) {
         Ok(()) => println!("wrote {}", path.display()),
         Err(error) => println!("cannot write {}: {error}", path.display()),
@@ -222,7 +220,7 @@ fn read(
     Ok(())
 }
 
-/// Runs both methods on one key of distinct values.
+/// Compares the zone algorithm with the general search on one key with unique values.
 fn compare_methods(load: &RegisterLoad) {
     let ops = intervals(load);
     let begin = Instant::now();
@@ -248,7 +246,7 @@ fn compare_methods(load: &RegisterLoad) {
     );
 }
 
-/// The operations of a load of one key, whose values are positive numbers: 0 stands for nil.
+/// Converts a single-key load to intervals. Written values are positive, so 0 can represent nil.
 fn intervals(load: &RegisterLoad) -> Vec<Interval<RegisterOp>> {
     let number = |value: &Value| value.as_int().unwrap_or(0) as u32;
     let mut open = vec![0u32; load.processes as usize];

@@ -1,9 +1,8 @@
-//! Throughput of reading and writing histories, against serde_json's `Value` on the same bytes.
+//! Benchmarks history parsing and writing, with serde_json's `Value` as the baseline.
 //!
-//! `cargo bench -p faultbench-checkers --bench reading`. Inputs are made in memory from a fixed
-//! seed; each figure is the best of [`ROUNDS`], in CPU time where the system tells it (Linux), so
-//! that a busy machine does not blur it. With `-- FILE…` these files are read instead, once each
-//! and with transactions packed, as a profiler wants it.
+//! Run with `cargo bench -p faultbench-checkers --bench reading`. Inputs are generated in memory
+//! from a fixed seed. Each figure is the best of [`ROUNDS`] and uses CPU time if available (Linux),
+//! to reduce noise. For profiling, `-- FILE…` parses each file once, with packed transactions.
 
 use std::fs::File;
 use std::hint::black_box;
@@ -97,7 +96,7 @@ fn measure_file(path: &str) {
     );
 }
 
-/// Reads a history, with transactions packed or not, and counts its operations.
+/// Parses a history and returns the number of events.
 fn read(input: Box<dyn BufRead>, packs: bool) -> usize {
     let mut reader = formats::open(input, "bench", ReadOptions::default()).expect("a history");
     if packs {
@@ -122,7 +121,7 @@ fn best(mut work: impl FnMut()) -> Duration {
     (0..ROUNDS).map(round).min().unwrap_or_default()
 }
 
-/// Time this thread has run, from the first field of its `schedstat`, nanoseconds.
+/// CPU time of this thread. The first field of `schedstat` holds it in nanoseconds.
 fn cpu_time() -> Option<Duration> {
     let stat = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
     stat.split_whitespace()
@@ -132,12 +131,12 @@ fn cpu_time() -> Option<Duration> {
         .map(Duration::from_nanos)
 }
 
-/// Megabytes (10^6) a second.
+/// Throughput in MB/s (10^6 bytes).
 fn rate(bytes: &[u8], time: Duration) -> f64 {
     bytes.len() as f64 / 1e6 / time.as_secs_f64()
 }
 
-/// Marsaglia's xorshift: enough for inputs, and needs no crate.
+/// Marsaglia's xorshift generator, which avoids a dependency.
 struct Random(u64);
 
 impl Random {
@@ -149,7 +148,7 @@ impl Random {
     }
 }
 
-/// Pairs of invocation and `ok`, with values from `call`.
+/// Generates `invoke`/`ok` pairs. `call` supplies each argument and result.
 fn history(f: &'static str, mut call: impl FnMut(&mut Random) -> (Value, Value)) -> Vec<Op> {
     let mut random = Random(SEED);
     let mut ops = Vec::new();

@@ -1,9 +1,9 @@
-//! What it takes to judge transactions, reading and lowering told apart from deciding:
+//! Benchmarks the transaction checkers, timing input and checking separately:
 //! `cargo bench -p faultbench-checkers --bench transactions -- list-append HISTORY …`.
 //!
-//! In the place of a file, a number of transactions makes that many up: a strict-serializable
-//! history of lists, as text that streams and is never whole. Times are the thread's CPU time; the
-//! memory is the highest of the process, so each input wants a process of its own.
+//! Pass a number instead of a file to stream a generated, strictly serializable list-append history
+//! of that many transactions. Times are thread CPU time. Memory is the peak of the whole process,
+//! so measure one input per process.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -22,13 +22,13 @@ fn main() {
     for pair in args.chunks(2) {
         match pair {
             [model, input] => measure(model, input).unwrap_or_else(|error| println!("{error}")),
-            _ => println!("pass a model and a history or a number, again and again"),
+            _ => println!("expected pairs of arguments: MODEL FILE or MODEL COUNT"),
         }
     }
 }
 
 fn measure(model: &str, input: &str) -> Result<(), String> {
-    let kind = model_named(model).ok_or_else(|| format!("{model} is no model"))?;
+    let kind = model_named(model).ok_or_else(|| format!("unknown model {model}"))?;
     let text: Box<dyn BufRead> = match input.parse() {
         Ok(count) => Box::new(BufReader::new(Lists::new(count))),
         Err(_) => {
@@ -61,14 +61,14 @@ fn measure(model: &str, input: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Time this thread has run; zero where the system does not tell (it does on Linux).
+/// CPU time of this thread, or zero on systems other than Linux.
 fn cpu_time() -> Duration {
     let stat = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let nanos = stat.split_whitespace().next().and_then(|n| n.parse().ok());
     Duration::from_nanos(nanos.unwrap_or_default())
 }
 
-/// The most memory this process ever held.
+/// Peak resident memory of this process.
 fn peak_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -78,12 +78,12 @@ fn peak_bytes() -> u64 {
 
 const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 const PROCESSES: u64 = 20;
-/// Keys used at a time, and appends after which a key makes room for another.
+/// Number of active keys. A key is retired after `APPENDS_PER_KEY` appends.
 const KEYS: u64 = 10;
-const APPENDS_A_KEY: u64 = 100;
+const APPENDS_PER_KEY: u64 = 100;
 const MICRO_OPS_MAX: u64 = 6;
 
-/// Transactions of lists as Jepsen's EDN, each in effect at once when it is invoked.
+/// Generates list-append transactions as Jepsen EDN. Each takes effect at its invocation.
 struct Lists {
     left: u64,
     random: u64,
@@ -91,7 +91,7 @@ struct Lists {
     next_key: u64,
     /// Key, appends so far, and the list as text.
     keys: Vec<(u64, u64, String)>,
-    /// By process: the transaction that runs, as it will complete.
+    /// The completion value of each process's pending transaction.
     running: Vec<Option<String>>,
     text: Vec<u8>,
     given: usize,
@@ -119,7 +119,7 @@ impl Lists {
         self.random % bound
     }
 
-    /// Writes the next event; false at the end.
+    /// Writes the next event, if any. Returns false at the end of the history.
     fn event(&mut self) -> bool {
         if self.left == 0 && self.running.iter().all(Option::is_none) {
             return false;
@@ -145,7 +145,7 @@ impl Lists {
         true
     }
 
-    /// A transaction as it is invoked and as it completes.
+    /// Generates a transaction and returns its invocation and completion values.
     fn transaction(&mut self) -> (String, String) {
         let (mut asked, mut done) = (String::new(), String::new());
         for number in 0..=self.below(MICRO_OPS_MAX) {
@@ -155,8 +155,8 @@ impl Lists {
             let next_key = self.next_key;
             let (key, appends, list) = &mut self.keys[at];
             if reads {
-                write!(asked, "{blank}[:r {key} nil]").expect("a String takes every write");
-                write!(done, "{blank}[:r {key} [{list}]]").expect("a String takes every write");
+                write!(asked, "{blank}[:r {key} nil]").expect("String writes cannot fail");
+                write!(done, "{blank}[:r {key} [{list}]]").expect("String writes cannot fail");
                 continue;
             }
             *appends += 1;
@@ -164,8 +164,8 @@ impl Lists {
             asked.push_str(&append);
             done.push_str(&append);
             let blank = if list.is_empty() { "" } else { " " };
-            write!(list, "{blank}{appends}").expect("a String takes every write");
-            if *appends == APPENDS_A_KEY {
+            write!(list, "{blank}{appends}").expect("String writes cannot fail");
+            if *appends == APPENDS_PER_KEY {
                 self.keys[at] = (next_key, 0, String::new());
                 self.next_key += 1;
             }

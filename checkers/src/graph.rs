@@ -1,14 +1,13 @@
-//! A dependency graph of tens of millions of edges, packed.
+//! A compact dependency graph that scales to tens of millions of edges.
 //!
-//! Compressed sparse rows: the edges of a node lie side by side, each a target and one bit that
-//! says of which kind it is, so that every search takes a mask of kinds and no graph is copied to
-//! leave some out. Why an edge is there is not kept: whoever built the graph can tell again from
-//! the two ends and the kind.
+//! The graph is stored as compressed sparse rows. Each edge has a target and a kind bit, so a
+//! search can filter by a mask of kinds without copying the graph. The reason for an edge is not
+//! stored; the caller can recompute it from the endpoints and the kind.
 //!
-//! Beside transactions a graph has *waypoints*, nodes that stand for many edges at once: an edge
-//! into a waypoint has a kind, and edges out of it ([`THROUGH`]) lead on for free. So an order
-//! between everything before an instant and everything after it takes as many edges as there are
-//! events, and n readers of what m writers replace take n + m.
+//! Besides transactions, the graph has auxiliary nodes called *waypoints*, which represent many
+//! edges at once. An edge into a waypoint has a kind, and the outgoing [`THROUGH`] edges continue
+//! that edge. With waypoints, real-time order needs only one edge per event, and n readers
+//! overwritten by m writers need n + m edges instead of n × m.
 
 pub(crate) mod components;
 pub(crate) mod cycles;
@@ -22,20 +21,20 @@ pub(crate) mod topology;
 /// A transaction or a waypoint.
 pub(crate) type Node = u32;
 
-/// Kinds of edges, as bits.
+/// A bit set of edge kinds.
 pub(crate) type Kinds = u8;
 
-/// The target overwrites what the source wrote.
+/// Write dependency: the target overwrote a version that the source wrote.
 pub(crate) const WW: Kinds = 1;
-/// The target read what the source wrote.
+/// Read dependency: the target read a version that the source wrote.
 pub(crate) const WR: Kinds = 1 << 1;
-/// The target overwrites what the source read.
+/// Anti-dependency: the target overwrote a version that the source read.
 pub(crate) const RW: Kinds = 1 << 2;
 /// The same process ran the source before the target.
 pub(crate) const PROCESS: Kinds = 1 << 3;
 /// The source completed before the target was invoked.
 pub(crate) const REALTIME: Kinds = 1 << 4;
-/// Leads on from a waypoint.
+/// An edge out of a waypoint.
 pub(crate) const THROUGH: Kinds = 1 << 5;
 
 /// Collects edges in any order.
@@ -54,14 +53,14 @@ impl GraphBuilder {
         }
     }
 
-    /// Adds nodes and answers the first.
+    /// Adds `count` nodes and returns the first.
     pub fn add_nodes(&mut self, count: u32) -> Node {
         let first = self.nodes;
         self.nodes += count;
         first
     }
 
-    /// Adds an edge. One from a node to itself says nothing and is left out.
+    /// Adds an edge, ignoring self-loops.
     #[inline]
     pub fn edge(&mut self, from: Node, to: Node, kind: Kinds) {
         if from != to {
@@ -74,13 +73,12 @@ impl GraphBuilder {
         self.ends.len()
     }
 
-    /// Bytes held now.
     pub fn bytes(&self) -> u64 {
-        let an_edge = size_of::<[Node; 2]>() + size_of::<Kinds>();
-        (self.ends.capacity() * an_edge) as u64
+        let per_edge = size_of::<[Node; 2]>() + size_of::<Kinds>();
+        (self.ends.capacity() * per_edge) as u64
     }
 
-    /// Bytes held at most until the graph is built and the edges collected are gone.
+    /// Peak memory use of `build`, which holds both the edge list and the graph.
     pub fn bytes_to_build(&self) -> u64 {
         let graph = graph_bytes(self.nodes as usize + 1, self.ends.len());
         self.bytes() + graph
@@ -111,7 +109,7 @@ impl GraphBuilder {
     }
 }
 
-/// A graph that does not change any more.
+/// An immutable graph.
 #[derive(Debug)]
 pub(crate) struct Graph {
     offsets: Vec<u32>,
@@ -128,18 +126,17 @@ impl Graph {
         self.offsets.len() - 1
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
         graph_bytes(self.offsets.len(), self.targets.len())
     }
 
-    /// Where the edges of the node lie.
+    /// The index range of the node's outgoing edges.
     #[inline]
     fn range(&self, node: Node) -> std::ops::Range<usize> {
         self.offsets[node as usize] as usize..self.offsets[node as usize + 1] as usize
     }
 
-    /// Targets and kinds of the node's edges of the kinds in `mask`.
+    /// Returns the target and kind of each outgoing edge that matches `mask`.
     #[inline]
     pub fn out(&self, node: Node, mask: Kinds) -> impl Iterator<Item = (Node, Kinds)> {
         let range = self.range(node);
@@ -150,8 +147,8 @@ impl Graph {
             .map(|(to, kind)| (*to, *kind))
     }
 
-    /// The nodes for which `keep` holds and the edges between them, renumbered in their order, and
-    /// the old number of each.
+    /// Returns the subgraph induced by the nodes that satisfy `keep`, and their original ids. The
+    /// nodes are renumbered in order.
     pub fn induced(&self, keep: impl Fn(Node) -> bool) -> (Graph, Vec<Node>) {
         let kept: Vec<Node> = (0..self.len() as u32).filter(|node| keep(*node)).collect();
         let mut renumbered = vec![Node::MAX; self.len()];

@@ -1,25 +1,23 @@
-//! Session guarantees and causal consistency of registers, each claimable by itself.
+//! Checks session guarantees and causal consistency of registers.
 //!
-//! A session is the life of a process. The guarantees are those of Terry et al., *Session
-//! guarantees for weakly consistent replicated data*, PDIS 1994, and what they add up to. Stores
-//! promise them of writes a client cannot see, so each is judged by what reads show: a read breaks
-//! a guarantee if it returns an older value than a write the guarantee says it must have seen.
+//! A session is the sequence of operations of one process. The guarantees come from Terry et al.,
+//! *Session guarantees for weakly consistent replicated data*, PDIS 1994. Each requires certain
+//! writes to be visible to a read. A read violates the guarantee if it returns an older value.
 //!
-//! - *Read your writes*: earlier writes of its session. *Monotonic reads*: what its session read
-//!   earlier. What is older, the session itself can tell (see [`own`]).
-//! - *Monotonic writes*: also every write that its session did before a write seen. *Writes follow
-//!   reads*: also every write that a session had read before it wrote one seen, where older means
-//!   by causality. A single read shows a single write, so both show only where reads are monotonic:
-//!   sessions that break one of the first two guarantees are not asked.
-//! - *PRAM*: each session sees the writes of every other in their order, all in one order of its
-//!   own. *Causal*, *causal convergence*, *causal memory*: see [`causal`](crate::sessions::causal).
-//! - *Consistent prefix* says nothing of single reads of single registers: each returns the last
-//!   write of some prefix. It is answered `unknown`.
+//! - *Read your writes*: the session's earlier writes are visible.
+//! - *Monotonic reads*: writes that the session has read stay visible. For these two guarantees,
+//!   [`own`] defines which values are older.
+//! - *Monotonic writes*: if a write is visible, so are earlier writes of the same session.
+//! - *Writes follow reads*: if a write is visible, so are the writes that its session had read.
+//!   Here "older" refers to causal order. A read reveals only one write, so this check and the
+//!   previous one skip sessions that violate either of the first two guarantees.
+//! - *PRAM*: each session sees all writes in some order that respects every session's order.
+//! - *Causal*, *causal convergence*, *causal memory*: see [`causal`](crate::sessions::causal).
+//! - *Consistent prefix* is always `unknown`, because any single-register read matches some prefix.
 //!
-//! Guarantees that are claimed together must hold by one order of writes: with reads 2, 1 after a
-//! write of 1, monotonic reads take 2 for the older value and read your writes takes it for the
-//! newer. Where it is known that all sessions agree on one order, more can be told: see
-//! [`agreement`].
+//! Guarantees claimed together must hold under the same write order. Suppose a session writes 1,
+//! reads 2 and then reads 1. Monotonic reads needs 2 to be older, while read your writes needs it
+//! to be newer. If all sessions are known to share one write order, [`agreement`] detects more.
 
 pub mod agreement;
 mod calls;
@@ -47,7 +45,7 @@ use causal::history::History;
 use causal::lowering::Lowering;
 use causal::serialization::{self, Extends};
 
-/// What may be claimed of sessions.
+/// The consistency models that this checker supports.
 pub const GUARANTEES: [Model; 9] = [
     ReadYourWrites,
     MonotonicReads,
@@ -60,7 +58,7 @@ pub const GUARANTEES: [Model; 9] = [
     Prefix,
 ];
 
-/// Judges registers by guarantees. Values must be written once each.
+/// Checks session guarantees of registers. Written values must be unique.
 pub struct Checker {
     claims: Vec<Model>,
     agreement: Agreement,
@@ -93,7 +91,7 @@ impl check::Checker for Checker {
     }
 }
 
-/// Judges a history by guarantees, and by what is known of the order of writes.
+/// Checks a history against `claims`. `agreement` states the assumptions about write order.
 pub fn judge(
     history: &History,
     claims: &[Model],
@@ -115,8 +113,8 @@ pub fn judge(
     judge::judge(history, claims, "registers", succeeded, budget, violations)
 }
 
-/// The guarantees that several claims add up to; none where one of the claims has an order that
-/// keeps them all.
+/// Returns the guarantees that must be checked jointly. Empty if checking one of the claims already
+/// finds an order that satisfies them all.
 fn united(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();
@@ -134,7 +132,7 @@ fn united(claims: &[Model]) -> Vec<Model> {
     }
 }
 
-/// The anomaly's name: what it is a violation of.
+/// The name of the anomaly that violates `guarantee`.
 pub(crate) fn anomaly(guarantee: Model) -> &'static str {
     match guarantee {
         ReadYourWrites => "unseen-own-write",
@@ -146,21 +144,17 @@ pub(crate) fn anomaly(guarantee: Model) -> &'static str {
     }
 }
 
-/// What breaks the guarantee for all that sessions can tell by themselves, in the order of the
-/// units.
-///
-/// # Errors
-/// The budget's end.
+/// Finds violations of `guarantee`, in unit order, without assuming a shared write order.
 pub fn violations(
     history: &History,
     guarantee: Model,
     meter: &mut Meter,
 ) -> Result<Vec<Violation>, Exhausted> {
-    let told = |found: Vec<Overwritten>| found.into_iter().map(Violation::Overwritten).collect();
+    let wrap = |found: Vec<Overwritten>| found.into_iter().map(Violation::Overwritten).collect();
     match guarantee {
-        ReadYourWrites => return Ok(told(own::broken(history, meter)?.read_your_writes)),
-        MonotonicReads => return Ok(told(own::broken(history, meter)?.monotonic_reads)),
-        MonotonicWrites => return Ok(told(own::broken(history, meter)?.monotonic_writes)),
+        ReadYourWrites => return Ok(wrap(own::broken(history, meter)?.read_your_writes)),
+        MonotonicReads => return Ok(wrap(own::broken(history, meter)?.monotonic_reads)),
+        MonotonicWrites => return Ok(wrap(own::broken(history, meter)?.monotonic_writes)),
         Pram => return serialization::serialize(history, Extends::SessionOrder, meter),
         Prefix => return Ok(Vec::new()),
         _ => {}
@@ -177,7 +171,7 @@ pub fn violations(
             let session = history.session_of(found.unit);
             already_violating.binary_search(&session).is_err()
         });
-        return Ok(told(found));
+        return Ok(wrap(found));
     }
     if guarantee == CausalConvergence {
         let arbitration = convergence::arbitrate(history, &causality, meter)?;
@@ -185,7 +179,7 @@ pub fn violations(
     }
     let overwritten = convergence::overwritten_reads(history, &causality, meter)?;
     if !overwritten.is_empty() || guarantee == Causal {
-        return Ok(told(overwritten));
+        return Ok(wrap(overwritten));
     }
     serialization::serialize(history, Extends::Causality, meter)
 }

@@ -1,29 +1,27 @@
-//! Strongly connected components and topological order in one pass: Tarjan (1972), with a stack of
-//! its own instead of recursion, since paths are as long as histories.
+//! Strongly connected components and topological order in one pass (Tarjan, 1972). The search uses
+//! an explicit stack because a path can be as long as the history.
 
 use super::rows::Rows;
 use super::{Graph, Kinds, Node};
 use crate::check::budget::{Exhausted, Meter};
 
-/// The component of each node, numbered against the direction of the edges: an edge that leaves a
-/// component leads to one with a smaller number.
+/// The component of each node. Components are numbered in reverse topological order.
 #[derive(Debug)]
 pub(crate) struct Components {
     pub of: Vec<u32>,
-    /// Nodes of each component.
+    /// The number of nodes in each component.
     pub sizes: Vec<u32>,
 }
 
 const UNSEEN: u32 = u32::MAX;
 
 impl Components {
-    /// Whether the edge lies in a component, and so in a cycle.
+    /// Whether both nodes are in the same component, so that an edge between them is on a cycle.
     #[inline]
     pub fn joins(&self, from: Node, to: Node) -> bool {
         self.of[from as usize] == self.of[to as usize]
     }
 
-    /// Whether the node lies in a cycle.
     #[inline]
     pub fn is_cyclic(&self, node: Node) -> bool {
         self.sizes[self.of[node as usize] as usize] > 1
@@ -33,10 +31,8 @@ impl Components {
         self.sizes.iter().any(|size| *size > 1)
     }
 
-    /// All nodes, sources first. Only a topological order where there is no cycle; else nodes of a
-    /// component stand together.
+    /// Returns all nodes grouped by component, with the components in topological order.
     pub fn order(&self) -> Vec<Node> {
-        // Components are numbered against the direction of the edges.
         let last = self.sizes.len() as u32;
         let nodes = self.of.iter().zip(0..);
         let nodes = nodes.map(|(component, node)| (last - 1 - component, node));
@@ -44,15 +40,14 @@ impl Components {
     }
 }
 
-/// The components by edges of the kinds in `mask`.
+/// Finds the components, following only edges that match `mask`.
 pub(crate) fn components(
     graph: &Graph,
     mask: Kinds,
     meter: &mut Meter,
 ) -> Result<Components, Exhausted> {
     let nodes = graph.len();
-    // Both the number in order of discovery, made smaller to that of the lowest node known to be
-    // reachable; a node whose component is known holds `UNSEEN` no longer in `of`.
+    // `low` is Tarjan's lowlink. `of` stays `UNSEEN` until the node's component is complete.
     let mut low = vec![UNSEEN; nodes];
     let mut of = vec![UNSEEN; nodes];
     let mut sizes = Vec::new();
@@ -60,7 +55,7 @@ pub(crate) fn components(
     let mut path: Vec<(Node, u32, u32)> = Vec::new();
     let mut next = 0;
     // A node on the stack may be on the path, too.
-    let a_node_begun = size_of::<Node>() + size_of::<(Node, u32, u32)>();
+    let per_open_node = size_of::<Node>() + size_of::<(Node, u32, u32)>();
     let held = graph.bytes() + 2 * (nodes * size_of::<u32>()) as u64;
     for root in 0..nodes as u32 {
         if low[root as usize] != UNSEEN {
@@ -80,7 +75,7 @@ pub(crate) fn components(
                     continue;
                 }
                 if low[to] == UNSEEN {
-                    meter.step(held + (stack.len() * a_node_begun) as u64)?;
+                    meter.step(held + (stack.len() * per_open_node) as u64)?;
                     low[to] = next;
                     path.push((to as u32, next, graph.offsets[to]));
                     next += 1;
@@ -103,7 +98,7 @@ pub(crate) fn components(
     Ok(Components { of, sizes })
 }
 
-/// Takes the component of its first node off the stack.
+/// Pops the component rooted at `root` off the stack.
 fn close(root: Node, stack: &mut Vec<Node>, of: &mut [u32], sizes: &mut Vec<u32>) {
     let mut size = 0;
     while let Some(node) = stack.pop() {

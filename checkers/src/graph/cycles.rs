@@ -1,14 +1,14 @@
 //! Shortest cycles through a given edge, by breadth-first search.
 //!
-//! Snapshot isolation forbids cycles in which no two anti-dependencies follow one another, so a
-//! search may have to know whether it arrived by one: then a state is a node together with that
-//! bit, and a cycle of states is a cycle without two in a row, its end and its beginning included.
+//! Snapshot isolation forbids cycles without two consecutive anti-dependencies. To find them, the
+//! search runs on states: a node plus a bit that says whether an anti-dependency led to it. The
+//! last and first edges of a cycle also count as consecutive.
 
 use super::components::components;
 use super::{Graph, Kinds, Node, RW, THROUGH};
 use crate::check::budget::{Exhausted, Meter};
 
-/// An edge of a path, waypoints included.
+/// An edge of a path. Either endpoint may be a waypoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Edge {
     pub from: Node,
@@ -25,7 +25,6 @@ pub(crate) struct Rule {
 }
 
 impl Rule {
-    /// Any edges of these kinds.
     pub fn any(mask: Kinds) -> Rule {
         Rule {
             mask,
@@ -34,7 +33,7 @@ impl Rule {
     }
 }
 
-/// The state after an edge: whether it was an anti-dependency. Waypoints hand it on.
+/// Returns the anti-dependency bit after following an edge. Waypoints preserve the bit.
 #[inline]
 fn after(kind: Kinds, before: bool) -> bool {
     match kind {
@@ -43,8 +42,8 @@ fn after(kind: Kinds, before: bool) -> bool {
     }
 }
 
-/// The graph of states: node `2 v` is `v` reached by anything but an anti-dependency, `2 v + 1` is
-/// `v` reached by one. Its components tell where cycles without two in a row are.
+/// Builds the state graph: node `2v + 1` is `v` reached by an anti-dependency, and `2v` is `v`
+/// reached by any other edge. No cycle of this graph has two consecutive anti-dependencies.
 pub(crate) fn states(graph: &Graph, mask: Kinds) -> Graph {
     let mut builder = super::GraphBuilder::with_nodes(graph.len() as u32 * 2);
     for node in 0..graph.len() as u32 {
@@ -60,27 +59,27 @@ pub(crate) fn states(graph: &Graph, mask: Kinds) -> Graph {
     builder.build()
 }
 
-/// Searches one graph, again and again.
+/// Reusable buffers for repeated searches of one graph.
 pub(crate) struct CycleSearch<'g> {
     graph: &'g Graph,
-    /// By state: the search that saw it last.
+    /// The id of the last search that visited each state.
     seen: Vec<u32>,
-    /// By state: the state before it and the kind of the edge between.
+    /// Each state's predecessor and the kind of the edge from it.
     parents: Vec<(u32, Kinds)>,
     searches: u32,
     queue: Vec<u32>,
-    /// Bytes at the most, those of the graph included.
+    /// Upper bound on memory use in bytes, including the graph.
     held: u64,
-    /// Edges looked at by all searches.
+    /// Total number of edges examined.
     pub steps: u64,
 }
 
 impl<'g> CycleSearch<'g> {
     pub fn new(graph: &'g Graph) -> CycleSearch<'g> {
-        let a_state = 2 * size_of::<u32>() + size_of::<(u32, Kinds)>();
+        let per_state = 2 * size_of::<u32>() + size_of::<(u32, Kinds)>();
         CycleSearch {
             graph,
-            held: graph.bytes() + (graph.len() * 2 * a_state) as u64,
+            held: graph.bytes() + (graph.len() * 2 * per_state) as u64,
             seen: vec![0; graph.len() * 2],
             parents: vec![(0, 0); graph.len() * 2],
             searches: 0,
@@ -89,7 +88,7 @@ impl<'g> CycleSearch<'g> {
         }
     }
 
-    /// A shortest cycle that begins with this edge and has fewer than `edges_max` edges.
+    /// Finds a shortest cycle that starts with `first` and has fewer than `edges_max` edges.
     pub fn shortest(
         &mut self,
         first: Edge,
@@ -121,7 +120,7 @@ impl<'g> CycleSearch<'g> {
                     continue;
                 }
                 let next_by_rw = rule.nonadjacent && after(kind, by_rw);
-                // The cycle goes on with its first edge, an anti-dependency if need be.
+                // The closing edge is adjacent to `first`, so the rule applies to that pair too.
                 if to == first.from && !(next_by_rw && first.kind == RW) {
                     return Ok(Some(self.path(first, state, kind)));
                 }
@@ -136,7 +135,7 @@ impl<'g> CycleSearch<'g> {
         Ok(None)
     }
 
-    /// The cycle whose last edge leads from `last` back to the beginning.
+    /// Reconstructs the cycle that is closed by an edge from the state `last`.
     fn path(&self, first: Edge, last: u32, kind: Kinds) -> Vec<Edge> {
         let mut edges = vec![Edge {
             from: last / 2,
@@ -160,7 +159,7 @@ impl<'g> CycleSearch<'g> {
     }
 }
 
-/// A short cycle through the first of the first `nodes` that lies on one, if there is any.
+/// Finds a short cycle through the lowest node in `0..nodes` that is on any cycle.
 pub(crate) fn shortest_of_any(
     graph: &Graph,
     nodes: u32,
@@ -169,7 +168,7 @@ pub(crate) fn shortest_of_any(
     Ok(shortest_of_each(graph, nodes, 1, meter)?.pop())
 }
 
-/// The same for each of the first components, at most `cycles_max`, that have a cycle.
+/// Like [`shortest_of_any`], but finds one cycle per component, up to `cycles_max`.
 pub(crate) fn shortest_of_each(
     graph: &Graph,
     nodes: u32,
@@ -183,10 +182,10 @@ pub(crate) fn shortest_of_each(
     }
     let mut search = CycleSearch::new(graph);
     let rule = Rule::any(Kinds::MAX);
-    let mut is_told = vec![false; parts.sizes.len()];
+    let mut is_reported = vec![false; parts.sizes.len()];
     for from in (0..nodes).filter(|node| parts.is_cyclic(*node)) {
         let part = parts.of[from as usize] as usize;
-        if cycles.len() == cycles_max || std::mem::replace(&mut is_told[part], true) {
+        if cycles.len() == cycles_max || std::mem::replace(&mut is_reported[part], true) {
             continue;
         }
         let out = graph.out(from, Kinds::MAX);

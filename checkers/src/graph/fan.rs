@@ -1,18 +1,18 @@
-//! Edges from each of many sources to each of many targets, in linear space.
+//! Connects every source to every target in linear space.
 //!
-//! A transaction may be source and target (it read a value and replaced it), and must not depend on
-//! itself, so one waypoint between all will not do. Instead the targets get two chains of
-//! waypoints, one that leads to a target and all before it, one to it and all after it; a source
-//! that is a target enters the chains beside itself.
+//! A transaction that reads and overwrites a value is both a source and a target. A single waypoint
+//! would make it depend on itself. The targets therefore get two chains of waypoints, one for
+//! prefixes and one for suffixes. Such a transaction links to the prefix before it and the suffix
+//! after it.
 
 use rustc_hash::FxHashMap;
 
 use super::{GraphBuilder, Kinds, Node, THROUGH};
 
-/// Up to this many pairs, edges of their own are cheaper than waypoints.
+/// Up to this many pairs, direct edges are cheaper than waypoints.
 const DIRECT_PAIRS_MAX: usize = 16;
 
-/// Makes every target follow every source by its kind. Targets are distinct.
+/// Connects each source to all targets with the source's edge kind. Targets must be distinct.
 pub(crate) fn fan(builder: &mut GraphBuilder, sources: &[(Node, Kinds)], targets: &[Node]) {
     let few = targets.len() == 1 || sources.len() == 1;
     if few || sources.len() * targets.len() <= DIRECT_PAIRS_MAX {

@@ -1,11 +1,10 @@
-//! Which of several intervals of time ended before others began.
+//! The real-time precedence order of intervals.
 
-/// An interval: when it began, and when it ended if it did.
+/// A start time and, if the interval ended, an end time.
 pub(crate) type Interval = (u64, Option<u64>);
 
-/// Hands out pairs of intervals, by number, of which the first ended before the second began. Of
-/// all such pairs only those from which the others follow: as many as intervals times what runs at
-/// once. The intervals are in the order in which they began.
+/// Calls `before(a, b)` for each pair in the transitive reduction of "`a` ended before `b`
+/// started". There are O(intervals × concurrency) such pairs. `intervals` must be sorted by start.
 pub(crate) fn precedence(intervals: &[Interval], mut before: impl FnMut(usize, usize)) {
     let ended = intervals.iter().enumerate();
     let mut ended: Vec<(u64, usize)> = ended
@@ -13,7 +12,7 @@ pub(crate) fn precedence(intervals: &[Interval], mut before: impl FnMut(usize, u
         .collect();
     ended.sort_unstable();
     let mut ended = ended.into_iter().peekable();
-    // What has ended and is not followed by another that has.
+    // The ended intervals that do not precede another ended interval.
     let mut frontier: Vec<(u64, usize)> = Vec::new();
     for (number, (begin, _)) in intervals.iter().enumerate() {
         while let Some(next) = ended.next_if(|(end, _)| end < begin) {

@@ -1,15 +1,14 @@
-//! Edges from many sources to the targets below a bound of each, in space that is linear but for a
-//! logarithm.
+//! Connects each source to all targets below its bound, in O(n log n) space.
 //!
-//! The targets, sorted, are the leaves of a binary tree of waypoints; a range of them is a few
-//! subtrees. A source that is a target itself takes the ranges before and behind its own places.
+//! The sorted targets are the leaves of a segment tree of waypoints. A source that is also a target
+//! skips its own leaves.
 
 use rustc_hash::FxHashMap;
 
 use super::{GraphBuilder, Kinds, Node, THROUGH};
 use crate::check::budget::{Exhausted, Meter};
 
-/// Makes every target whose number is less than a source's follow that source.
+/// Connects each source to every target that has a smaller number.
 pub(crate) fn below(
     builder: &mut GraphBuilder,
     sources: &[(i128, Node)],
@@ -43,7 +42,7 @@ pub(crate) fn below(
     Ok(())
 }
 
-/// Node 1 is the root, the children of `n` are `2 n` and `2 n + 1`; the last half are the leaves.
+/// A segment tree. Node 1 is the root, `n` has children `2n` and `2n + 1`, and leaves come last.
 struct Tree<'t> {
     leaves: &'t [(i128, Node)],
     first: Node,

@@ -1,23 +1,23 @@
-//! Which of many pairs of nodes are connected, 64 pairs in one sweep over the graph.
+//! Bit-parallel reachability: one sweep over the graph answers 64 queries.
 
 use super::components::Components;
 use super::{Graph, Kinds, Node};
 use crate::check::budget::{Exhausted, Meter};
 
-/// Pairs decided in one sweep: the bits of a word.
+/// Queries per sweep.
 pub(crate) const PAIRS_MAX: usize = u64::BITS as usize;
 
-/// Sweeps over a graph whose nodes lie in topological order of their components.
+/// Answers reachability queries by visiting components in topological order.
 pub(crate) struct Reach<'g> {
     graph: &'g Graph,
     mask: Kinds,
     components: &'g Components,
     order: Vec<Node>,
-    /// Where each component begins in `order`.
+    /// The offset of each component in `order`.
     begins: Vec<u32>,
-    /// By component: the pairs whose source reaches it.
+    /// For each component, a bit set of the queries whose source reaches it.
     reached: Vec<u64>,
-    /// Bytes, those of the graph included.
+    /// Memory use in bytes, including the graph.
     held: u64,
 }
 
@@ -28,8 +28,8 @@ impl<'g> Reach<'g> {
         for (at, node) in order.iter().enumerate().rev() {
             begins[components.of[*node as usize] as usize] = at as u32;
         }
-        let a_component = size_of::<u32>() + size_of::<u64>();
-        let own = order.len() * size_of::<Node>() + begins.len() * a_component;
+        let per_component = size_of::<u32>() + size_of::<u64>();
+        let own = order.len() * size_of::<Node>() + begins.len() * per_component;
         Reach {
             graph,
             held: graph.bytes() + own as u64,
@@ -41,8 +41,8 @@ impl<'g> Reach<'g> {
         }
     }
 
-    /// For each of at most [`PAIRS_MAX`] pairs, whether a path leads from the first to the second.
-    /// Cheapest where the pairs lie close together in the order.
+    /// Returns one bit per `(from, to)` pair, set if `from` reaches `to`. Accepts at most
+    /// [`PAIRS_MAX`] pairs, and is fastest if they are close together in topological order.
     pub fn decide(&mut self, pairs: &[(Node, Node)], meter: &mut Meter) -> Result<u64, Exhausted> {
         let component = |node: Node| self.components.of[node as usize];
         let (mut highest, mut lowest) = (0, u32::MAX);
@@ -80,8 +80,8 @@ impl<'g> Reach<'g> {
         Ok(connected)
     }
 
-    /// Forgets the pairs of this sweep: they reach no component above `highest`, but their edges
-    /// may have led to some below `lowest`.
+    /// Resets `reached`. The sweep marked no component above `highest`, but may have followed edges
+    /// to components below `lowest`.
     fn clear(&mut self, highest: u32, lowest: u32) {
         for component in lowest..=highest {
             let begin = self.begins[component as usize] as usize;

@@ -1,12 +1,11 @@
-//! Items by the number they belong to, in one vector (compressed sparse rows).
+//! A list of lists stored in one vector (compressed sparse rows).
 
 use std::ops::Range;
 
-/// Rows of items, numbered from 0.
 #[derive(Debug, Clone)]
 pub(crate) struct Rows<T = u32> {
     items: Vec<T>,
-    /// Where each row begins, and where the last one ends.
+    /// The offset of each row, followed by the end of the last row.
     begins: Vec<u32>,
 }
 
@@ -20,10 +19,10 @@ impl<T> Default for Rows<T> {
 }
 
 impl<T: Copy + Default> Rows<T> {
-    /// Puts every item into the row it comes with, which is one of the first `rows`; within a row
-    /// they keep their order.
+    /// Groups `(row, item)` pairs by row, preserving their order. Each row must be in `0..rows`.
     pub fn new(rows: usize, items: impl Iterator<Item = (u32, T)> + Clone) -> Rows<T> {
-        // One place further on than it will be, so that filling a row moves its begin there.
+        // Offsets start out shifted by one slot. Filling the rows advances them to their final
+        // values.
         let mut begins = vec![0u32; rows + 2];
         for (row, _) in items.clone() {
             begins[row as usize + 2] += 1;
@@ -46,17 +45,16 @@ impl<T: Copy + Default> Rows<T> {
 }
 
 impl<T> Rows<T> {
-    /// Makes room for so many items at once.
     pub fn reserve(&mut self, items: usize) {
         self.items.reserve_exact(items);
     }
 
-    /// Adds an item to the row that is being made, behind all others.
+    /// Appends an item to the open row.
     pub fn add(&mut self, item: T) {
         self.items.push(item);
     }
 
-    /// The row that is being made.
+    /// The items added since the last call to `end_row`.
     pub fn open_row(&mut self) -> &mut [T] {
         let begin = self.begins[self.len()] as usize;
         &mut self.items[begin..]
@@ -70,18 +68,17 @@ impl<T> Rows<T> {
         self.begins.len() - 1
     }
 
-    /// The items of all rows.
     pub fn all(&self) -> &[T] {
         &self.items
     }
 
-    /// Where a row is among all items.
+    /// The row's index range in `all()`.
     #[inline]
     pub fn range(&self, row: u32) -> Range<usize> {
         self.begins[row as usize] as usize..self.begins[row as usize + 1] as usize
     }
 
-    /// The row of an item, by its place among all.
+    /// The row that contains `all()[place]`.
     pub fn row_of(&self, place: u32) -> u32 {
         self.begins.partition_point(|begin| *begin <= place) as u32 - 1
     }
@@ -96,7 +93,7 @@ impl<T> Rows<T> {
         &mut self.items[range]
     }
 
-    /// All items, and where each row begins and the last one ends.
+    /// Returns the items and the row offsets, including the end of the last row.
     pub fn into_parts(self) -> (Vec<T>, Vec<u32>) {
         (self.items, self.begins)
     }
@@ -105,7 +102,6 @@ impl<T> Rows<T> {
         (0..self.len() as u32).map(|row| self.of(row))
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
         (self.items.len() * size_of::<T>() + self.begins.len() * size_of::<u32>()) as u64
     }
@@ -116,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn items_lie_in_their_rows_in_order() {
+    fn rows_preserve_item_order() {
         let items = [(2, 'a'), (0, 'b'), (2, 'c')].into_iter();
         let mut rows = Rows::new(4, items);
         ['d', 'f'].into_iter().for_each(|item| rows.add(item));

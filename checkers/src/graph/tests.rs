@@ -1,4 +1,4 @@
-//! The packed graph against petgraph.
+//! Tests the graph algorithms against petgraph.
 
 use petgraph::graph::DiGraph;
 use proptest::prelude::*;
@@ -44,7 +44,7 @@ fn connected(graph: &DiGraph<(), ()>, from: Node, to: Node) -> bool {
 
 proptest! {
     #[test]
-    fn components_are_those_of_petgraph(edges in edges(), mask in 1u8..8) {
+    fn components_match_petgraph(edges in edges(), mask in 1u8..8) {
         let graph = packed(&edges);
         let found = components(&graph, mask, &mut Budget::unlimited().meter()).unwrap();
         let oracle = oracle(&edges, mask);
@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn sweeps_find_the_pairs_that_are_connected(edges in edges(), mask in 1u8..8) {
+    fn reachability_matches_petgraph(edges in edges(), mask in 1u8..8) {
         let graph = packed(&edges);
         let mut meter = Budget::unlimited().meter();
         let parts = components(&graph, mask, &mut meter).unwrap();
@@ -80,7 +80,7 @@ proptest! {
     }
 
     #[test]
-    fn cycles_are_closed_keep_their_rule_and_exist_when_they_must(
+    fn search_finds_cycles_that_obey_the_rule(
         edges in edges(),
         nonadjacent in any::<bool>(),
     ) {
@@ -107,7 +107,7 @@ proptest! {
     }
 
     #[test]
-    fn a_fan_is_all_pairs_but_those_of_one_node(
+    fn fan_connects_all_pairs_without_self_loops(
         sources in prop::collection::btree_set(0..NODES, 0..10),
         targets in prop::collection::btree_set(0..NODES, 0..10),
     ) {
@@ -134,7 +134,6 @@ proptest! {
     }
 }
 
-/// Whether edges lead around, each beginning where the one before ends.
 fn is_cycle(cycle: &[Tagged]) -> bool {
     let next = cycle.iter().cycle().skip(1);
     !cycle.is_empty()
@@ -145,9 +144,8 @@ fn is_cycle(cycle: &[Tagged]) -> bool {
 }
 
 proptest! {
-    /// Edges come and go, and the order always agrees with those that are there.
     #[test]
-    fn a_topological_order_is_kept(
+    fn order_stays_topological_after_inserts_and_removals(
         given in edges(),
         steps in prop::collection::vec((0..NODES, 0..NODES, 0usize..6), 0..40),
     ) {
@@ -200,9 +198,8 @@ proptest! {
 }
 
 proptest! {
-    /// A source leads to just the targets below its bound, but for itself.
     #[test]
-    fn ranges_lead_to_what_is_below(
+    fn sources_reach_exactly_the_other_targets_below_their_bound(
         sources in prop::collection::vec((0i128..8, 0..NODES), 0..6),
         targets in prop::collection::vec((0i128..8, 0..NODES), 0..12),
     ) {

@@ -1,21 +1,20 @@
-//! A topological order that is kept while edges come and go (Pearce & Kelly, *A dynamic
-//! topological sort algorithm for directed acyclic graphs*, JEA 2007).
+//! An incrementally maintained topological order (Pearce & Kelly, *A dynamic topological sort
+//! algorithm for directed acyclic graphs*, JEA 2007).
 //!
-//! An edge that agrees with the order costs nothing. One that does not moves the nodes between its
-//! ends, if that is possible; else there is a cycle, and the answer is the way back. Edges are
-//! taken out in the opposite order of their coming, which leaves every order right as it is.
+//! Inserting an edge that agrees with the order takes constant time. Any other edge either reorders
+//! the nodes between its endpoints or closes a cycle, which is returned. Edges are removed in
+//! reverse order of insertion, and a removal never invalidates the order.
 
 use super::Node;
 use super::rows::Rows;
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_ids;
 
-/// Who asked for an edge; [`GIVEN`] for those of the beginning.
+/// The caller's label for an edge. Initial edges have the tag [`GIVEN`].
 pub(crate) type Tag = u32;
 
 pub(crate) const GIVEN: Tag = Tag::MAX;
 
-/// An edge and who asked for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Tagged {
     pub from: Node,
@@ -25,13 +24,13 @@ pub(crate) struct Tagged {
 
 const NO_EDGE: u32 = u32::MAX;
 
-/// Says which of the nodes that may come next does.
+/// Picks the next node of a topological sort from the nodes that are ready.
 pub(crate) trait Choose {
     fn ready(&mut self, node: Node);
     fn next(&mut self) -> Option<Node>;
 }
 
-/// The last that became ready.
+/// Picks the node that became ready most recently.
 impl Choose for Vec<Node> {
     fn ready(&mut self, node: Node) {
         self.push(node);
@@ -46,7 +45,7 @@ impl Choose for Vec<Node> {
 #[derive(Debug)]
 struct Neighbours {
     given: Rows<Node>,
-    /// By node, the last edge that came; by edge, the one before it.
+    /// Linked lists of inserted edges: `last` has each node's head and `before` the links.
     last: Vec<u32>,
     before: Vec<u32>,
 }
@@ -75,7 +74,7 @@ impl Neighbours {
         self.last[node as usize] = self.before.pop().unwrap_or(NO_EDGE);
     }
 
-    /// The edges that came, of a node.
+    /// The node's inserted edges, newest first.
     fn came(&self, node: Node) -> impl Iterator<Item = u32> {
         let known = |edge: u32| (edge != NO_EDGE).then_some(edge);
         std::iter::successors(known(self.last[node as usize]), move |edge| {
@@ -84,19 +83,18 @@ impl Neighbours {
     }
 }
 
-/// Nodes in an order that every edge agrees with.
 #[derive(Debug)]
 pub(crate) struct Topology {
     out: Neighbours,
     into: Neighbours,
     came: Vec<Tagged>,
-    /// By node, its place; by place, its node.
+    /// The position of each node in `order`.
     place: Vec<u32>,
     order: Vec<Node>,
-    /// Nodes whose place changed since somebody asked, and whether each is among them.
+    /// Nodes that moved since the last call to `drain_moved`.
     moved: Vec<Node>,
     is_moved: Vec<bool>,
-    /// By node: the search that saw it last, and the edge it came by.
+    /// The id of the last search that visited each node. `by` has the edge that it followed.
     seen: Vec<u32>,
     by: Vec<Tagged>,
     searches: u32,
@@ -106,7 +104,7 @@ pub(crate) struct Topology {
 }
 
 impl Topology {
-    /// Nodes with these edges, in no order yet.
+    /// Creates the graph with its initial edges. Call `sort` before using the order.
     pub fn new(nodes: u32, edges: &[[Node; 2]], meter: &mut Meter) -> Result<Topology, Exhausted> {
         let none = Tagged {
             from: 0,
@@ -132,9 +130,7 @@ impl Topology {
         Ok(topology)
     }
 
-    /// Sorts the nodes anew, with `choose` to say which of those that may come next does.
-    ///
-    /// Where there is no order the answer is a cycle instead.
+    /// Sorts the nodes from scratch, with `choose` breaking ties. Returns a cycle if there is one.
     pub fn sort(
         &mut self,
         choose: &mut impl Choose,
@@ -170,8 +166,7 @@ impl Topology {
         Ok(Ok(()))
     }
 
-    /// Makes of every node's number the least of its own and those of all nodes behind it. It must
-    /// be sorted.
+    /// Lowers each node's value to the minimum of its descendants. Requires a sorted graph.
     pub fn least(&self, of_node: &mut [u32]) {
         for node in self.order.iter().rev() {
             let came = self.out.came(*node).map(|edge| self.came[edge as usize].to);
@@ -182,8 +177,7 @@ impl Topology {
         }
     }
 
-    /// Makes of every node's number the greatest of its own and those of all nodes before it. It
-    /// must be sorted.
+    /// Raises each node's value to the maximum of its ancestors. Requires a sorted graph.
     pub fn greatest(&self, of_node: &mut [u32]) {
         for node in &self.order {
             let came = self
@@ -197,7 +191,7 @@ impl Topology {
         }
     }
 
-    /// A cycle among the nodes that found no place: each has one of them before it.
+    /// Finds a cycle after `sort` failed. Every unplaced node has an unplaced predecessor.
     fn cycle(&mut self) -> Vec<Tagged> {
         let lost = |node: &Node| self.place[*node as usize] == u32::MAX;
         let mut walk: Vec<Node> = Vec::new();
@@ -224,11 +218,10 @@ impl Topology {
             .collect()
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
-        let a_node = size_of::<[u32; 8]>() + size_of::<Tagged>();
+        let per_node = size_of::<[u32; 8]>() + size_of::<Tagged>();
         let came = self.came.capacity() * (size_of::<Tagged>() + 2 * size_of::<u32>());
-        (self.seen.len() * a_node + 2 * self.out.given.all().len() * size_of::<Node>() + came)
+        (self.seen.len() * per_node + 2 * self.out.given.all().len() * size_of::<Node>() + came)
             as u64
     }
 
@@ -237,7 +230,7 @@ impl Topology {
         self.place[node as usize]
     }
 
-    /// Hands over the nodes whose place edges have changed since the last time.
+    /// Calls `take` for each node that insertions have moved since the last call.
     pub fn drain_moved(&mut self, mut take: impl FnMut(Node)) {
         for node in self.moved.drain(..) {
             self.is_moved[node as usize] = false;
@@ -245,12 +238,12 @@ impl Topology {
         }
     }
 
-    /// Edges that came and are still there.
+    /// The number of inserted edges, not counting initial edges.
     pub fn came(&self) -> usize {
         self.came.len()
     }
 
-    /// Takes out edges that came, the last first, until so many are left.
+    /// Removes inserted edges, newest first, until `left` remain.
     pub fn truncate(&mut self, left: usize) {
         while self.came.len() > left {
             if let Some(edge) = self.came.pop() {
@@ -260,8 +253,8 @@ impl Topology {
         }
     }
 
-    /// Adds an edge. Where that would close a cycle nothing changes, and the answer is the cycle,
-    /// which begins with the edge.
+    /// Inserts an edge. If the edge would close a cycle, leaves the graph unchanged and returns the
+    /// cycle, starting with that edge.
     pub fn insert(
         &mut self,
         edge: Tagged,
@@ -281,7 +274,7 @@ impl Topology {
         Ok(Ok(()))
     }
 
-    /// A way from one node to another, if there is one; nodes visited are in `ahead`.
+    /// Finds a path between two nodes. Leaves the visited nodes in `ahead`.
     pub fn way(
         &mut self,
         from: Node,
@@ -342,8 +335,8 @@ impl Topology {
         way
     }
 
-    /// Puts what leads to `to`, from the place of `from` on, before what `from` leads to: that is
-    /// in `ahead`.
+    /// Within the affected region, moves the ancestors of `to` before the descendants of `from`.
+    /// The descendants must already be in `ahead`.
     fn move_between(&mut self, from: Node, to: Node, meter: &mut Meter) -> Result<(), Exhausted> {
         let first = self.place(from);
         self.searches += 1;

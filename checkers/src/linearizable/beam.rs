@@ -1,13 +1,12 @@
-//! Many tries at a linearization side by side: a beam search (Lowerre, *The Harpy speech
-//! recognition system*, 1976).
+//! Beam search for a linearization (Lowerre, *The Harpy speech recognition system*, 1976).
 //!
-//! With many operations at a time on one object, a [search](super::search) that makes a bad choice
-//! finds out late, after all that can follow it. Here all tries go through the completions
-//! together. Before each, a try places what lets the completed operation take effect. Of the tries
-//! that are left, those go on that are in the least hurry, and that have the most writes to choose
-//! from.
+//! Under high concurrency, the depth-first [search](super::search) only notices a bad choice after
+//! exploring its whole subtree. Beam search instead advances many candidate orders in lockstep, one
+//! completion at a time. Each candidate linearizes enough operations for the completing one to take
+//! effect. The beam keeps the candidates with the fewest urgent operations and the most spare
+//! writes.
 //!
-//! What it finds is an order, which can be replayed. That it finds none proves nothing.
+//! The search is incomplete: an order it finds can be replayed, but finding none proves nothing.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -15,50 +14,46 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::model::{Interval, Model};
 use crate::linearizable::search::{Placed, in_order};
 
-/// Operations that a try can have begun and not placed: a bit each.
+/// Maximum number of pending operations. Each occupies a *slot*, one bit of a `u128`.
 const PENDING_MAX: usize = u128::BITS as usize;
 
-/// Tries that are extended before one completion, for each that goes on.
+/// Candidates extended per completion, as a multiple of the beam width.
 const EXTENDED_SHARE: usize = 8;
 
-/// The next operations to complete: a try that still has to place them is in a hurry.
+/// How many of the next operations to complete count as urgent.
 const URGENT: usize = 8;
 
-/// No step before the first.
 const NONE: u32 = u32::MAX;
 
 #[derive(Clone)]
-struct Try<S> {
+struct Candidate<S> {
     state: S,
-    /// By place, what has begun and is not placed.
+    /// Slots of the operations that are invoked but not yet linearized.
     pending: u128,
-    /// Blind writes among them that can go before the last one placed, and leave no trace.
+    /// Pending blind writes that can go unobserved just before the last linearized blind write.
     absorbable: u128,
-    /// The last of its steps.
+    /// Index of this candidate's last step in `Beam::steps`.
     last: u32,
 }
 
 struct Beam<'a, M: Model> {
     model: &'a M,
     ops: &'a [Interval<M::Op>],
-    /// By place, the operation that has it.
-    places: Vec<u32>,
+    /// The operation in each slot.
+    slots: Vec<u32>,
     free: u128,
-    /// By place, equal operations that complete before this one.
+    /// For each slot, the equal operations that complete earlier.
     sooner: Vec<u128>,
     reads: u128,
     writes: u128,
     indefinite: u128,
-    /// Each with the one before it.
+    /// The steps of all candidates, each with the index of its predecessor.
     steps: Vec<(u32, Placed)>,
-    tries: Vec<Try<M::State>>,
+    candidates: Vec<Candidate<M::State>>,
 }
 
-/// A linearization of operations in the order of their starts, by so many tries at once. `None`
-/// says nothing: there may be one all the same.
-///
-/// # Errors
-/// The budget's end.
+/// Looks for a linearization using `width` candidates. `ops` must be sorted by start. `None` is
+/// inconclusive.
 pub(crate) fn linearization<M: Model>(
     model: &M,
     ops: &[Interval<M::Op>],
@@ -81,19 +76,19 @@ pub(crate) fn linearization<M: Model>(
             begun += 1;
         }
         beam.complete(op, width, meter)?;
-        if beam.tries.is_empty() {
+        if beam.candidates.is_empty() {
             return Ok(None);
         }
     }
-    Ok(beam.tries.first().map(|found| beam.order(found)))
+    Ok(beam.candidates.first().map(|found| beam.order(found)))
 }
 
-/// The places in a set of them.
+/// Iterates over the set bits.
 fn each(mut set: u128) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
-        let place = (set != 0).then(|| set.trailing_zeros() as usize)?;
+        let slot = (set != 0).then(|| set.trailing_zeros() as usize)?;
         set &= set - 1;
-        Some(place)
+        Some(slot)
     })
 }
 
@@ -102,14 +97,14 @@ impl<'a, M: Model> Beam<'a, M> {
         Beam {
             model,
             ops,
-            places: vec![NONE; PENDING_MAX],
+            slots: vec![NONE; PENDING_MAX],
             free: u128::MAX,
             sooner: vec![0; PENDING_MAX],
             reads: 0,
             writes: 0,
             indefinite: 0,
             steps: Vec::new(),
-            tries: vec![Try {
+            candidates: vec![Candidate {
                 state: model.init(),
                 pending: 0,
                 absorbable: 0,
@@ -118,31 +113,31 @@ impl<'a, M: Model> Beam<'a, M> {
         }
     }
 
-    fn op(&self, place: usize) -> &'a Interval<M::Op> {
-        &self.ops[self.places[place] as usize]
+    fn op(&self, slot: usize) -> &'a Interval<M::Op> {
+        &self.ops[self.slots[slot] as usize]
     }
 
-    /// Gives an operation a place in all tries. False if there is none.
+    /// Makes `op` pending in all candidates. Returns false if it needs a slot and none is left.
     fn begin(&mut self, op: u32) -> bool {
         let begun = &self.ops[op as usize];
         if self.free == 0 {
-            // One that may never take effect can be left out.
+            // An indefinite operation need not take effect, so it can be evicted.
             let Some(left_out) = each(self.indefinite).next() else {
                 return begun.is_indefinite();
             };
             self.leave(left_out);
         }
-        let place = self.free.trailing_zeros() as usize;
-        let bit = 1 << place;
+        let slot = self.free.trailing_zeros() as usize;
+        let bit = 1 << slot;
         self.free &= !bit;
-        self.places[place] = op;
-        self.sooner[place] = 0;
+        self.slots[slot] = op;
+        self.sooner[slot] = 0;
         for other in each(!self.free & !bit) {
             if self.op(other).op != begun.op {
                 continue;
             }
             match self.op(other).finish < begun.finish {
-                true => self.sooner[place] |= 1 << other,
+                true => self.sooner[slot] |= 1 << other,
                 false => self.sooner[other] |= bit,
             }
         }
@@ -154,18 +149,18 @@ impl<'a, M: Model> Beam<'a, M> {
         for (kind, is_one) in kinds {
             *kind |= if is_one { bit } else { 0 };
         }
-        let mut tries = std::mem::take(&mut self.tries);
-        for one in &mut tries {
+        let mut candidates = std::mem::take(&mut self.candidates);
+        for one in &mut candidates {
             one.pending |= bit;
             self.read(one);
         }
-        self.tries = tries;
+        self.candidates = candidates;
         true
     }
 
-    /// Frees the place of an operation that no try has to place any more.
-    fn leave(&mut self, place: usize) {
-        let bit = 1 << place;
+    /// Frees a slot and removes its operation from all candidates.
+    fn leave(&mut self, slot: usize) {
+        let bit = 1 << slot;
         self.free |= bit;
         self.reads &= !bit;
         self.writes &= !bit;
@@ -173,65 +168,65 @@ impl<'a, M: Model> Beam<'a, M> {
         for sooner in &mut self.sooner {
             *sooner &= !bit;
         }
-        for one in &mut self.tries {
+        for one in &mut self.candidates {
             one.pending &= !bit;
             one.absorbable &= !bit;
         }
     }
 
-    /// Places the reads that fit.
-    fn read(&mut self, one: &mut Try<M::State>) {
-        for place in each(one.pending & self.reads) {
-            if self.model.step(&one.state, &self.op(place).op).is_some() {
-                self.note(one, place, false);
+    /// Linearizes all pending reads that are legal in the candidate's state.
+    fn read(&mut self, one: &mut Candidate<M::State>) {
+        for slot in each(one.pending & self.reads) {
+            if self.model.step(&one.state, &self.op(slot).op).is_some() {
+                self.note(one, slot, false);
             }
         }
     }
 
-    fn note(&mut self, one: &mut Try<M::State>, place: usize, absorbed: bool) {
-        one.pending &= !(1 << place);
-        let op = self.places[place];
+    fn note(&mut self, one: &mut Candidate<M::State>, slot: usize, absorbed: bool) {
+        one.pending &= !(1 << slot);
+        let op = self.slots[slot];
         self.steps.push((one.last, Placed { op, absorbed }));
         one.last = self.steps.len() as u32 - 1;
     }
 
-    /// The try with this operation placed next, if it can be.
-    fn placed(&mut self, one: &Try<M::State>, place: usize) -> Option<Try<M::State>> {
-        let state = self.model.step(&one.state, &self.op(place).op)?;
-        let mut next = Try {
+    /// Extends the candidate with the operation in a slot, if that operation is legal.
+    fn placed(&mut self, one: &Candidate<M::State>, slot: usize) -> Option<Candidate<M::State>> {
+        let state = self.model.step(&one.state, &self.op(slot).op)?;
+        let mut next = Candidate {
             state,
             ..one.clone()
         };
-        self.note(&mut next, place, false);
-        if self.writes & 1 << place != 0 {
+        self.note(&mut next, slot, false);
+        if self.writes & 1 << slot != 0 {
             next.absorbable = next.pending & self.writes;
         }
         self.read(&mut next);
         Some(next)
     }
 
-    /// Has every try place an operation that completes now.
+    /// Handles the completion of `op`: every surviving candidate must have linearized it.
     fn complete(&mut self, op: u32, width: usize, meter: &mut Meter<'_>) -> Result<(), Exhausted> {
         let taken = !self.free;
-        let place = each(taken).find(|place| self.places[*place] == op);
-        let place = place.expect("it has begun, and is not indefinite");
-        let tries = std::mem::take(&mut self.tries);
-        let (mut open, mut done): (Vec<_>, Vec<_>) = tries
+        let slot = each(taken).find(|slot| self.slots[*slot] == op);
+        let slot = slot.expect("a definite operation keeps its slot until it completes");
+        let candidates = std::mem::take(&mut self.candidates);
+        let (mut open, mut done): (Vec<_>, Vec<_>) = candidates
             .into_iter()
-            .partition(|one| one.pending & 1 << place != 0);
-        let mut met = FxHashSet::default();
+            .partition(|one| one.pending & 1 << slot != 0);
+        let mut seen = FxHashSet::default();
         let mut at = 0;
         while at < open.len() && at < EXTENDED_SHARE * width {
             meter.step((self.steps.capacity() * size_of::<(u32, Placed)>()) as u64)?;
             let one = open[at].clone();
             at += 1;
-            if one.absorbable & one.pending & 1 << place != 0 {
+            if one.absorbable & one.pending & 1 << slot != 0 {
                 let mut next = one.clone();
-                self.note(&mut next, place, true);
+                self.note(&mut next, slot, true);
                 done.push(next);
             }
-            done.extend(self.placed(&one, place));
-            for other in each(one.pending & !self.reads & !(1 << place)) {
+            done.extend(self.placed(&one, slot));
+            for other in each(one.pending & !self.reads & !(1 << slot)) {
                 if one.pending & self.sooner[other] != 0 {
                     continue;
                 }
@@ -239,47 +234,52 @@ impl<'a, M: Model> Beam<'a, M> {
                 let next = self.placed(&one, other).filter(|next| {
                     let is_waited_for =
                         self.writes & 1 << other == 0 || self.is_acted_on(&one, next);
-                    is_waited_for && met.insert((next.state.clone(), next.pending, next.absorbable))
+                    is_waited_for
+                        && seen.insert((next.state.clone(), next.pending, next.absorbable))
                 });
                 match next {
-                    Some(next) if next.pending & 1 << place == 0 => done.push(next),
+                    Some(next) if next.pending & 1 << slot == 0 => done.push(next),
                     Some(next) => open.push(next),
                     None => self.steps.truncate(steps),
                 }
             }
         }
-        self.tries = self.best(done, width);
-        self.leave(place);
+        self.candidates = self.best(done, width);
+        self.leave(slot);
         Ok(())
     }
 
-    /// Whether something came or can come directly after a blind write.
-    fn is_acted_on(&self, before: &Try<M::State>, next: &Try<M::State>) -> bool {
+    /// Whether an operation observed, or can observe, the blind write that led to `next`.
+    fn is_acted_on(&self, before: &Candidate<M::State>, next: &Candidate<M::State>) -> bool {
         let has_read = before.pending.count_ones() > next.pending.count_ones() + 1;
         let mut others = each(next.pending & !self.writes);
         has_read || others.any(|other| self.model.step(&next.state, &self.op(other).op).is_some())
     }
 
-    /// Those that go on: of each state the most promising ones.
-    fn best(&self, mut tries: Vec<Try<M::State>>, width: usize) -> Vec<Try<M::State>> {
-        let mut met = FxHashSet::default();
-        tries.retain(|one| met.insert((one.state.clone(), one.pending, one.absorbable)));
-        if tries.len() <= width {
-            return tries;
+    /// Keeps the `width` most promising candidates, spread evenly over their states.
+    fn best(
+        &self,
+        mut candidates: Vec<Candidate<M::State>>,
+        width: usize,
+    ) -> Vec<Candidate<M::State>> {
+        let mut seen = FxHashSet::default();
+        candidates.retain(|one| seen.insert((one.state.clone(), one.pending, one.absorbable)));
+        if candidates.len() <= width {
+            return candidates;
         }
         let waiting = !self.free & !self.writes & !self.indefinite;
         let mut soonest: Vec<usize> = each(waiting).collect();
-        soonest.sort_unstable_by_key(|place| self.op(*place).finish);
+        soonest.sort_unstable_by_key(|slot| self.op(*slot).finish);
         let urgent = soonest.iter().take(URGENT);
-        let urgent = urgent.fold(0, |set: u128, place| set | 1 << place);
-        // A write that could be absorbed can also be placed whenever its value is wanted.
-        tries.sort_by_cached_key(|one| {
+        let urgent = urgent.fold(0, |set: u128, slot| set | 1 << slot);
+        // Absorbable writes help: they can be skipped, or used when their value is needed.
+        candidates.sort_by_cached_key(|one| {
             let pending = |set: u128| i64::from((one.pending & set).count_ones());
             pending(urgent) - pending(one.absorbable)
         });
         let mut of_state: FxHashMap<M::State, usize> = FxHashMap::default();
-        let mut ranked: Vec<(usize, Try<M::State>)> = Vec::with_capacity(tries.len());
-        for one in tries {
+        let mut ranked: Vec<(usize, Candidate<M::State>)> = Vec::with_capacity(candidates.len());
+        for one in candidates {
             let rank = of_state.entry(one.state.clone()).or_default();
             ranked.push((*rank, one));
             *rank += 1;
@@ -289,7 +289,7 @@ impl<'a, M: Model> Beam<'a, M> {
         ranked.into_iter().map(|(_, one)| one).collect()
     }
 
-    fn order(&self, found: &Try<M::State>) -> Vec<u32> {
+    fn order(&self, found: &Candidate<M::State>) -> Vec<u32> {
         let mut placed = Vec::new();
         let mut last = found.last;
         while last != NONE {

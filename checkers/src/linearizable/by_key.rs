@@ -1,4 +1,4 @@
-//! A history taken apart by key: what can be asked about the object of each.
+//! Splits a history into one object per key.
 
 use rustc_hash::FxHashMap;
 
@@ -12,21 +12,18 @@ use crate::linearizable::model::{Interval, Model, replays};
 use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 
-/// Objects of one kind, whatever that is, each by its key.
+/// A type-erased view of a history's objects, indexed by key.
 pub(crate) trait Objects: Sync {
     fn history(&self) -> &dyn Told;
 
-    /// How many keys there are, some of which may have no call.
+    /// The number of keys, including keys without calls.
     fn keys(&self) -> u32;
 
-    /// The calls of a key, in the order of their beginnings.
+    /// The calls on a key, in invocation order.
     fn calls(&self, key: u32) -> &[u32];
 
-    /// Decides a key without a search: see [`Vocabulary::decide`]. Where no direct method applies,
-    /// says how many operations want a search.
-    ///
-    /// # Errors
-    /// The limit that was reached.
+    /// Checks a key without a search; see [`Vocabulary::decide`]. If no direct method applies, the
+    /// inner `Err` holds the number of operations to search.
     fn decide(
         &self,
         key: u32,
@@ -34,34 +31,33 @@ pub(crate) trait Objects: Sync {
         meter: &mut Meter<'_>,
     ) -> Result<Result<Direct, usize>, Exhausted>;
 
-    /// When an operation of a key finished.
+    /// The position of an operation's completion.
     fn finish(&self, key: u32, op: u32) -> u32;
 
-    /// The operations of some keys.
     fn operations(&self, keys: &[u32]) -> Operations<'_>;
 
-    /// When each operation of some keys had certainly taken effect, by its beginning.
+    /// Maps each operation's start to the position by which it must have taken effect.
     fn taken(&self, keys: &[u32]) -> FxHashMap<u32, u32>;
 
-    /// The states that an order of a key's operations goes through, in words; `None` where it does
-    /// not explain them all.
+    /// Describes the states that `order` passes through. Returns `None` if it is not a
+    /// linearization.
     fn states(&self, key: u32, order: &[u32]) -> Option<Vec<String>>;
 }
 
-/// What was done with some keys, in the order of its beginnings.
+/// The operations on one or more keys, in invocation order.
 pub(crate) struct Operations<'a> {
     pub object: Numbered<'a>,
     pub ops: Vec<Interval<OpId>>,
-    /// What calls may have done that their clients called failed, each with the call.
+    /// Each call that was reported as failed, with the effect it would have had.
     pub refused: Vec<(u32, Interval<OpId>)>,
     history: &'a dyn Told,
     key: u32,
-    /// All calls of the keys, some of which have no operation.
+    /// All calls on the keys, including calls with no entry in `ops`.
     calls: Vec<u32>,
 }
 
 impl<'a> Operations<'a> {
-    /// Tells of each by its place among them.
+    /// Returns an explainer that identifies operations by their index in `ops`.
     pub fn explainer(&self) -> Explainer<'a> {
         let mut ops = self.ops.iter().peekable();
         let mut is_next = |call: &u32| {
@@ -77,10 +73,9 @@ impl<'a> Operations<'a> {
     }
 }
 
-/// The key of what is about several: nil.
+/// The nil key, used when the operations span several keys.
 const NO_KEY: u32 = 0;
 
-/// The calls of a history by key.
 pub(crate) struct ByKey<'a, V: Vocabulary> {
     history: &'a Calls<V>,
     calls: Rows,
@@ -94,7 +89,7 @@ impl<'a, V: Vocabulary> ByKey<'a, V> {
         }
     }
 
-    /// The operations of a key that matter.
+    /// The key's operations after pruning.
     fn of_key(&self, key: u32) -> Vec<Interval<V::Op>> {
         let calls = self.calls(key);
         let mut ops = Vec::with_capacity(calls.len());
@@ -125,7 +120,7 @@ impl<V: Vocabulary> Objects for ByKey<'_, V> {
     ) -> Result<Result<Direct, usize>, Exhausted> {
         let ops = self.of_key(key);
         let vocabulary = &self.history.vocabulary;
-        // Steps between large states are better taken once, by the search, which remembers them.
+        // Leave large states to the search, which caches their expensive transitions.
         if V::Model::HEAP.is_none()
             && let Some(found) = greedy::linearization(&vocabulary.model(), &ops)
         {

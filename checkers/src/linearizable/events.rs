@@ -1,36 +1,33 @@
-//! The events still to be explained, in a doubly linked list.
+//! A doubly linked list of the events that are not yet linearized.
 //!
-//! Placing an operation lifts its invocation and completion out, taking it back puts them in again;
-//! both take constant time when undone in reverse order (Horn & Kroening 2015, §3; the trick is
-//! Knuth's dancing links).
+//! Linearizing an operation unlinks its invocation and completion, and backtracking relinks them.
+//! Both take constant time, using Knuth's dancing links (Horn & Kroening 2015, §3).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use crate::linearizable::model::Interval;
 
-/// An event of the operation with this number.
+/// An event, with the index of its operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Node {
     Call(u32),
     Return(u32),
 }
 
-/// The events of the definite operations that are not placed.
 pub(crate) struct EventList {
-    /// Node `2i` is the call of operation `i`, `2i + 1` its return; the last is the list's end.
+    /// Node `2i` is the call of operation `i` and `2i + 1` its return. The last is a sentinel.
     next: Vec<u32>,
     previous: Vec<u32>,
 }
 
 impl EventList {
-    /// Memory per operation.
     pub const BYTES_PER_OP: usize = 4 * size_of::<u32>();
 
-    /// Of operations in the order of their starts. Indefinite ones are not in the list.
+    /// Lists the events of the definite operations. `ops` must be sorted by start.
     pub fn new<O>(ops: &[Interval<O>]) -> EventList {
         let definite = (0u32..).zip(ops).filter(|(_, op)| !op.is_indefinite());
-        // Returns to come, the next one on top: as few as there are clients.
+        // A min-heap of upcoming returns, at most one per client.
         let mut open = BinaryHeap::new();
         let end = 2 * ops.len() as u32;
         let mut list = EventList {
@@ -86,7 +83,7 @@ impl EventList {
         }
     }
 
-    /// Undoes the last [`EventList::lift`] not undone yet, which must have been of `op`.
+    /// Undoes [`EventList::lift`]. Operations must be restored in reverse order of lifting.
     pub fn unlift(&mut self, op: u32) {
         for node in [2 * op + 1, 2 * op] {
             let (previous, next) = (self.previous[node as usize], self.next[node as usize]);

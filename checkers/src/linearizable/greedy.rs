@@ -1,16 +1,16 @@
-//! One try at a linearization, without going back: most histories of stores that keep their promise
-//! have few operations at a time on one object, and then it succeeds and saves the search.
+//! A greedy linearization without backtracking. It usually succeeds on valid histories with low
+//! concurrency, which avoids the search.
 //!
-//! Operations are placed when they must be, at their completions; those that only read as soon as
-//! they fit. Before one is placed goes another that it waits for, or whose chance it would end.
+//! Reads are linearized as soon as they are legal, and other operations at their completion. An
+//! operation moves earlier only if a completing operation needs its effect or would make it
+//! illegal.
 
 use crate::linearizable::model::{Interval, Model, NEVER};
 
-/// Pending operations that are looked at for each that is placed. With more, a search does better.
+/// With more pending operations than this, the search is faster.
 const PENDING_MAX: usize = 64;
 
-/// A linearization of operations in the order of their starts. `None` says nothing: there may be
-/// one all the same.
+/// Looks for a linearization. `ops` must be sorted by start. `None` is inconclusive.
 pub(crate) fn linearization<M: Model>(model: &M, ops: &[Interval<M::Op>]) -> Option<Vec<u32>> {
     let mut attempt = Attempt {
         model,
@@ -37,13 +37,13 @@ struct Attempt<'a, M: Model> {
     model: &'a M,
     ops: &'a [Interval<M::Op>],
     state: M::State,
-    /// Begun and not placed yet.
+    /// Operations that are invoked but not yet linearized.
     pending: Vec<u32>,
     placed: Vec<u32>,
 }
 
 impl<M: Model> Attempt<'_, M> {
-    /// Places all that finish before then.
+    /// Linearizes all pending operations that complete before `then`.
     fn complete_before(&mut self, then: u32) -> Option<()> {
         let ops = self.ops;
         let finish = |op: &u32| ops[*op as usize].finish;
@@ -82,7 +82,7 @@ impl<M: Model> Attempt<'_, M> {
         }
     }
 
-    /// Places an operation, and the reads that fit then.
+    /// Linearizes `op`, followed by all pending reads that become legal.
     fn place(&mut self, op: u32, after: M::State) {
         self.placed.push(op);
         self.state = after;

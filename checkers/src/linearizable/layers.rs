@@ -1,28 +1,26 @@
-//! Objects that only grow and are read as a whole: what reads show puts the operations into layers.
+//! Linearizability of grow-only objects whose reads return the whole object.
 //!
-//! A read of such an object tells how much of it was there, so each operation stands in a range of
-//! layers, and one comes before another if its last layer is before the first of the other. Real
-//! time gives an order of the same sort: one operation comes before another if it ends before that
-//! begins. Two such orders of intervals fit together unless two operations contradict each other:
-//! of a longer cycle, the two steps by layers `a < b` and `c < d` hold as well as `a < d` or
-//! `c < b`, which makes it shorter (Fishburn, *Intransitive indifference with unequal indifference
-//! intervals*, J. Math. Psychology 1970). So all pairs are looked at, in O(n log n).
+//! The reads divide the object's growth into stages, called *layers*, and confine each operation to
+//! a range of layers. These ranges form an interval order, and so does real time. If the union of
+//! two interval orders has a cycle, it has one of length two: `a < b` and `c < d` imply `a < d` or
+//! `c < b`, which shortens any longer cycle (Fishburn, *Intransitive indifference with unequal
+//! indifference intervals*, J. Math. Psychology 1970). It is therefore enough to check pairs of
+//! operations, which takes O(n log n).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use crate::linearizable::model::Interval;
 
-/// The first and the last layer that an operation can stand in.
+/// The first and last layer in which an operation can take effect.
 pub(crate) type Layers = [u32; 2];
 
-/// After all that somebody saw.
+/// A layer after all observed layers.
 pub(crate) const LAST: u32 = u32::MAX;
 
-/// Two operations of which the first must come before the second, though it began only after that
-/// had ended. Each operation comes with its layers.
+/// Finds `[a, b]` such that the layers put `a` first, but `b` completed before `a` started.
 pub(crate) fn contradiction(ops: &[Interval<Layers>]) -> Option<[u32; 2]> {
-    // By first layer, the last first: of all from there on, which ended first.
+    // Sort by first layer, descending, then compute the earliest completion of each prefix.
     let mut by_first: Vec<(u32, u32, u32)> = (0..)
         .zip(ops)
         .map(|(at, op)| (op.op[0], op.finish, at))
@@ -46,7 +44,7 @@ pub(crate) fn contradiction(ops: &[Interval<Layers>]) -> Option<[u32; 2]> {
     found.map(|(_, pair)| pair)
 }
 
-/// An order of operations that do not contradict each other, by their numbers.
+/// Returns a linearization as indices into `ops`, which must have no [`contradiction`].
 pub(crate) fn order(ops: &[Interval<Layers>]) -> Vec<u32> {
     let sorted = |key: fn(&Interval<Layers>) -> u32| {
         let mut all: Vec<(u32, u32)> = ops.iter().map(key).zip(0..).collect();
@@ -60,7 +58,7 @@ pub(crate) fn order(ops: &[Interval<Layers>]) -> Vec<u32> {
     );
     let mut is_placed = vec![false; ops.len()];
     let (mut begun, mut ended, mut left) = (0, 0, 0);
-    // Those that nothing precedes in time, by their first layer.
+    // Operations whose real-time predecessors are all placed, ordered by first layer.
     let mut ready: BinaryHeap<Reverse<(u32, u32)>> = BinaryHeap::new();
     let mut order = Vec::with_capacity(ops.len());
     while order.len() < ops.len() {
@@ -94,7 +92,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether some order of all keeps time and layers: each in turn that nothing left precedes.
+    /// Reference check: repeatedly removes an operation that is minimal in both orders.
     fn has_order(ops: &[Interval<Layers>]) -> bool {
         let mut left: Vec<&Interval<Layers>> = ops.iter().collect();
         while !left.is_empty() {
@@ -112,8 +110,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn two_contradict_each_other_unless_there_is_an_order(
-            drawn in prop::collection::vec((0..20u32, 0..12u32, 0..6u32, 0..3u32), 0..12),
+        fn finds_either_a_contradiction_or_an_order(
+            generated in prop::collection::vec((0..20u32, 0..12u32, 0..6u32, 0..3u32), 0..12),
         ) {
             let interval = |(at, (start, length, first, more)): (u32, &(u32, u32, u32, u32))| {
                 // No two events are at the same time.
@@ -124,7 +122,7 @@ mod tests {
                     finish: begin + length * 32 + 16,
                 }
             };
-            let ops: Vec<Interval<Layers>> = (0..).zip(&drawn).map(interval).collect();
+            let ops: Vec<Interval<Layers>> = (0..).zip(&generated).map(interval).collect();
             let found = contradiction(&ops);
             prop_assert_eq!(found.is_none(), has_order(&ops));
             let Some([a, b]) = found.map(|pair| pair.map(|at| &ops[at as usize])) else {

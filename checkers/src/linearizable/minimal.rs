@@ -1,29 +1,28 @@
-//! The operations that contradict each other, whatever the others did.
+//! Shrinks a violation to a minimal set of conflicting operations.
 //!
-//! An operation is *released* by taking its deadline away: it may then take effect at any time
-//! after its invocation, or never. Released operations only add orders, so a history that has none
-//! still has none for those that keep their deadline; the smallest such set is what an engineer
-//! needs to see. It is found by [delta debugging](least): chunks are released, halved, and tried
-//! again. Taking whole operations out would not do: a read without its write is always wrong.
+//! Deleting operations would be unsound, because a read without its write is always wrong. Instead,
+//! an operation is *released* from its deadline: it may take effect any time after its invocation,
+//! or never. Releasing only permits more orders. If the history is still not linearizable, the
+//! unreleased operations are to blame. [Delta debugging](least) minimizes that set.
 
 use crate::check::budget::Meter;
 use crate::check::shrink::least;
 use crate::linearizable::model::{Interval, NEVER, by_finish};
 
-/// Operations looked at by all tries to shrink the failures of a history, so that the same one
-/// shrinks alike on any machine.
+/// Total number of operations examined while shrinking a history. Limiting work rather than time
+/// gives the same result on every machine.
 pub(crate) const OPS_TRIED_MAX: usize = 4_000_000;
 
-/// Operations that are impossible with their deadlines alone.
+/// Operations that cannot be linearized even if all others are released.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Core {
-    /// Positions, ascending.
+    /// Operation indices in ascending order.
     pub ops: Vec<u32>,
-    /// Whether none of them can be left out; else there was no budget to find that out.
+    /// False if the budget ran out before the set was shown to be minimal.
     pub is_least: bool,
 }
 
-/// The operations as they were known just before this position of the history.
+/// Truncates the history at position `before`. Pending operations become indefinite.
 pub(crate) fn until<O: Clone>(ops: &[Interval<O>], before: u32) -> Vec<Interval<O>> {
     let begun = ops.iter().take_while(|op| op.start < before);
     begun
@@ -34,22 +33,21 @@ pub(crate) fn until<O: Clone>(ops: &[Interval<O>], before: u32) -> Vec<Interval<
         .collect()
 }
 
-/// What a history can be asked while it shrinks.
 struct Shrink<'a, O, P, I> {
     ops: &'a [Interval<O>],
-    /// Positions of what is left to look at, ascending.
+    /// Indices of the operations that are still relevant, in ascending order.
     left: Vec<u32>,
-    /// Leaves out what cannot make a difference.
+    /// Removes operations that cannot affect the verdict.
     prune: P,
     is_impossible: I,
     meter: &'a Meter<'a>,
-    /// Operations that may still be looked at.
+    /// Remaining budget, in operations examined.
     allowed: usize,
 }
 
-/// The operations needed; `None` where the budget ends before the first answer. `before`: the
-/// completion by which it went wrong. `story`: where to start from, if something is known.
-/// `allowed`: operations to look at in all tries.
+/// Finds a core of the violation that is evident at position `before`. `story` is an optional first
+/// guess, and `allowed` limits the total number of operations examined. Returns `None` if the
+/// budget runs out before any core is found.
 pub(crate) fn core<O: Clone>(
     ops: &[Interval<O>],
     before: u32,
@@ -73,18 +71,18 @@ pub(crate) fn core<O: Clone>(
         op.finish <= before && !op.is_indefinite()
     };
     let all = by_finish(shrink.left.iter().copied().filter(by_then), ops);
-    let told = story.map(|story| {
-        let mut told: Vec<u32> = story.iter().copied().filter(by_then).collect();
-        told.sort_unstable();
-        told.dedup();
-        told
+    let guess = story.map(|story| {
+        let mut guess: Vec<u32> = story.iter().copied().filter(by_then).collect();
+        guess.sort_unstable();
+        guess.dedup();
+        guess
     });
-    // What is known, else the last operations before it went wrong, as few as do.
+    // Try the guess first, then the last 1, 2, 4, … operations before the violation.
     let lasts = std::iter::successors(Some(1usize), |count| Some(count * 2))
         .take_while(|count| *count < 2 * all.len())
         .map(|count| all[all.len().saturating_sub(count)..].to_vec());
     let mut kept = None;
-    for mut first in told.into_iter().chain(lasts) {
+    for mut first in guess.into_iter().chain(lasts) {
         first.sort_unstable();
         if shrink.suffice(&first)? {
             kept = Some(first);
@@ -105,8 +103,8 @@ where
     P: Fn(&mut Vec<Interval<O>>),
     I: Fn(&[Interval<O>]) -> bool,
 {
-    /// Whether it is certain that no order keeps the deadlines of these; `None` at the end of the
-    /// budget.
+    /// Whether the violation provably remains if all operations except `kept` are released. Returns
+    /// `None` if the budget runs out.
     fn suffice(&mut self, kept: &[u32]) -> Option<bool> {
         self.allowed = self.allowed.checked_sub(self.left.len() + 1)?;
         let in_time = self.meter.check_clock().ok();
@@ -128,7 +126,7 @@ where
         if !(self.is_impossible)(&tried) {
             return Some(false);
         }
-        // What made no difference here makes none with fewer deadlines.
+        // Pruned operations stay irrelevant when more operations are released.
         let mut rest = tried.iter().peekable();
         let ops = self.ops;
         self.left.retain(|i| {

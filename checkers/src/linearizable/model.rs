@@ -1,13 +1,13 @@
-//! What an object is, to the general search: states and the steps between them.
+//! Sequential specifications of objects, as state machines.
 //!
-//! # A model of your own
+//! # Writing a custom model
 //!
 //! ```
 //! use faultbench_checkers::check::budget::Budget;
 //! use faultbench_checkers::linearizable::model::{Decision, Interval, Model};
 //! use faultbench_checkers::linearizable::search::Search;
 //!
-//! /// A light with a switch that tells whether the light is on now.
+//! /// A light whose toggle operation returns the new state.
 //! struct Light;
 //!
 //! impl Model for Light {
@@ -18,8 +18,8 @@
 //!         false
 //!     }
 //!
-//!     fn step(&self, on: &bool, told: &bool) -> Option<bool> {
-//!         (*told != *on).then_some(*told)
+//!     fn step(&self, on: &bool, result: &bool) -> Option<bool> {
+//!         (*result != *on).then_some(*result)
 //!     }
 //! }
 //!
@@ -31,50 +31,52 @@
 //! assert!(matches!(decide(&[op(false, 1, 2), op(true, 3, 4)]), Ok(Decision::Impossible(_))));
 //! ```
 //!
-//! An object whose steps lead to one of several states is a [`Nondeterministic`](super::powerset)
-//! model. To check recorded histories with it, give it a
+//! If an operation can lead to several states, implement [`Nondeterministic`](super::powerset)
+//! instead. To check recorded histories, also implement
 //! [`Vocabulary`](super::vocabulary::Vocabulary).
 
 use std::hash::Hash;
 
-/// A sequential object. Its operations carry their results, so that a step either explains one or
-/// is impossible.
+/// A sequential specification. Operations include their results, so each operation is either legal
+/// or illegal in a given state.
 pub trait Model {
     type State: Clone + Eq + Hash;
-    /// A call with its result. Two equal operations must be interchangeable: the search takes
-    /// pending equal operations in the order of their deadlines.
+    /// A call and its result. Equal operations must be interchangeable, because the search only
+    /// tries them in completion order.
     type Op: Clone + Eq + Hash;
 
-    /// The bytes that a state holds beside its own size, where states are lists or texts. Steps
-    /// between such states cost more than to remember them.
+    /// Measures the heap memory of a state, in bytes. Set this for large states such as lists or
+    /// strings; the checker then caches transitions.
     const HEAP: Option<fn(&Self::State) -> usize> = None;
 
     fn init(&self) -> Self::State;
 
-    /// The state after `op` in `state`, or `None` where `op` cannot have had its result there.
+    /// Returns the state after `op`, or `None` if its result is impossible in `state`.
     fn step(&self, state: &Self::State, op: &Self::Op) -> Option<Self::State>;
 
-    /// Whether `op` never changes any state. Such an operation is placed as soon as it fits.
+    /// Whether `op` never changes the state. Such an operation is linearized as soon as it is
+    /// legal.
     fn reads_only(&self, _op: &Self::Op) -> bool {
         false
     }
 
-    /// Whether `op` is possible in every state and leads to the same one from all of them: a blind
-    /// write. What it follows directly is then as if it had never been.
+    /// Whether `op` is a blind write: it is legal in every state and always leads to the same
+    /// state.
     fn overwrites(&self, _op: &Self::Op) -> bool {
         false
     }
 
-    /// Memory the model itself holds by now, beside the states the search holds.
+    /// Memory used by the model itself, excluding states held by the search.
     fn bytes(&self) -> u64 {
         0
     }
 }
 
-/// The finish of an operation that may take effect at any time after its start, or never.
+/// The `finish` of an *indefinite* operation, one with an unknown outcome. It may take effect at
+/// any time after its start, or never.
 pub const NEVER: u32 = u32::MAX;
 
-/// An operation between two events of a history, numbered by their order: no two are equal.
+/// An operation and the positions of its events in the history. All positions are distinct.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Interval<O> {
     pub op: O,
@@ -85,7 +87,7 @@ pub struct Interval<O> {
 }
 
 impl<O> Interval<O> {
-    /// Something else at the same time.
+    /// Returns the same interval with a different operation.
     pub(crate) fn with<P>(&self, op: P) -> Interval<P> {
         Interval {
             op,
@@ -99,24 +101,25 @@ impl<O> Interval<O> {
     }
 }
 
-/// Some operations in the order in which they finish.
+/// Sorts operation indices by completion.
 pub(crate) fn by_finish<O>(some: impl Iterator<Item = u32>, ops: &[Interval<O>]) -> Vec<u32> {
     let finished = some.map(|op| (ops[op as usize].finish, op));
     let mut finished: Vec<(u32, u32)> = finished.collect();
-    // Pairs of numbers are sorted by the same code whatever the operations are.
+    // Sorting plain pairs avoids instantiating the sort for every `O`.
     finished.sort_unstable();
     finished.into_iter().map(|(_, op)| op).collect()
 }
 
-/// The answer of a decision procedure about one object.
+/// The verdict for one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision<E> {
     Linearizable,
-    /// Not linearizable, with what shows it.
+    /// Not linearizable, with the evidence.
     Impossible(E),
 }
 
-/// Whether the order explains every definite operation: by the model, in real time, each once.
+/// Whether `order` is a linearization: it is legal in the model, respects real time and contains
+/// every definite operation exactly once.
 pub fn replays<M: Model>(model: &M, ops: &[Interval<M::Op>], order: &[u32]) -> bool {
     let mut state = model.init();
     let mut latest_start = 0;

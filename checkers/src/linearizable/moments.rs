@@ -1,19 +1,19 @@
-//! When the events of a history were, in a few bytes each: most files number them without gaps, and
-//! some have no times at all.
+//! Compact storage for event indices and timestamps. Most histories have consecutive indices, and
+//! some have no timestamps.
 
 use crate::Op;
 use crate::check::words::Moment;
 
-/// Stands for a missing time, to keep the column narrow.
+/// A sentinel, which takes half the space of an `Option<i64>`.
 const TIME_MISSING: i64 = i64::MIN;
 
-/// The moments of events by their positions, from 0.
+/// The index and time of each event, by zero-based position.
 #[derive(Default)]
 pub(crate) struct Moments {
     len: usize,
-    /// Positions whose index does not follow the one before, with that index.
+    /// The `(position, index)` at which each run of consecutive indices starts.
     jumps: Vec<(usize, u64)>,
-    /// Empty until an event has one.
+    /// Empty until an event has a timestamp.
     times: Vec<i64>,
 }
 
@@ -45,7 +45,7 @@ impl Moments {
     }
 }
 
-/// The index of an event, by an earlier one that it follows without a gap.
+/// The index at position `at` of a run that starts with `index` at position `from`.
 fn index_at(from: usize, index: u64, at: usize) -> u64 {
     index.wrapping_add((at - from) as u64)
 }
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn indices_and_times_come_back() {
+    fn indices_and_times_round_trip() {
         let events = [
             (3, None),
             (4, None),

@@ -1,10 +1,10 @@
-//! Any kind of object as one type: its states and operations are numbers.
+//! A type-erased model whose states and operations are interned as integers.
 //!
-//! A search is long to compile, and has to tell the states it meets from each other anyway. So
-//! there is one search for all kinds of objects, and one way to explain what it found.
+//! The search is slow to compile and needs state ids anyway. Erasing the type lets all models share
+//! one instance of the search and of the explanation code.
 //!
-//! Where states are large each step is computed once. Knossos does so before its search, for all
-//! steps there are; most are never taken.
+//! Transitions between large states are cached on first use. Knossos precomputes all transitions,
+//! but most are never taken.
 
 use std::cell::RefCell;
 use std::hash::Hash;
@@ -16,24 +16,22 @@ use crate::linearizable::model::{Interval, Model};
 use crate::linearizable::search::memory::{list_bytes, table_bytes};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 
-/// The number of an operation; equal ones have the same.
+/// Equal operations share an id.
 pub(crate) type OpId = u32;
 
-/// The number of a state.
 pub(crate) type StateId = u32;
 
-/// The state before the history.
 const INIT: StateId = 0;
 
-/// The object of a key, and what its calls did.
+/// A model and its interned operations.
 pub(crate) struct Numbered<'a> {
     object: Box<dyn Object + 'a>,
-    /// By operation, whether it never changes the state, and whether it is a blind write.
+    /// Indexed by [`OpId`], as is `overwrites`.
     reads_only: Vec<bool>,
     overwrites: Vec<bool>,
 }
 
-/// What a [`Vocabulary`] knows of operations and states by their numbers.
+/// A dyn-compatible view of a [`Vocabulary`] that works on ids.
 trait Object {
     fn step(&self, state: StateId, op: OpId) -> Option<StateId>;
 
@@ -57,18 +55,18 @@ struct Numbers<'a, V: Vocabulary> {
     table: RefCell<Table<<V::Model as Model>::State>>,
 }
 
-/// What was met of an object.
+/// The states seen so far.
 struct Table<S> {
     states: Vec<S>,
     numbers: FxHashMap<S, StateId>,
-    /// Steps taken, where they are remembered.
+    /// Cached transitions. Only used for large states.
     steps: FxHashMap<(StateId, OpId), Option<StateId>>,
-    /// Bytes that states hold beside their size.
+    /// Heap memory of the states, in bytes.
     heap: usize,
 }
 
 impl<'a> Numbered<'a> {
-    /// Gives numbers to the operations of an object.
+    /// Interns the operations of an object.
     pub fn of<V: Vocabulary>(
         vocabulary: &'a V,
         ops: impl Iterator<Item = Interval<V::Op>>,
@@ -103,21 +101,17 @@ impl<'a> Numbered<'a> {
         (numbered, ops)
     }
 
-    /// The state in words.
     pub fn describe_state(&self, state: StateId) -> String {
         self.object.describe_state(state)
     }
 
-    /// Leaves out what need not take effect and cannot make a difference.
+    /// Removes indefinite operations that cannot affect the verdict.
     pub fn prune(&self, ops: &mut Vec<Interval<OpId>>) {
         ops.retain(|op| !(op.is_indefinite() && self.reads_only(&op.op)));
         self.object.prune(ops);
     }
 
-    /// Decides without a search: see [`Vocabulary::decide`].
-    ///
-    /// # Errors
-    /// The limit that was reached.
+    /// See [`Vocabulary::decide`].
     pub fn decide(
         &self,
         ops: &[Interval<OpId>],

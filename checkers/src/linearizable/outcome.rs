@@ -1,4 +1,4 @@
-//! What was decided of a key, and what showed it.
+//! The verdict for one key and its evidence.
 
 use serde_json::Value as Json;
 
@@ -7,44 +7,43 @@ use crate::linearizable::numbered::{Numbered, StateId};
 use crate::linearizable::search::Furthest;
 use crate::linearizable::vocabulary::Contradiction;
 
-/// The answer about one key.
 pub(crate) struct Outcome {
     pub key: u32,
     pub method: &'static str,
     pub verdict: Verdict,
-    /// Configurations a search visited.
+    /// The number of configurations searched.
     pub visited: usize,
 }
 
 pub(crate) enum Verdict {
-    /// With an order, if one was asked for and came with the decision.
+    /// Holds a linearization if one was requested and the method produces one.
     Valid(Option<Vec<u32>>),
     Invalid(Cause),
     Unknown(Unfinished),
 }
 
-/// How far a decision came that was not made.
+/// The progress of a check that ran out of budget.
 pub(crate) struct Unfinished {
     pub exhausted: Exhausted,
-    /// What was too much, in words.
+    /// A human-readable explanation.
     pub reason: String,
-    /// The same and more, for programs.
+    /// Machine-readable details.
     pub details: Json,
 }
 
-/// What showed it, and by which method.
+/// The name of the method that found a violation, and its evidence.
 pub(crate) enum Cause {
     Contradiction(&'static str, Contradiction),
     Stuck(&'static str, Stuck),
 }
 
-/// Where a search found no way on.
+/// The furthest point that a failed search reached.
 pub(crate) struct Stuck {
-    /// The operation that cannot be placed.
+    /// The operation that cannot be linearized.
     pub op: u32,
-    /// The states possible just before it, in words.
+    /// Descriptions of the states possible just before `op`.
     pub states: Vec<String>,
-    /// The longest linearization of what came before it.
+    /// The longest linearization found before `op`.
     pub prefix: Vec<u32>,
 }
 
@@ -60,7 +59,7 @@ impl Stuck {
 }
 
 impl Cause {
-    /// The operation it is about.
+    /// The offending operation.
     pub fn about(&self) -> u32 {
         match self {
             Cause::Contradiction(_, found) => found.about,
@@ -68,7 +67,6 @@ impl Cause {
         }
     }
 
-    /// The name of the method.
     pub fn method(&self) -> &'static str {
         match self {
             Cause::Contradiction(method, _) | Cause::Stuck(method, _) => method,

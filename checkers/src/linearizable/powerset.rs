@@ -1,32 +1,31 @@
-//! Objects whose steps are not determined: an operation may lead to one of several states.
+//! Nondeterministic models, in which an operation may lead to one of several states.
 //!
-//! The usual subset construction: a state of [`Powerset`] is the set of states the object may be
-//! in, which makes it deterministic, so that one search serves both (Athalye's Porcupine does
-//! likewise).
+//! [`Powerset`] makes such a model deterministic by the subset construction, so the ordinary search
+//! applies. Athalye's Porcupine does the same.
 
 use std::collections::BTreeSet;
 use std::hash::Hash;
 
 use crate::linearizable::model::Model;
 
-/// A sequential object that may choose.
+/// A nondeterministic sequential specification.
 pub trait Nondeterministic {
     type State: Clone + Ord + Hash;
-    /// As [`Model::Op`].
+    /// See [`Model::Op`].
     type Op: Clone + Eq + Hash;
 
-    /// The bytes that a state holds beside its own size.
+    /// The heap memory of a state, in bytes.
     fn heap(_state: &Self::State) -> usize {
         0
     }
 
     fn init(&self) -> Self::State;
 
-    /// Every state that `op` may lead to from `state`; none where it cannot have had its result.
+    /// Returns all states that `op` may lead to. Empty if its result is impossible in `state`.
     fn steps(&self, state: &Self::State, op: &Self::Op) -> Vec<Self::State>;
 }
 
-/// The deterministic model of a non-deterministic one.
+/// A deterministic model whose state is the set of possible states of `N`.
 #[derive(Debug, Clone, Copy)]
 pub struct Powerset<N>(pub N);
 

@@ -1,21 +1,17 @@
-//! The search for an order that keeps that of each process, and no other: sequential consistency
-//! (Lamport, *How to make a multiprocessor computer that correctly executes multiprocess programs*,
-//! IEEE Trans. Computers, 1979).
+//! Searches for a sequentially consistent order (Lamport, *How to make a multiprocessor computer
+//! that correctly executes multiprocess programs*, IEEE Trans. Computers, 1979).
 //!
-//! Not a local property: objects that are sequentially consistent each need not be so together, so
-//! operations of many keys are searched at once. To decide it is NP-complete even for registers
-//! whose every value is written once (Gibbons & Korach 1997, §3). The search goes from a
-//! configuration, how far each process is and the state of each key, to the next by placing an
-//! operation whose process is at it; configurations met are not searched again. Sound prunings:
-//! - an operation that only reads is placed as soon as it fits;
-//! - where all that is left to do with a key is for one process to do, it is done at once;
-//! - an indefinite operation is tried only if something can come next that needs its effect, and of
-//!   equal ones only one.
+//! Sequential consistency is not compositional, so all keys are searched together. The problem is
+//! NP-complete even for registers with unique values (Gibbons & Korach 1997, §3). A configuration
+//! consists of the progress of each process and the state of each key. Each step places the next
+//! operation of one process, and visited configurations are skipped. The pruning rules are sound:
+//! - A read is placed as soon as it is legal.
+//! - If only one process has operations left on a key, they are placed immediately.
+//! - An indefinite operation is tried only if a possible successor needs its effect. Among equal
+//!   indefinite operations, only one is tried.
 //!
-//! What ended first is tried first, so that a history that is nearly linearizable needs few steps.
-//!
-//! Where the writes of each key are known to be linearizable, the order also keeps those in real
-//! time: one waits for all that had taken effect when it began.
+//! Operations are tried in completion order, so nearly linearizable histories need few steps. If
+//! the writes of each key are known to be linearizable, they must also follow real-time order.
 
 use std::collections::BTreeSet;
 
@@ -26,35 +22,33 @@ use crate::linearizable::model::{Decision, Interval, Model, NEVER, by_finish};
 use crate::linearizable::search::memory::{Memory, list_bytes, table_bytes};
 use crate::linearizable::search::{Furthest, STATE_KEYS, STATES_MAX, zobrist};
 
-/// An operation of some process on some key.
+/// An operation with its zero-based key and process ids.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct OfProcess<O> {
-    /// The number of its key, from 0.
     pub key: u32,
-    /// The number of its process, from 0.
     pub process: u32,
     pub op: O,
 }
 
 type Ops<'a, O> = &'a [Interval<OfProcess<O>>];
 
-/// A search of operations of several keys.
 pub(crate) struct ProcessOrder<'a, M: Model> {
     model: &'a M,
     ops: Ops<'a, M::Op>,
     /// The definite operations of each process.
     lines: Vec<Vec<u32>>,
-    /// How many of each line are placed.
+    /// The number of placed operations of each process.
     at: Vec<usize>,
     open: Vec<Open>,
     states: Vec<M::State>,
-    /// For each operation who is to do it on its key: a process, or itself if it is indefinite.
+    /// The *actor* of each operation. Each (key, process) pair is an actor, and so is each
+    /// indefinite operation.
     actor_of: Vec<u32>,
-    /// How much each of these has left to do.
+    /// The number of unplaced operations of each actor.
     left: Vec<u32>,
-    /// How many of them have something left to do with each key.
+    /// For each key, the number of actors with unplaced operations.
     actors: Vec<u32>,
-    /// Ids of states met, for hashing.
+    /// Interned states, for hashing.
     state_ids: FxHashMap<M::State, u32>,
     memory: Memory,
     hash: u128,
@@ -62,34 +56,34 @@ pub(crate) struct ProcessOrder<'a, M: Model> {
     frames: Vec<Frame>,
     choices: Vec<u32>,
     longest: Vec<u32>,
-    /// How much of `longest` is in `placed` still.
+    /// Length of the common prefix of `longest` and `placed`.
     shared: usize,
     stuck: u32,
     stuck_states: Vec<M::State>,
-    in_time: Option<InTime>,
+    in_time: Option<RealTimeWrites>,
 }
 
-/// The writes of each key, which real time orders.
-struct InTime {
-    /// By operation: when it had certainly taken effect.
+/// Real-time constraints on the writes of each key.
+struct RealTimeWrites {
+    /// The position by which each operation must have taken effect.
     taken: Vec<u32>,
-    /// By key: those that are not placed, with that.
+    /// The unplaced writes of each key, as `(taken, operation)`.
     left: Vec<BTreeSet<(u32, u32)>>,
 }
 
-/// An indefinite operation; it does not hold its process up.
+/// An indefinite operation. It does not block later operations of its process.
 struct Open {
     op: u32,
-    /// Definite operations of its process before it.
+    /// The number of earlier definite operations in the same process.
     after: usize,
     placed: bool,
 }
 
 struct Placed<S> {
     op: u32,
-    /// The state of its key before it.
+    /// The key's previous state.
     before: S,
-    /// Its place among the open operations, if it is one.
+    /// Index into `ProcessOrder::open`, if the operation is indefinite.
     open: Option<u32>,
 }
 
@@ -100,7 +94,7 @@ struct Frame {
 }
 
 impl<'a, M: Model> ProcessOrder<'a, M> {
-    /// `ops` in the order of their starts; keys and processes are numbered without gaps.
+    /// `ops` must be sorted by start. Key and process ids must have no gaps.
     pub fn new(model: &'a M, ops: Ops<'a, M::Op>) -> ProcessOrder<'a, M> {
         let count = |number: fn(&OfProcess<M::Op>) -> u32| {
             ops.iter()
@@ -160,8 +154,8 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         search
     }
 
-    /// Keeps the writes of each key in real time. `taken` says when each operation had certainly
-    /// taken effect.
+    /// Requires the writes of each key to follow real-time order. `taken` has the position by which
+    /// each operation must have taken effect.
     pub fn with_writes_in_time(mut self, taken: Vec<u32>) -> Self {
         let mut left = vec![BTreeSet::new(); self.states.len()];
         for (i, op) in (0u32..).zip(self.ops) {
@@ -169,11 +163,11 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
                 left[op.op.key as usize].insert((taken[i as usize], i));
             }
         }
-        self.in_time = Some(InTime { taken, left });
+        self.in_time = Some(RealTimeWrites { taken, left });
         self
     }
 
-    /// Whether another write of its key had taken effect when this began, and is not placed.
+    /// Whether `op` is a write that is blocked by an unplaced, earlier write to the same key.
     fn waits(&self, op: u32) -> bool {
         let Some(in_time) = &self.in_time else {
             return false;
@@ -183,7 +177,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         first.is_some_and(is_late) && !self.model.reads_only(&self.call(op).op)
     }
 
-    /// Whether a write that comes next waits for this one.
+    /// Whether `op` blocks the next write of some process.
     fn is_waited_for(&self, op: u32) -> bool {
         let Some(in_time) = &self.in_time else {
             return false;
@@ -195,17 +189,14 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         heads.any(|head| self.waits(head) && taken < self.ops[head as usize].start)
     }
 
-    /// Searches until an order is found, none can be, or the budget ends.
-    ///
-    /// # Errors
-    /// The limit that was reached; [`ProcessOrder::furthest`] then tells what was found by then.
+    /// Runs the search. If the budget runs out, [`ProcessOrder::furthest`] reports the progress.
     pub fn run(
         &mut self,
         meter: &mut Meter<'_>,
     ) -> Result<Decision<Furthest<M::State>>, Exhausted> {
         loop {
             meter.step(self.bytes())?;
-            let is_open = self.place_what_is_safe();
+            let is_open = self.place_without_branching();
             if self.heads().next().is_none() {
                 return Ok(Decision::Linearizable);
             }
@@ -227,8 +218,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         }
     }
 
-    /// The longest order found, the states of the key of the operation that could not follow it,
-    /// and that operation.
+    /// Returns the longest order found, the operation that got stuck, and its key's states.
     pub fn furthest(&self) -> Furthest<M::State> {
         Furthest {
             stuck: self.stuck as usize,
@@ -242,7 +232,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self.placed.iter().map(|placed| placed.op).collect()
     }
 
-    /// Configurations visited.
+    /// The number of configurations visited.
     pub fn visited(&self) -> usize {
         self.memory.len()
     }
@@ -274,9 +264,9 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self.model.step(&self.states[call.key as usize], &call.op)
     }
 
-    /// Places what can wait for nothing: reads that fit, and operations on a key that only their
-    /// process has still to do with. False if one of the latter does not fit: it never will.
-    fn place_what_is_safe(&mut self) -> bool {
+    /// Places legal reads, and operations on keys that have only one actor left. Returns false if
+    /// an operation on such a key is illegal, because nothing else can change that key.
+    fn place_without_branching(&mut self) -> bool {
         let mut line = 0;
         let mut since = 0;
         while since < self.lines.len() {
@@ -317,7 +307,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self.placed.push(Placed { op, before, open });
     }
 
-    /// The hash goes from one state of the key to the present one.
+    /// Updates the hash after the key's state changed from `before`.
     fn rehash(&mut self, key: u32, before: &M::State) {
         for state in [before.clone(), self.states[key as usize].clone()] {
             let next = self.state_ids.len() as u32;
@@ -373,7 +363,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         }
     }
 
-    /// Lists what may be placed next, what ended first before the others.
+    /// Lists the operations that may be placed next, in completion order.
     fn list_choices(&mut self) {
         let possible = self
             .heads()
@@ -396,7 +386,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         is_begun && !open.placed && !self.waits(open.op)
     }
 
-    /// Whether something that can come next on the key does otherwise after this open operation.
+    /// Whether this indefinite operation enables or affects a possible next operation on its key.
     fn is_needed(&self, open: usize) -> bool {
         let op = self.open[open].op;
         if self.is_waited_for(op) {
@@ -420,8 +410,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         })
     }
 
-    /// Goes to the next untried choice, back up the search where one is exhausted; false at its
-    /// end.
+    /// Takes the next untried choice, backtracking as needed. Returns false if none is left.
     fn take_next_choice(&mut self) -> bool {
         while let Some(frame) = self.frames.last_mut() {
             let placed = frame.placed;
@@ -446,9 +435,8 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
     }
 }
 
-/// Whether the order explains every definite operation: by the model on each key, in the order of
-/// each process, each once; and whether it has the writes of each key in time, if it is told when
-/// they had taken effect.
+/// Whether `order` is legal on each key, respects process order and contains every definite
+/// operation exactly once. With `taken`, the writes of each key must also respect real time.
 pub(crate) fn replays_in_process_order<M: Model>(
     model: &M,
     ops: Ops<'_, M::Op>,
@@ -456,9 +444,9 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // The last start of each process: nothing definite that started before may follow.
+    // The latest start in each process. No earlier definite operation may follow it.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
-    // When the last of each key's writes began.
+    // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();
     let mut placed = vec![false; ops.len()];
     for &i in order {

@@ -1,4 +1,4 @@
-//! Calls that their clients called failed, though an effect of theirs shows.
+//! Finds calls that were reported as failed but evidently took effect.
 
 use crate::check::budget::Meter;
 use crate::check::shrink::least;
@@ -8,12 +8,11 @@ use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::numbered::OpId;
 use crate::linearizable::trial::has_order;
 
-/// Steps of each search. An order is soon found if there is one: all but one operation may wait.
+/// Step limit per search. Only one operation has a deadline, so an order is found quickly.
 const STEPS_MAX: u64 = 1000;
 
-/// The refused calls of a key that explain, had they taken effect, an operation that is impossible
-/// whatever the others did: as few as do. Empty if none do, or if the budget ends before that is
-/// known.
+/// Finds a minimal set of failed calls that would explain the otherwise impossible operation
+/// `about`. Returns an empty list if there is no such set or the budget runs out.
 pub(crate) fn behind(found: &Operations<'_>, about: u32, meter: &Meter<'_>) -> Vec<u32> {
     let about = found.ops[about as usize];
     let mut refused = found.refused.clone();
@@ -24,7 +23,7 @@ pub(crate) fn behind(found: &Operations<'_>, about: u32, meter: &Meter<'_>) -> V
     for op in others.iter_mut().filter(|op| op.start != about.start) {
         op.finish = NEVER;
     }
-    // All of them together, less what cannot make a difference.
+    // Merges both lists and prunes irrelevant operations.
     let with = |others: &[Interval<OpId>], refused: &[(u32, Interval<OpId>)]| {
         let refused = refused.iter().map(|(_, op)| op);
         let all = others.iter().chain(refused).copied();

@@ -1,23 +1,23 @@
-//! The general decision: a depth-first search for a linearization.
+//! A depth-first search for a linearization, for any model.
 //!
-//! After Wing & Gong, *Testing and verifying concurrent objects* (1993), with the memory of visited
-//! configurations of Lowe, *Testing for linearizability* (2017), and the linked list of events of
-//! Horn & Kroening, *Faster linearizability checking via P-compositionality* (2015).
+//! Based on Wing & Gong, *Testing and verifying concurrent objects* (1993). It adds memoization
+//! from Lowe, *Testing for linearizability* (2017), and the linked event list from Horn & Kroening,
+//! *Faster linearizability checking via P-compositionality* (2015).
 //!
-//! A configuration is the set of operations placed so far and the state they lead to. From it, any
-//! operation that was invoked before the first completion still to be explained may be placed next.
-//! Sound prunings keep the choices few:
-//! - an operation that only reads is placed as soon as it fits;
-//! - a blind write need not be placed where nothing sees it. It may go directly before a later
-//!   blind write, if it had begun by then, and leave no trace: it is *absorbed*. So it is placed
-//!   where something can act on its value, or else when it must finish, unless absorbed by then;
-//! - of equal pending operations only the one that must finish first is tried;
-//! - an indefinite operation is tried only if something can come next that needs its effect: placed
-//!   before anything else, it could as well be left out.
+//! A configuration is the set of *placed* (linearized) operations and the resulting state. Any
+//! operation invoked before the earliest unplaced completion may be placed next. The pruning rules
+//! are sound:
+//! - A read is placed as soon as it is legal.
+//! - A pending blind write can be *absorbed*: it goes just before another blind write, where it has
+//!   no visible effect. A blind write is therefore only tried when another operation can observe
+//!   it, or at its completion.
+//! - Among equal pending operations, only the first to complete is tried.
+//! - An indefinite operation is tried only if a possible successor needs its effect.
 //!
-//! A configuration is remembered by a 128-bit Zobrist hash (Zobrist, 1970) of its set, its state
-//! and what can be absorbed, and not searched again, nor with more indefinite operations used. With
-//! `n` configurations, two collide with probability below n²/2¹²⁹.
+//! Visited configurations are stored as 128-bit Zobrist hashes (Zobrist, 1970) of the placed set,
+//! the state and the absorbable writes. The search also skips a configuration that differs from a
+//! visited one only by using more indefinite operations. With `n` configurations, the probability
+//! of a collision is below n²/2¹²⁹.
 
 mod choices;
 pub(crate) mod memory;
@@ -29,19 +29,18 @@ use crate::linearizable::events::{EventList, Node};
 use crate::linearizable::model::{Decision, Interval, Model};
 use memory::{Memory, list_bytes, table_bytes};
 
-/// How far a search came.
+/// The furthest point that a search reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Furthest<S> {
-    /// The definite operation before whose completion every attempt ended: positions into the
-    /// searched operations.
+    /// Index of the operation whose completion the search could not get past.
     pub stuck: usize,
-    /// States possible just before it, at most [`STATES_MAX`], in the order they were met.
+    /// Up to [`STATES_MAX`] states possible just before `stuck`, in discovery order.
     pub states: Vec<S>,
-    /// The longest linearization of what came before it.
+    /// The longest linearization found before `stuck`.
     pub prefix: Vec<u32>,
 }
 
-/// States listed in a [`Furthest`].
+/// Maximum number of states in a [`Furthest`].
 pub const STATES_MAX: usize = 16;
 
 /// A search of one object's operations.
@@ -49,29 +48,29 @@ pub struct Search<'a, M: Model> {
     model: &'a M,
     ops: &'a [Interval<M::Op>],
     events: EventList,
-    /// For each operation the number of its class of equals.
+    /// The class of each operation. Equal operations share a class.
     class_of: Vec<u32>,
-    /// For each class its place in `indefinite`, [`NONE`] without indefinite operations.
+    /// Each class's index in `indefinite`, or [`NONE`] if it has no indefinite operations.
     supply_of: Vec<u32>,
     indefinite: Vec<Supply>,
-    /// Ids of states met, for hashing.
+    /// Interned states, for hashing.
     state_ids: FxHashMap<M::State, u32>,
     memory: Memory,
     placed: Vec<Placed>,
     hash: u128,
-    /// Blind writes that start before this position can be absorbed by the last one placed.
+    /// The last placed blind write can absorb blind writes that start before this position.
     absorbs_before: u32,
     frames: Vec<Frame<M::State>>,
     choices: Vec<Placed>,
-    /// Per class: the node count at which it was last listed, and where in `choices`.
+    /// For each class, the search node that last listed it and its index in `choices`.
     listed: Vec<(u64, u32)>,
     nodes: u64,
-    /// The first return that no attempt got past, and when it is.
+    /// The operation whose completion, at `stuck_at`, the search has not got past.
     stuck: u32,
     stuck_at: u32,
     stuck_states: Vec<M::State>,
     longest: Vec<Placed>,
-    /// How much of `longest` is in `placed` still.
+    /// Length of the common prefix of `longest` and `placed`.
     shared: usize,
 }
 
@@ -79,11 +78,11 @@ pub struct Search<'a, M: Model> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Placed {
     pub op: u32,
-    /// It goes directly before the last blind write before it, and changes nothing here.
+    /// The operation belongs just before the previous blind write and has no effect here.
     pub absorbed: bool,
 }
 
-/// Equal indefinite operations in the order of their invocations, and how many are placed.
+/// Equal indefinite operations in invocation order. The first `used` are placed.
 struct Supply {
     ops: Vec<u32>,
     used: usize,
@@ -92,7 +91,7 @@ struct Supply {
 struct Frame<S> {
     state: S,
     absorbs_before: u32,
-    /// When the first return is.
+    /// Position of the earliest unplaced completion.
     deadline: u32,
     placed: usize,
     choices: usize,
@@ -100,7 +99,7 @@ struct Frame<S> {
 }
 
 impl<'a, M: Model> Search<'a, M> {
-    /// `ops` in the order of their starts.
+    /// `ops` must be sorted by start.
     pub fn new(model: &'a M, ops: &'a [Interval<M::Op>]) -> Search<'a, M> {
         debug_assert!(ops.is_sorted_by_key(|op| op.start));
         let mut classes: FxHashMap<&M::Op, u32> = FxHashMap::default();
@@ -150,10 +149,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Searches until a linearization is found, none can be, or the budget ends.
-    ///
-    /// # Errors
-    /// The limit that was reached; [`Search::furthest`] then tells what was found by then.
+    /// Runs the search. If the budget runs out, [`Search::furthest`] reports the progress.
     pub fn run(
         &mut self,
         meter: &mut Meter<'_>,
@@ -185,7 +181,6 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// How far the search has come.
     pub fn furthest(&self) -> Furthest<M::State> {
         let prefix = in_order(self.model, self.ops, &self.longest);
         let mut done = vec![false; self.ops.len()];
@@ -215,17 +210,17 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// The operations in the order of the linearization found.
+    /// Returns the linearization found, as operation indices.
     pub fn linearization(&self) -> Vec<u32> {
         in_order(self.model, self.ops, &self.placed)
     }
 
-    /// Configurations visited.
+    /// The number of configurations visited.
     pub fn visited(&self) -> usize {
         self.memory.len()
     }
 
-    /// Memory held once the next configuration is in it.
+    /// Memory use after adding one more configuration.
     fn bytes(&self) -> u64 {
         let per_op = EventList::BYTES_PER_OP + 3 * size_of::<u32>();
         let ids = &self.state_ids;
@@ -239,7 +234,7 @@ impl<'a, M: Model> Search<'a, M> {
         held as u64 + self.model.bytes()
     }
 
-    /// Places every pending operation that only reads and fits the state.
+    /// Places every pending read that is legal in `state`.
     fn place_reads(&mut self, state: &M::State) {
         let mut cursor = self.events.first();
         while let Some(node) = cursor {
@@ -262,7 +257,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Adds the configuration to those visited; false if it was there.
+    /// Marks the configuration as visited. Returns false if it already was.
     fn remember(&mut self, state: &M::State) -> bool {
         let next = self.state_ids.len() as u32;
         let id = match self.state_ids.get(state) {
@@ -277,8 +272,8 @@ impl<'a, M: Model> Search<'a, M> {
         self.memory.insert(key, used)
     }
 
-    /// The pending operation that starts last of those that can be absorbed: all such that start
-    /// before it can be, too.
+    /// The absorbable write that starts last. It identifies the whole absorbable set, because all
+    /// earlier pending blind writes are absorbable too.
     fn last_absorbable(&self) -> Option<u32> {
         let mut last = None;
         let mut cursor = self.events.first();
@@ -318,7 +313,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Goes to the next untried choice, back up the search where one is exhausted.
+    /// Takes the next untried choice, backtracking as needed, and returns the new state.
     fn next_choice(&mut self) -> Option<M::State> {
         loop {
             let frame = self.frames.last_mut()?;
@@ -354,7 +349,7 @@ impl<'a, M: Model> Search<'a, M> {
         self.rehash(step.op);
     }
 
-    /// Adds an operation to the hash of those placed, or takes it out.
+    /// Toggles `op` in the hash of the placed set.
     fn rehash(&mut self, op: u32) {
         if !(self.memory.counts_kinds() && self.ops[op as usize].is_indefinite()) {
             self.hash ^= zobrist(u64::from(op));
@@ -386,14 +381,14 @@ impl<'a, M: Model> Search<'a, M> {
     }
 }
 
-/// The operations of some steps, with what was absorbed where it belongs.
+/// Converts steps to a linearization, moving each absorbed write before the write that hides it.
 pub(crate) fn in_order<M: Model>(
     model: &M,
     ops: &[Interval<M::Op>],
     placed: &[Placed],
 ) -> Vec<u32> {
     let mut order = Vec::with_capacity(placed.len());
-    // The last blind write and what follows it, until all it absorbs is known.
+    // Holds back the last blind write and its successors, since it may absorb more writes.
     let mut tail = Vec::new();
     for step in placed {
         if step.absorbed {
@@ -409,13 +404,12 @@ pub(crate) fn in_order<M: Model>(
     order
 }
 
-/// No place in a list.
 const NONE: u32 = u32::MAX;
 
-/// Tells the keys of states from those of operations.
+/// Tag bit for the Zobrist keys of states.
 pub(super) const STATE_KEYS: u64 = 1 << 63;
 
-/// Tells the keys of what can be absorbed from the others.
+/// Tag bit for the Zobrist keys of absorbable writes.
 const ABSORBABLE_KEYS: u64 = 1 << 62;
 
 /// A fixed random 128-bit number for `key`: two rounds of SplitMix64 (Steele, Lea & Flood, 2014).

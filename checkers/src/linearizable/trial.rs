@@ -1,11 +1,11 @@
-//! Whether a few operations have an order, asked again and again while a history is made smaller.
+//! A bounded linearizability check, used while shrinking.
 
 use crate::check::budget::Meter;
 use crate::linearizable::model::{Decision, Interval};
 use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::search::Search;
 
-/// Whether the operations have an order; `None` if so many steps do not tell.
+/// Whether the operations are linearizable, or `None` if `steps` is not enough to decide.
 pub(crate) fn has_order(
     object: &Numbered,
     ops: &[Interval<OpId>],

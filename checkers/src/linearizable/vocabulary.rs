@@ -1,4 +1,4 @@
-//! How histories write the operations of an object: the bridge from events to a [`Model`].
+//! Translates history events into the operations of a [`Model`].
 
 use std::fmt;
 use std::hash::Hash;
@@ -9,64 +9,53 @@ use crate::check::report::Witness;
 use crate::check::{Checker, OpError, Params};
 use crate::linearizable::model::{Interval, Model};
 
-/// What the calls of a history mean to a model.
-///
-/// A call is lowered at its invocation and again when its result is known.
+/// Interprets each call for a model, first at its invocation and again at its completion.
 pub trait Vocabulary: Send + Sync {
     /// A call with its result.
     type Op: Clone + Eq + Hash + fmt::Debug + Send + Sync;
     type Model: Model<Op = Self::Op>;
 
-    /// The object in a sentence: "register".
+    /// The name of the object in messages, such as "register".
     const OBJECT: &'static str;
 
-    /// The object of one key, before the history.
+    /// Creates the model for one key.
     fn model(&self) -> Self::Model;
 
-    /// The call an invocation makes, its result not known yet.
-    ///
-    /// # Errors
-    /// The arguments are not ones of its function.
+    /// Parses an invocation. Fails if the arguments are invalid for the function.
     fn invoked(&mut self, op: &Op) -> Result<Self::Op, OpError>;
 
-    /// The call with the result an `ok` carries; `None` where it tells nothing. By default calls
-    /// have no result but their success.
-    ///
-    /// # Errors
-    /// The result is not one of its function.
+    /// Adds the result of an `ok` event to the call, or returns `None` to drop the call. Fails if
+    /// the result is invalid for the function. The default ignores the result.
     fn answered(&mut self, call: &Self::Op, _op: &Op) -> Result<Option<Self::Op>, OpError> {
         Ok(Some(call.clone()))
     }
 
-    /// What a `fail` tells: by default nothing, the call had no effect.
+    /// Returns the observation that a `fail` event implies. The default drops the call.
     fn refused(&mut self, _call: &Self::Op, _op: &Op) -> Option<Self::Op> {
         None
     }
 
-    /// The call with no known result, if it may have had an effect.
+    /// Converts a call with an unknown outcome. Returns `None` if it cannot have had an effect.
     fn unanswered(&self, call: &Self::Op) -> Option<Self::Op> {
         Some(call.clone())
     }
 
-    /// The call as it is judged, now that the whole history is known.
+    /// Finalizes a call after the whole history has been read.
     fn settled(&self, call: &Self::Op) -> Self::Op {
         call.clone()
     }
 
-    /// The operation in words: "read of 3".
+    /// Describes an operation, such as "read of 3".
     fn describe(&self, op: &Self::Op) -> String;
 
-    /// The state in words, after "can only have held".
+    /// Describes the contents of the object in this state.
     fn describe_state(&self, state: &<Self::Model as Model>::State) -> String;
 
-    /// Leaves out operations that cannot make a difference.
+    /// Removes operations that cannot affect the verdict.
     fn prune(&self, _ops: &mut Vec<Interval<Self::Op>>) {}
 
-    /// Decides without a search, where a polynomial method applies; `None` where none does. With
-    /// `order`, a linearization is given if the method makes one.
-    ///
-    /// # Errors
-    /// The limit that was reached before an answer was found.
+    /// Decides linearizability in polynomial time, or returns `None` if a search is needed. `order`
+    /// requests a linearization, which not every method can produce.
     fn decide(
         &self,
         _ops: &[Interval<Self::Op>],
@@ -76,57 +65,55 @@ pub trait Vocabulary: Send + Sync {
         Ok(None)
     }
 
-    /// When each operation had certainly taken effect, for all these tell.
+    /// Returns the position by which each operation must have taken effect.
     fn taken(&self, ops: &[Interval<Self::Op>]) -> Vec<u32> {
         ops.iter().map(|op| op.finish).collect()
     }
 
-    /// A checker of something that follows from sequential consistency and is cheaper to decide, if
-    /// there is one.
+    /// Returns a cheaper checker for a property that sequential consistency implies, if any.
     fn before_sequential(&self, _params: &Params) -> Option<Box<dyn Checker>> {
         None
     }
 
-    /// The states an order goes through, in words: after each of its first [`Witness::STATES_MAX`]
-    /// operations, as far as these explain each other.
+    /// Describes the state after each of the first [`Witness::STATES_MAX`] operations in `order`.
+    /// Stops at the first illegal operation.
     fn describe_states(&self, ops: &[Interval<Self::Op>], order: &[u32]) -> Vec<String> {
         let model = self.model();
         let mut state = model.init();
-        let mut told = Vec::new();
+        let mut descriptions = Vec::new();
         for at in order.iter().take(Witness::STATES_MAX) {
             let Some(after) = model.step(&state, &ops[*at as usize].op) else {
                 break;
             };
-            told.push(self.describe_state(&after));
+            descriptions.push(self.describe_state(&after));
             state = after;
         }
-        told
+        descriptions
     }
 }
 
-/// An answer found without a search.
+/// A verdict reached without a search.
 #[derive(Debug)]
 pub struct Direct {
-    /// The method's name.
     pub method: &'static str,
-    /// A linearization, if one was asked for and the method makes one; or why there is none.
+    /// On success, holds a linearization if one was requested and the method produces one.
     pub outcome: Result<Option<Vec<u32>>, Contradiction>,
 }
 
-/// Why operations have no order, by their positions in what was decided.
+/// Why a history is not linearizable. Operations are indices into the checked slice.
 #[derive(Debug)]
 pub struct Contradiction {
     /// The operation that cannot be explained.
     pub about: u32,
-    /// Those that contradict each other, in the order of the story.
+    /// The conflicting operations, in presentation order.
     pub story: Vec<u32>,
-    /// What is wrong with it: [`UNEXPLAINED`], or better.
+    /// The phrase that says what is wrong with `about`, such as [`UNEXPLAINED`].
     pub fault: &'static str,
-    /// Why, as the rest of the sentence.
+    /// The rest of the sentence, which gives the reason.
     pub reason: Vec<Piece>,
 }
 
-/// Said of an operation where nothing better is known.
+/// The generic phrase for [`Contradiction::fault`].
 pub const UNEXPLAINED: &str = "cannot be explained";
 
 /// A piece of a sentence.

@@ -1,15 +1,13 @@
-//! Moments at which a container can be empty of certain elements.
+//! Tracks the history positions at which a container may be empty.
 //!
-//! An element occupies its container from the latest moment at which it may have been put to the
-//! earliest at which it may have been taken, both excluded; never, if these cross. Occupied
-//! positions are joined in a forest of "next free position" (Tarjan's disjoint sets with path
-//! compression), so that a sequence of n questions and occupations takes O(n α(n)).
+//! An element *occupies* the open interval from its latest possible put to its earliest possible
+//! take. A union-find forest with path compression (Tarjan) maps each position to the next free
+//! one, so n queries and updates take O(n α(n)).
 
 use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
-/// The free positions of a history.
 pub(super) struct Gaps {
-    /// A position that is free maps to itself, an occupied one towards the next that is free.
+    /// A free position points to itself. An occupied position points towards the next free one.
     next: Vec<u32>,
 }
 
@@ -21,7 +19,7 @@ impl Gaps {
         }
     }
 
-    /// The first free position not before `from`; `None` if there is none up to the last.
+    /// Returns the first free position at or after `from`.
     pub fn first(&mut self, from: u32) -> Option<u32> {
         let end = self.next.len() as u32 - 1;
         let mut at = from.min(end);
@@ -33,7 +31,7 @@ impl Gaps {
         (at < end).then_some(at)
     }
 
-    /// Occupies the positions between the two.
+    /// Occupies the positions strictly between `after` and `before`.
     pub fn occupy(&mut self, after: u32, before: u32) {
         let before = before.min(self.next.len() as u32 - 1);
         let mut at = after.saturating_add(1);
@@ -49,18 +47,18 @@ impl Gaps {
     }
 }
 
-/// A contradiction about one operation and others it names at the end of its reason.
+/// Builds a contradiction for the operation `about`, listing `others` after `reason`.
 pub(super) fn untold(about: u32, others: &[u32], reason: &str) -> Contradiction {
-    let mut told = vec![Piece::text(reason)];
+    let mut pieces = vec![Piece::text(reason)];
     for (i, other) in others.iter().enumerate() {
-        told.push(Piece::text(if i == 0 { " the " } else { " and the " }));
-        told.push(Piece::Operation(*other));
+        pieces.push(Piece::text(if i == 0 { " the " } else { " and the " }));
+        pieces.push(Piece::Operation(*other));
     }
     Contradiction {
         about,
         story: [&[about], others].concat(),
         fault: UNEXPLAINED,
-        reason: told,
+        reason: pieces,
     }
 }
 
@@ -69,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_lies_between_is_occupied() {
+    fn occupy_excludes_both_endpoints() {
         let mut gaps = Gaps::new(10);
         gaps.occupy(2, 5);
         assert_eq!(gaps.first(2), Some(2));

@@ -1,13 +1,12 @@
-//! Priority queues of numbers: the smallest leaves first.
+//! Min-priority queues of numbers.
 //!
-//! With numbers that are put once, a greedy order decides. A number may be taken only at a moment
-//! when no smaller one is there; larger ones do not matter to it. So numbers are placed from the
-//! smallest up: each is taken at the earliest moment within its take, and not before its put began,
-//! that no smaller number occupies, and then occupies the queue from the end of its put until that
-//! moment. Earliest is best, since it leaves the fewest moments occupied to larger numbers. A take
-//! that found nothing is larger than all. (Bouajjani, Enea & Wang, *Checking linearizability of
-//! concurrent priority queues*, CONCUR 2017, show that the smaller part decides alone; there the
-//! moments are states of an automaton.)
+//! If all numbers are unique, a greedy algorithm decides linearizability. A number can only be
+//! taken while no smaller number is present, so numbers are processed in ascending order. Each take
+//! is linearized at the earliest point that follows the start of its put and is not occupied by a
+//! smaller number. The number then occupies the queue from the end of its put until that point. The
+//! earliest point is optimal because it leaves the most room for larger numbers. Empty takes are
+//! processed last. Bouajjani, Enea & Wang use automata to show that larger numbers can be ignored
+//! (*Checking linearizability of concurrent priority queues*, CONCUR 2017).
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
@@ -17,11 +16,10 @@ use crate::linearizable::models::gaps::{Gaps, untold};
 use crate::linearizable::models::queue;
 use crate::linearizable::vocabulary::Contradiction;
 
-/// The discipline of priority queues.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PriorityQueue;
 
-/// The smallest is the last.
+/// Elements are sorted in descending order.
 impl Line for PriorityQueue {
     fn place(held: &[Element], element: Element) -> usize {
         held.partition_point(|other| *other > element)
@@ -70,4 +68,4 @@ fn place(items: &Items<'_>, ascending: &[&Item]) -> Option<Contradiction> {
     queue::never_empty(items, &mut gaps)
 }
 
-const SMALLER: &str = "a smaller number was there at every moment it could have been taken, after";
+const SMALLER: &str = "the queue always held a smaller number when this one could be taken; see";

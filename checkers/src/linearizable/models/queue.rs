@@ -1,11 +1,12 @@
 //! First-in-first-out queues.
 //!
-//! With elements that are put once, a history has an order if and only if none of four patterns
-//! shows (Henzinger, Sezgin & Vafeiadis, *Aspect-oriented linearizability proofs*, CONCUR 2013;
+//! If all elements are unique, a history is linearizable if and only if it has none of these
+//! patterns (Henzinger, Sezgin & Vafeiadis, *Aspect-oriented linearizability proofs*, CONCUR 2013;
 //! Bouajjani, Emmi, Enea & Hamza, *On reducing linearizability to state reachability*, ICALP 2015):
-//! an element is taken that was never put; one is taken twice; of two elements, one put entirely
-//! before the other, the second is taken entirely before the first or without it; a take finds
-//! nothing while at every moment some element is certainly in the queue.
+//! - An element is taken but was never put.
+//! - An element is taken twice.
+//! - `a` is put strictly before `b`, but `b` is taken strictly before `a`, or only `b` is taken.
+//! - A take returns nothing although the queue is non-empty for its whole duration.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
@@ -14,11 +15,9 @@ use crate::linearizable::models::container::{Discipline, Element, InLine, Item, 
 use crate::linearizable::models::gaps::{Gaps, untold};
 use crate::linearizable::vocabulary::Contradiction;
 
-/// The discipline of queues.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Queue;
 
-/// The next to leave is the first.
 impl Line for Queue {
     fn place(held: &[Element], _element: Element) -> usize {
         held.len()
@@ -47,9 +46,9 @@ impl Discipline for Queue {
         Ok(empty(items))
     }
 
-    /// An element must leave before the first take ends of one put after it. Those that must leave
-    /// first get the takes that began first; that is enough, for an element put before another must
-    /// leave no later.
+    /// An element must be removed before any take of a later element completes. Elements with the
+    /// earliest such deadline get the earliest takes. This preserves FIFO order, because an earlier
+    /// element never has a later deadline.
     fn assign(items: &mut Items<'_>, unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         let mut waiting = must_leave(items);
         waiting.sort_unstable();
@@ -71,17 +70,16 @@ impl Discipline for Queue {
     }
 }
 
-/// Puts named in a reason.
+/// Maximum number of puts listed in a message.
 const NAMED_MAX: usize = 4;
 
-const TOO_FEW: &str = "more elements were put before it and not taken by then than takes with \
-                       unknown result had begun: see";
+const TOO_FEW: &str =
+    "it skipped more elements than dequeues with an unknown outcome could have removed: see";
 
-/// The elements that must have left by a deadline, the first end of a take of an element put after
-/// them, and that no take of their own is known to have removed by then. With that deadline, their
-/// place, and the take that sets it.
+/// Finds the elements that no known take removes by their deadline, which is the first completed
+/// take of a later element. Returns `(deadline, item index, take that sets the deadline)`.
 fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
-    // From each element on, in the order of the starts of puts, the first end of a take.
+    // The earliest completion of a take in each suffix of the items, which are in put order.
     let mut first_end = vec![(NEVER, 0); items.items.len() + 1];
     for (at, item) in items.items.iter().enumerate().rev() {
         let end = item
@@ -101,7 +99,7 @@ fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
     (0u32..).zip(&items.items).filter_map(waits).collect()
 }
 
-/// Looks for elements that overtake: sweeps over the puts with the latest take before each.
+/// Finds a FIFO violation. Sweeps over the puts, tracking the earlier element that is taken last.
 fn out_of_order(items: &Items<'_>) -> Option<Contradiction> {
     let take_start = |item: &Item| items.take(item).map_or(NEVER, |take| take.start);
     let mut earlier: Vec<&Item> = items.items.iter().collect();
@@ -122,14 +120,14 @@ fn out_of_order(items: &Items<'_>) -> Option<Contradiction> {
             let take = later.take.unwrap_or(later.put);
             let mut others = vec![first.put];
             others.extend(first.take);
-            let reason = "an element put before it was not taken by then: see";
+            let reason = "it skipped an earlier element that was still in the queue: see";
             return Some(untold(take, &others, reason));
         }
     }
     None
 }
 
-/// Looks for takes that found nothing though something was in the container all the time.
+/// Finds a take that returned nothing although the container was non-empty throughout.
 pub(super) fn empty(items: &Items<'_>) -> Option<Contradiction> {
     if items.empty.is_empty() {
         return None;
@@ -142,17 +140,17 @@ pub(super) fn empty(items: &Items<'_>) -> Option<Contradiction> {
     never_empty(items, &mut gaps)
 }
 
-/// A take that found nothing and has no gap.
+/// Finds an empty take whose interval contains no free position.
 pub(super) fn never_empty(items: &Items<'_>, gaps: &mut Gaps) -> Option<Contradiction> {
     let has_none = |i: &&u32| {
         let op = &items.ops[**i as usize];
         gaps.first(op.start).is_none_or(|gap| gap > op.finish)
     };
     let take = items.empty.iter().find(has_none)?;
-    Some(untold(*take, &[], "at no moment could it have been empty"))
+    Some(untold(*take, &[], "an element was present the whole time"))
 }
 
-/// The last position of an event.
+/// The position of the last event.
 pub(super) fn last(items: &Items<'_>) -> u32 {
     let ends = items.ops.iter().map(|op| {
         if op.is_indefinite() {

@@ -8,11 +8,9 @@ use crate::linearizable::models::container::{Discipline, Element, InLine, Items,
 use crate::linearizable::models::queue;
 use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
-/// The discipline of stacks.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Stack;
 
-/// The next to leave is the last.
 impl Line for Stack {
     fn place(held: &[Element], _element: Element) -> usize {
         held.len()
@@ -35,28 +33,28 @@ impl Discipline for Stack {
         meter: &mut Meter<'_>,
     ) -> Result<Option<Contradiction>, Exhausted> {
         Ok(match peeling::without_bottom(items, meter)? {
-            Some(chain) => Some(tell(items, &chain)),
+            Some(chain) => Some(explain(items, &chain)),
             None => queue::empty(items),
         })
     }
 }
 
-/// Elements named one by one in a reason.
+/// Maximum number of operations listed in a message.
 const NAMED_MAX: usize = 6;
 
-/// Why none of these elements can lie under the others.
-fn tell(items: &Items<'_>, chain: &[u32]) -> Contradiction {
+/// Explains why no element of `chain` can be at the bottom of the stack.
+fn explain(items: &Items<'_>, chain: &[u32]) -> Contradiction {
     let chain: Vec<_> = chain.iter().map(|i| &items.items[*i as usize]).collect();
     let ops = chain.iter().flat_map(|item| [Some(item.put), item.take]);
     let mut story: Vec<u32> = ops.flatten().collect();
-    // The first that was pushed: another stayed in the stack beyond its pop.
+    // Blame the first element pushed: it was popped while another element was above it.
     let about = chain[0].take.unwrap_or(chain[0].put);
     story.retain(|op| *op != about);
-    let mut reason = vec![Piece::text("pushed after it and popped after it are ")];
+    let mut reason = vec![Piece::text("a newer element was still on the stack: see ")];
     if chain.len() > 2 {
         reason = vec![Piece::text(
-            "from its push on the stack was never empty until another was popped, so one element \
-             lay under all others, and none was pushed before and popped after the others: see ",
+            "several elements overlapped on the stack, so one of them must have been pushed first \
+             and popped last, but none was: see ",
         )];
     }
     for (i, op) in story.iter().take(NAMED_MAX).enumerate() {

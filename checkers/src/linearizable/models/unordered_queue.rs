@@ -1,8 +1,8 @@
-//! Queues that give their elements back in any order.
+//! Queues that may return their elements in any order.
 //!
-//! With elements that are put once, each element is an object of its own (locality), so it is
-//! enough that none is taken twice or before it is put, and that a take that found nothing had a
-//! moment at which no element was certainly there.
+//! Unique elements are independent objects (locality). It is therefore enough to check that no
+//! element is taken twice or before its put, and that the queue can be empty during each empty
+//! take.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{ContainerOp, Discipline, Element, Items};
@@ -10,11 +10,10 @@ use crate::linearizable::models::{heap_of, queue};
 use crate::linearizable::powerset::{Nondeterministic, Powerset};
 use crate::linearizable::vocabulary::Contradiction;
 
-/// The discipline of unordered queues.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct UnorderedQueue;
 
-/// One unordered queue: its elements, sorted.
+/// The model of an unordered queue. Its state is the sorted list of elements.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Bag;
 

@@ -1,16 +1,14 @@
-//! The polynomial decision for registers whose every value is written once.
+//! Decides linearizability of registers with unique values in O(n log n).
 //!
-//! Gibbons & Korach, *Testing Shared Memories* (SIAM J. Computing 26, 1997), §4: the operations of
-//! one value, its writer and its readers, form a *cluster* and must follow each other directly. A
-//! cluster has a *zone* between its earliest finish and its latest start: *forward* if the finish
-//! comes first, *backward* otherwise. A linearization exists if and only if no two forward zones
-//! overlap and no backward zone lies within a forward one.
+//! Follows Gibbons & Korach, *Testing Shared Memories* (SIAM J. Computing 26, 1997), §4. The write
+//! and the reads of a value form a *cluster*, which must be contiguous in a linearization. A
+//! cluster's *zone* lies between its earliest finish and its latest start. The zone is *forward* if
+//! the finish comes first, and *backward* otherwise. A linearization exists if and only if no two
+//! forward zones overlap and no backward zone lies within a forward zone.
 //!
-//! A compare-and-set from v to w reads v last and writes w, which pins the cluster of w directly
-//! behind that of v: clusters join to *blocks*, which have zones likewise. Within a block the order
-//! is given, so it is only checked that no operation finished before an earlier one started.
-//!
-//! Takes O(n log n) for the sort of the zones, O(n) for the rest.
+//! A compare-and-set from v to w forces the cluster of w to follow the cluster of v immediately.
+//! Such chains of clusters form *blocks*, whose zones are defined in the same way. The order within
+//! a block is fixed, so it only needs to be checked against real time.
 
 use rustc_hash::FxHashMap;
 
@@ -21,21 +19,20 @@ use crate::linearizable::register::RegisterOp;
 
 type Op = Interval<RegisterOp>;
 
-/// Why operations on a register have no order: positions into the operations given.
+/// Why a register history is not linearizable. Fields are operation indices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Conflict {
-    /// Finds a value that nothing writes.
+    /// `op` observed a value that was never written.
     Unwritten { op: u32 },
-    /// Two compare-and-sets that found the same value, though the first replaced it.
+    /// Two compare-and-sets replaced the same value.
     Replaced { first: u32, second: u32 },
-    /// Compare-and-sets that each need another of them to come first; this is one.
+    /// `op` is in a cycle of compare-and-sets, each of which observed the previous one.
     Circular { op: u32 },
-    /// `earlier` must come before `later` by what they found and wrote, but `later` finished
-    /// before `earlier` began.
+    /// The values require `earlier` to precede `later`, but `later` finished before `earlier`
+    /// started.
     Early { earlier: u32, later: u32 },
-    /// All of one block comes before all of another. `a_end` finished before `b_begin` began, so
-    /// the block of the first comes before that of the second; but `b_end`, of the second, finished
-    /// before `a_begin`, of the first, began. `a_end` is `None` for the block of the initial value.
+    /// Blocks A and B must each precede the other: `a_end` finished before `b_begin` started, and
+    /// `b_end` finished before `a_begin` started. `a_end` is `None` if A holds the initial value.
     Crossed {
         a_end: Option<u32>,
         b_begin: u32,
@@ -44,7 +41,7 @@ pub enum Conflict {
     },
 }
 
-/// An operation and the time it starts or finishes.
+/// An event as `(position, operation)`.
 type At = (u32, u32);
 
 const NONE: u32 = u32::MAX;
@@ -55,7 +52,7 @@ struct Cluster {
     writer: u32,
     reads_finish: At,
     reads_start: At,
-    /// The compare-and-set that found the value.
+    /// The compare-and-set that replaced the value.
     consumer: u32,
     block: u32,
     /// Position in its block.
@@ -92,13 +89,12 @@ pub struct Zones<'a> {
 const INITIAL: usize = 0;
 
 impl<'a> Zones<'a> {
-    /// Memory for an operation, at the most: its cluster, its place in the map and its zone.
+    /// Upper bound on memory per operation: a cluster, a map entry and a zone.
     pub const BYTES_PER_OP: u64 =
         (size_of::<Cluster>() + 2 * size_of::<(ValueId, u32)>() + 2 * size_of::<Zone>()) as u64;
 
-    /// Finds the writer of every value; `None` where the method does not apply: a value is written
-    /// twice, or an operation tells what was not found. Unobserved indefinite operations must have
-    /// been left out ([`super::register::drop_unobserved`]).
+    /// Finds the writer of every value. Returns `None` if a value is written twice or there is a
+    /// [`RegisterOp::Differs`]. Call [`super::register::drop_unobserved`] first.
     pub fn new(ops: &'a [Op], init: ValueId) -> Option<Zones<'a>> {
         let mut by_value = FxHashMap::default();
         by_value.insert(init, INITIAL as u32);
@@ -158,7 +154,7 @@ impl<'a> Zones<'a> {
         Ok(())
     }
 
-    /// Chains clusters to blocks from every value that was not written by a compare-and-set.
+    /// Chains clusters into blocks, starting at each value not written by a compare-and-set.
     fn form_blocks(&mut self) -> Result<(), Conflict> {
         for head in 0..self.clusters.len() {
             let writer = self.clusters[head].writer;
@@ -234,7 +230,7 @@ impl<'a> Zones<'a> {
         Ok(())
     }
 
-    /// The blocks with a forward zone, by its begin.
+    /// The blocks with a forward zone, sorted by the start of the zone.
     fn forward(&self) -> Vec<u32> {
         let mut forward: Vec<u32> = (0..self.zones.len() as u32)
             .filter(|&zone| self.zones[zone as usize].is_forward())
@@ -243,11 +239,10 @@ impl<'a> Zones<'a> {
         forward
     }
 
-    /// A linearization, as positions into the operations; only after [`Zones::decide`] found that
-    /// there is one.
+    /// Returns a linearization as operation indices. [`Zones::decide`] must have succeeded.
     ///
-    /// A block with a forward zone goes where that begins; one with a backward zone where its own
-    /// begins, or behind the forward zone it begins in.
+    /// Blocks are ordered by the start of their zone. A backward zone that starts inside a forward
+    /// zone goes after that forward zone.
     pub fn linearization(&self) -> Vec<u32> {
         let forward = self.forward();
         let rank: Vec<(u32, bool)> = self
@@ -271,7 +266,7 @@ impl<'a> Zones<'a> {
         let mut order: Vec<u32> = (0..self.ops.len() as u32).collect();
         order.sort_by_cached_key(|&i| {
             let op = &self.ops[i as usize];
-            // A compare-and-set goes with the value it writes.
+            // A compare-and-set belongs to the cluster of the value it writes.
             let value = op.op.written().or(op.op.found()).unwrap_or_default();
             let cluster = &self.clusters[self.by_value[&value] as usize];
             let is_read = op.op.written().is_none();
@@ -289,7 +284,7 @@ impl<'a> Zones<'a> {
 }
 
 impl Zone {
-    /// Adds operations that come after all so far: the earliest finish and latest start of them.
+    /// Appends a group of operations, given its earliest finish and latest start.
     fn extend(&mut self, finish: At, start: At) -> Result<(), Conflict> {
         if self.start.1 != NONE && finish.0 < self.start.0 {
             return Err(Conflict::Early {

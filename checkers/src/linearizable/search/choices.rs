@@ -5,7 +5,7 @@ use crate::linearizable::model::Model;
 use crate::linearizable::search::{Placed, Search};
 
 impl<M: Model> Search<'_, M> {
-    /// Lists what may be placed next, most promising first.
+    /// Lists the operations that may be placed next, most promising first.
     pub(super) fn list_choices(&mut self, first_return: u32, state: &M::State) {
         let from = self.choices.len();
         let mut cursor = self.events.first();
@@ -51,7 +51,7 @@ impl<M: Model> Search<'_, M> {
         }
     }
 
-    /// A guess at what leads on: small is better.
+    /// The heuristic rank of a choice. Lower ranks are tried first.
     fn rank(&self, choice: &Placed, first_return: u32, state: &M::State) -> u8 {
         let call = &self.ops[choice.op as usize].op;
         if choice.absorbed {
@@ -69,8 +69,7 @@ impl<M: Model> Search<'_, M> {
         if leads { 0 } else { 3 }
     }
 
-    /// Whether something other than a blind write can come directly after `op`, in the state
-    /// `after`.
+    /// Whether another pending operation, not a blind write, is legal in the state `after`.
     fn is_acted_on(&self, op: u32, first_return: u32, after: &M::State) -> bool {
         let acts = |other: u32| {
             let call = &self.ops[other as usize].op;
@@ -113,7 +112,7 @@ impl<M: Model> Search<'_, M> {
         }
     }
 
-    /// Whether a blind write placed now absorbs what the last one did not.
+    /// Whether placing a blind write here would make more writes absorbable.
     fn would_absorb(&self) -> bool {
         let mut cursor = self.events.first();
         while let Some(Node::Call(op)) = cursor {
@@ -126,14 +125,14 @@ impl<M: Model> Search<'_, M> {
         false
     }
 
-    /// The indefinite operation of this kind that is tried after `ahead` others of its kind.
+    /// The supply's next unused operation after skipping `ahead`, if it starts before `before`.
     fn available(&self, supply: usize, ahead: usize, before: u32) -> Option<u32> {
         let supply = &self.indefinite[supply];
         let op = *supply.ops.get(supply.used + ahead)?;
         (self.ops[op as usize].start < before).then_some(op)
     }
 
-    /// Whether something that can come next does otherwise in `after` than in `state`.
+    /// Whether moving from `state` to `after` enables or affects a possible next operation.
     fn is_needed(&self, supply: usize, before: u32, state: &M::State, after: &M::State) -> bool {
         let differs = |op: u32| {
             let op = &self.ops[op as usize].op;

@@ -1,38 +1,36 @@
-//! The configurations a search has met.
+//! The set of visited configurations.
 //!
-//! A configuration that has used fewer indefinite operations than another, all else alike, can go
-//! on wherever that can: what it left is still there, and never has to happen. So where kinds of
-//! indefinite operations are few, the counts used of each are kept, and a configuration counts as
-//! met if one with no more of any kind was. Without this, a history whose every value was written
-//! indefinitely some hundred times has as many configurations as ways to count them.
+//! A configuration *dominates* an otherwise equal one that has used more indefinite operations,
+//! because unused ones stay available and never have to take effect. If there are few kinds of
+//! indefinite operations, the set stores a usage count per kind and treats dominated configurations
+//! as visited. Without this, hundreds of indefinite writes per value would make the search visit
+//! every combination of counts.
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
-/// Kinds of indefinite operations whose counts are compared; with more, counts are part of the
-/// hash, which costs less memory.
+/// With more kinds than this, indefinite operations are hashed instead, to save memory.
 const KINDS_MAX: usize = 64;
 
 /// The end of a list of counts.
 const NONE: u32 = u32::MAX;
 
-/// What was met.
 pub(crate) enum Memory {
     /// Hashes of whole configurations.
     Hashes(FxHashSet<u128>),
     Counts(Counts),
 }
 
-/// For each hash of a configuration without its counts, a list of the counts it was met with.
+/// Maps a configuration's hash to a linked list of the usage counts it was visited with.
 pub(crate) struct Counts {
     first: FxHashMap<u128, u32>,
-    /// The counts of each place in a list, one after another.
+    /// Holds `kinds` consecutive counts per list entry.
     counts: Vec<u32>,
     next: Vec<u32>,
     kinds: usize,
 }
 
 impl Memory {
-    /// `kinds` of indefinite operations.
+    /// `kinds` is the number of distinct indefinite operations.
     pub fn new(kinds: usize) -> Memory {
         if kinds == 0 || kinds > KINDS_MAX {
             return Memory::Hashes(FxHashSet::with_hasher(FxBuildHasher));
@@ -45,13 +43,13 @@ impl Memory {
         })
     }
 
-    /// Whether hashes are to leave the indefinite operations out.
+    /// Whether the caller must leave indefinite operations out of the hash.
     pub fn counts_kinds(&self) -> bool {
         matches!(self, Memory::Counts(_))
     }
 
-    /// Adds a configuration; false if it, or a better one, was there. `used`: how many operations
-    /// of each kind it has used.
+    /// Adds a configuration. Returns false if it is already present or dominated. `used` yields the
+    /// usage count of each kind.
     pub fn insert(&mut self, hash: u128, used: impl Iterator<Item = u32> + Clone) -> bool {
         match self {
             Memory::Hashes(hashes) => hashes.insert(hash),
@@ -59,7 +57,6 @@ impl Memory {
         }
     }
 
-    /// Configurations in it.
     pub fn len(&self) -> usize {
         match self {
             Memory::Hashes(hashes) => hashes.len(),
@@ -67,7 +64,7 @@ impl Memory {
         }
     }
 
-    /// Memory it holds once one more is in it.
+    /// Memory use after one more insertion.
     pub fn bytes(&self) -> usize {
         match self {
             Memory::Hashes(hashes) => table_bytes::<u128>(hashes.len(), hashes.capacity()),
@@ -80,8 +77,8 @@ impl Memory {
     }
 }
 
-/// Memory of a hash table with one more entry: growing, it holds the old entries and twice as many
-/// places.
+/// Peak memory of a hash table during the next insertion. Growing holds both the old table and a
+/// new one of twice the size.
 pub(crate) fn table_bytes<T>(len: usize, capacity: usize) -> usize {
     let grown = if len == capacity {
         3 * capacity
@@ -91,7 +88,7 @@ pub(crate) fn table_bytes<T>(len: usize, capacity: usize) -> usize {
     grown * (size_of::<T>() + 1) * 8 / 7
 }
 
-/// The same of a list with `more` entries.
+/// Peak memory of a vector while `more` entries are pushed.
 pub(crate) fn list_bytes<T>(list: &Vec<T>, more: usize) -> usize {
     let grows = list.len() + more > list.capacity();
     let places = if grows {
@@ -108,12 +105,22 @@ impl Counts {
         let mut at = *first;
         while at != NONE {
             let from = at as usize * self.kinds;
-            let met = &mut self.counts[from..from + self.kinds];
-            if met.iter().zip(used.clone()).all(|(met, used)| *met <= used) {
+            let seen = &mut self.counts[from..from + self.kinds];
+            if seen
+                .iter()
+                .zip(used.clone())
+                .all(|(seen, used)| *seen <= used)
+            {
                 return false;
             }
-            if met.iter().zip(used.clone()).all(|(met, used)| used <= *met) {
-                met.iter_mut().zip(used).for_each(|(met, used)| *met = used);
+            if seen
+                .iter()
+                .zip(used.clone())
+                .all(|(seen, used)| used <= *seen)
+            {
+                seen.iter_mut()
+                    .zip(used)
+                    .for_each(|(seen, used)| *seen = used);
                 return true;
             }
             at = self.next[at as usize];
@@ -130,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fewer_used_is_better() {
+    fn dominated_configurations_count_as_visited() {
         let mut memory = Memory::new(2);
         let mut insert = |hash, used: [u32; 2]| memory.insert(hash, used.into_iter());
         assert!(insert(7, [1, 2]));

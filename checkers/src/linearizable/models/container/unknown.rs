@@ -1,15 +1,15 @@
-//! Takes whose result is unknown: each may have removed an element that no definite take did, any
-//! time after it began, or nothing.
+//! Handles takes with an unknown result. Each may have removed nothing, or an element that no
+//! definite take returned.
 //!
-//! Two questions answer most histories. Is there an order if no such take did anything? Then there
-//! is one. Is there none although each element left could have been removed as soon as the first of
-//! these takes began? Then there is none. In between, the discipline may know whom to give them to.
+//! Two bounds decide most histories. A history is valid if it is linearizable with these takes
+//! doing nothing. It is invalid if it is not linearizable even when the earliest of them may remove
+//! all remaining elements. Otherwise, the discipline tries to assign elements to the takes.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{Discipline, Items};
 use crate::linearizable::vocabulary::Contradiction;
 
-/// Why there is no order, or that there is one; `None` where this cannot tell.
+/// Returns the contradiction, `Some(None)` if linearizable, or `None` if inconclusive.
 pub(super) fn decide<D: Discipline>(
     items: &mut Items<'_>,
     meter: &mut Meter<'_>,

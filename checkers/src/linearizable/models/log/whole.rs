@@ -1,8 +1,7 @@
-//! Logs whose order is known from what reads, gets and appends tell: it puts all operations into
-//! [layers].
+//! Checks a log by [layers] when the results of its operations reveal the order of its entries.
 //!
-//! The places that were told of must be all up to the last, and what stands there must have been
-//! appended once; otherwise it is left to the search. What nobody saw is appended after all that.
+//! The observed offsets must have no gaps, and each value must be appended only once. Otherwise the
+//! general search is used. Unobserved entries are ordered after all observed entries.
 
 use rustc_hash::FxHashMap;
 
@@ -14,25 +13,22 @@ use crate::linearizable::models::gaps::untold;
 use crate::linearizable::models::log::LogOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
-/// What is known of a log in the end.
+/// The observed contents of the log.
 #[derive(Default)]
 struct Known<'a> {
     /// The longest read.
     read: &'a [ValueId],
-    /// By place after those: what stands there.
+    /// Values observed beyond the longest read, by offset.
     more: FxHashMap<u32, ValueId>,
-    /// By value: where it stands, if that is known.
+    /// The offset of each appended value, if known.
     appended: FxHashMap<ValueId, Option<u32>>,
-    /// How many stand at no known place.
+    /// The number of appended values with an unknown offset.
     unseen: u32,
-    /// The first place of what nobody appended.
-    strange: u32,
+    /// The first offset that holds a value that was never appended.
+    first_unwritten: u32,
 }
 
-/// Decides operations on a log whose order is known; `None` if it is not.
-///
-/// # Errors
-/// The limit that was reached.
+/// Checks the operations, or returns `None` if the order of the log is unknown.
 pub(super) fn decide(
     ops: &[Interval<LogOp>],
     order: bool,
@@ -55,7 +51,7 @@ pub(super) fn decide(
     }
     Ok(Some(direct(match layers::contradiction(&layered) {
         Some([late, early]) => {
-            let reason = "the log shows that it comes before what had ended when it began:";
+            let reason = "the log orders it before an operation that completed before it started:";
             Err(untold(late, &[early], reason))
         }
         None => Ok(order.then(|| layers::order(&layered))),
@@ -80,10 +76,10 @@ impl<'a> Known<'a> {
             }
         }
         for op in ops {
-            let told = match &op.op {
+            let observed = match &op.op {
                 LogOp::Append(value, place) => {
                     let is_again = known.appended.insert(*value, None).is_some();
-                    // Nobody was told the place of an indefinite one.
+                    // An indefinite append cannot have returned an offset.
                     let is_odd = op.is_indefinite() && place.is_some();
                     if is_again || is_odd || *value == NIL {
                         return None;
@@ -93,8 +89,8 @@ impl<'a> Known<'a> {
                 LogOp::Get(place, value) => (*value != NIL).then_some((*place, *value)),
                 LogOp::Read(_) => None,
             };
-            let told = told.filter(|(place, _)| *place as usize >= known.read.len());
-            if let Some((place, value)) = told
+            let observed = observed.filter(|(place, _)| *place as usize >= known.read.len());
+            if let Some((place, value)) = observed
                 && known
                     .more
                     .insert(place, value)
@@ -108,7 +104,7 @@ impl<'a> Known<'a> {
         if !(begin..length).all(|place| known.more.contains_key(&place)) {
             return None;
         }
-        known.strange = LAST;
+        known.first_unwritten = LAST;
         known.unseen = known.appended.len() as u32;
         for place in 0..length {
             let value = known.at(place)?;
@@ -118,7 +114,7 @@ impl<'a> Known<'a> {
                     *known_place = Some(place);
                     known.unseen -= 1;
                 }
-                None => known.strange = known.strange.min(place),
+                None => known.first_unwritten = known.first_unwritten.min(place),
             }
         }
         Some(known)
@@ -128,46 +124,45 @@ impl<'a> Known<'a> {
         (self.read.len() + self.more.len()) as u32
     }
 
-    /// What stands at a place.
     fn at(&self, place: u32) -> Option<ValueId> {
         let read = self.read.get(place as usize).copied();
         read.or_else(|| self.more.get(&place).copied())
     }
 
-    /// Where an operation stands: in layer 2n those that find n elements, before the next one is
-    /// appended. `None` if that is not known.
+    /// Returns the operation's layers, or `None` if unknown. In layer 2n the log has n entries, and
+    /// layer 2n + 1 appends the next entry.
     fn layers(&self, op: &LogOp) -> Result<Option<Layers>, &'static str> {
         let length = self.length();
         Ok(Some(match op {
             LogOp::Read(shown) if !self.read.starts_with(shown) => {
-                return Err("another read shows as much or more, and not the same to begin with");
+                return Err("its result is not a prefix of the longest read");
             }
             LogOp::Read(shown) => {
-                if shown.len() > self.strange as usize {
-                    return Err("it shows an element that nobody appended");
+                if shown.len() > self.first_unwritten as usize {
+                    return Err("it returned an element that was never appended");
                 }
                 [2 * shown.len() as u32; 2]
             }
             LogOp::Get(place, NIL) if *place < length => [0, 2 * place],
-            // Whether there was less depends on what nobody saw.
+            // The log may have reached this offset if there are enough unobserved appends.
             LogOp::Get(place, NIL) => match place - length >= self.unseen {
                 true => [0, LAST],
                 false => return Ok(None),
             },
             LogOp::Get(place, value) => {
                 if self.at(*place) != Some(*value) {
-                    return Err("a read shows something else at this place");
+                    return Err("a read returned a different element at that position");
                 }
-                if *place >= self.strange && !self.appended.contains_key(value) {
-                    return Err("it found an element that nobody appended");
+                if *place >= self.first_unwritten && !self.appended.contains_key(value) {
+                    return Err("it returned an element that was never appended");
                 }
                 [2 * place + 2, LAST]
             }
-            LogOp::Append(value, told) => {
+            LogOp::Append(value, observed) => {
                 let place = self.appended.get(value).copied().flatten();
-                match (place, told) {
-                    (place, Some(told)) if place != Some(*told) => {
-                        return Err("a read shows something else at its place");
+                match (place, observed) {
+                    (place, Some(observed)) if place != Some(*observed) => {
+                        return Err("a read returned a different element at that position");
                     }
                     (Some(place), _) => [2 * place + 1; 2],
                     (None, _) => [2 * length + 1, LAST],

@@ -1,6 +1,6 @@
-//! One element of a set: a register that holds whether it is there.
+//! Checks one element of a set as a boolean register.
 //!
-//! Adding and removing are blind writes of it, so the search leaves out those that nothing saw.
+//! Adds and removes become blind writes, so the search can skip them when they are unobserved.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::ValueId;
@@ -12,12 +12,12 @@ use crate::linearizable::search::Search;
 const ABSENT: ValueId = 0;
 const PRESENT: ValueId = 1;
 
-fn told(there: bool) -> ValueId {
+fn membership(there: bool) -> ValueId {
     if there { PRESENT } else { ABSENT }
 }
 
-/// Whether each operation, taking effect just when it ends, has its result; indefinite ones never
-/// do. True of nearly every element of a history with many: then no search is needed.
+/// Whether completion order is a linearization, ignoring indefinite operations. This fast path
+/// succeeds for nearly every element of a large set.
 pub(super) fn in_order_of_ends(ops: &[Interval<SetOp>]) -> bool {
     let mut ends: Vec<(u32, u32)> = (0u32..).zip(ops).map(|(i, op)| (op.finish, i)).collect();
     ends.sort_unstable();
@@ -34,14 +34,14 @@ pub(super) fn in_order_of_ends(ops: &[Interval<SetOp>]) -> bool {
         })
 }
 
-/// The operation of one element that cannot be placed, if its operations have no order.
+/// Searches one element's operations. On a violation, returns the operation that got stuck.
 pub(super) fn search(
     ops: &[Interval<SetOp>],
     meter: &mut Meter<'_>,
 ) -> Result<Option<usize>, Exhausted> {
     let lowered = ops.iter().map(|op| Interval {
         op: match op.op {
-            SetOp::Contains(_, there) => RegisterOp::Read(told(there)),
+            SetOp::Contains(_, there) => RegisterOp::Read(membership(there)),
             SetOp::Add(_) => RegisterOp::Write(PRESENT),
             SetOp::Remove(_) | SetOp::Read(_) => RegisterOp::Write(ABSENT),
         },

@@ -1,9 +1,8 @@
-//! Sets that only grow and are read as a whole: their reads form a chain, which puts all operations
-//! into [layers].
+//! Checks a grow-only set by [layers]. Its reads must form a chain under inclusion.
 //!
-//! An element is added between the last read without it and the first with it, by one of its adds
-//! at least. That is the one that began first: whatever another may follow, it may, too. The others
-//! come at any time thereafter. Elements that no read shows are added after all reads.
+//! Some add of an element must take effect between the last read without the element and the first
+//! read with it. The add that started first is always a safe choice. Other adds of the element can
+//! take effect any time later. Unobserved elements are added after all reads.
 
 use rustc_hash::FxHashMap;
 
@@ -15,10 +14,7 @@ use crate::linearizable::models::gaps::untold;
 use crate::linearizable::models::set::SetOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
-/// Decides operations that add and read; `None` if there are others.
-///
-/// # Errors
-/// The limit that was reached.
+/// Checks a history of adds and reads. Returns `None` if it has any other operation.
 pub(super) fn decide(
     ops: &[Interval<SetOp>],
     order: bool,
@@ -45,18 +41,18 @@ pub(super) fn decide(
 
 fn reason(late: &SetOp) -> &'static str {
     match late {
-        SetOp::Read(_) => "it lacks what the set held before it began, as follows from",
-        _ => "it began only after what can only have come later:",
+        SetOp::Read(_) => "it misses an element that was in the set before it started: see",
+        _ => "reads order it before an operation that completed before it started:",
     }
 }
 
-/// The layers of every operation; or a read that no chain has, or of an element nobody added.
+/// Assigns layers to the operations. Fails if a read breaks the chain or has an invalid element.
 fn layered(
     ops: &[Interval<SetOp>],
     meter: &mut Meter<'_>,
 ) -> Result<Result<Vec<Interval<Layers>>, Contradiction>, Exhausted> {
     let mut reads: Vec<(&[ValueId], u32)> = Vec::new();
-    // The add of each element that began first.
+    // The earliest add of each element.
     let mut added: FxHashMap<ValueId, u32> = FxHashMap::default();
     for (at, op) in (0..).zip(ops) {
         match &op.op {
@@ -74,11 +70,11 @@ fn layered(
     let mut layer = 0;
     for (shown, at) in reads {
         if shown.windows(2).any(|pair| pair[0] == pair[1]) {
-            return Ok(Err(untold(at, &[], "it shows an element twice")));
+            return Ok(Err(untold(at, &[], "it returned an element twice")));
         }
         let mut earlier = before.0.iter().peekable();
         let is_new = shown.len() > before.0.len();
-        // Adds of what is new, then the reads that show it.
+        // One layer for adding the new elements, and one for the reads that return them.
         layer += if is_new { 2 } else { 0 };
         for element in shown {
             meter.step(0)?;
@@ -89,13 +85,13 @@ fn layered(
                 return Ok(Err(untold(
                     at,
                     &[],
-                    "it shows an element that nobody added",
+                    "it returned an element that was never added",
                 )));
             }
             first_shown.insert(*element, layer - 1);
         }
         if earlier.next().is_some() {
-            let reason = "each shows an element that the other lacks, it and";
+            let reason = "its result is neither a subset nor a superset of";
             return Ok(Err(untold(at, &[before.1], reason)));
         }
         layers[at as usize] = [layer; 2];

@@ -1,21 +1,20 @@
-//! The decision for stacks whose every element is pushed once.
+//! Decides linearizability of stacks with unique elements.
 //!
-//! An element is certainly in the stack from the end of its push to the start of its pop, its
-//! *stay*, if the first comes first; otherwise push and pop may follow each other directly, at a
-//! moment of both, and the element disturbs no other. Three facts decide (cf. Lee & Mathur,
-//! *Efficient decrease-and-conquer linearizability monitoring*, OOPSLA 2025; Abdulla et al.,
-//! *Efficient linearizability monitoring*, PLDI 2025):
+//! An element's *stay* lasts from the end of its push to the start of its pop. During its stay, the
+//! element must be on the stack. If push and pop overlap, they can be linearized back to back and
+//! the element is ignored. The algorithm rests on three facts (cf. Lee & Mathur, *Efficient
+//! decrease-and-conquer linearizability monitoring*, OOPSLA 2025; Abdulla et al., *Efficient
+//! linearizability monitoring*, PLDI 2025):
 //!
-//! 1. What is left of an order without some of the elements is an order of the others.
-//! 2. At a moment in no stay, the stack can be empty: each element can leave by then or come
-//!    thereafter, so what lies on either side is decided alone.
-//! 3. Where stays leave no such moment from L to R, the stack is not empty between, so one element
-//!    lies under all others: its push starts before L, the first end of a push, and its pop ends
-//!    after R, the last start of a pop. By (1), any such element will do. What is above it is
-//!    decided without it.
+//! 1. Removing elements from a linearization leaves a linearization of the other elements.
+//! 2. The stack can be empty at any point outside all stays, so the history splits there into
+//!    independent parts.
+//! 3. If a part's stays cover L to R without a gap, one element is at the bottom throughout. Its
+//!    push must start before L and its pop must end after R. By (1), any such element can be chosen
+//!    and removed.
 //!
-//! So elements are peeled off from the bottom until none is left, or none can be at the bottom.
-//! With the elements ranked by the ends of their pushes, each step takes O(log n).
+//! Bottom elements are peeled off until no element remains or none qualifies. With elements ranked
+//! by the end of their push, each step takes O(log n).
 
 use std::iter;
 use std::ops::Range;
@@ -26,13 +25,12 @@ use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::Items;
 use crate::linearizable::models::stack::ranks::{Coverage, Greatest};
 
-/// The pop of an element that stays starts after every event and ends after that.
+/// The pop start assumed for an element that is never popped.
 const AFTER_ALL: u32 = NEVER - 1;
 
-/// An element with a stay.
 #[derive(Debug, Clone, Copy)]
 struct Stay {
-    /// Its position among the items.
+    /// Index into `Items::items`.
     item: u32,
     push_start: u32,
     /// The end of its push.
@@ -42,25 +40,23 @@ struct Stay {
     pop_finish: u32,
 }
 
-/// Memory for an element: itself and its nodes in four trees, which have up to four times as many
-/// nodes as elements.
+/// Memory per element: the stay, plus up to four nodes in each of four trees.
 const STAY_BYTES: u64 = (size_of::<Stay>() + 4 * 4 * size_of::<u64>()) as u64;
 
-/// The stays of a history, by the ends of their pushes.
+/// All stays, ranked by the end of their push.
 struct Stays {
     stays: Vec<Stay>,
     coverage: Coverage,
     /// Starts of pops.
     to: Greatest,
-    /// Starts of pushes, counted down from [`NEVER`], of elements not known to have been pushed
-    /// early enough to be at the bottom.
+    /// [`NEVER`] minus the push start, for elements that are not yet bottom candidates.
     push_start: Greatest,
-    /// Ends of pops of those that were.
+    /// Pop ends of the bottom candidates, the elements whose push started early enough.
     pop_finish: Greatest,
 }
 
-/// Positions among the items of elements that have no order, whatever the others did: the stay of
-/// each begins within that of one before it, and none of them can be at the bottom.
+/// On a violation, returns the item indices of a chain of overlapping stays in which no element can
+/// be the bottom.
 pub(super) fn without_bottom(
     items: &Items<'_>,
     meter: &mut Meter<'_>,
@@ -117,8 +113,8 @@ impl Stays {
         }
     }
 
-    /// An element that can be under all others of a part that no moment divides. The first of the
-    /// part is in it still.
+    /// Finds a bottom element for a part without gaps. The part's first element must still be
+    /// present.
     fn bottom(&mut self, part: &Range<usize>) -> Option<usize> {
         let from = self.stays[part.start].from;
         let (to, _) = self.to.among(part);
@@ -142,7 +138,7 @@ impl Stays {
         self.pop_finish.set(rank, 0);
     }
 
-    /// As few elements of a part as leave no moment between its first and its last.
+    /// Returns a smallest set of elements whose stays cover the part.
     fn chain(&self, part: &Range<usize>) -> Vec<u32> {
         let (last, _) = self.to.among(part);
         let mut chain = vec![self.stays[part.start].item];
@@ -160,7 +156,7 @@ impl Stays {
     }
 }
 
-/// The ranks of the stays that begin within this one.
+/// The ranks of the stays that start during `stays[rank]`.
 fn covered_by(stays: &[Stay], rank: usize) -> Range<usize> {
     let to = stays[rank].to;
     let after = rank + 1;

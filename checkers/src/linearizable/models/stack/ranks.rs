@@ -1,21 +1,19 @@
-//! Elements by rank, in segment trees: the questions the decision of a stack asks, each answered
-//! in logarithmic time.
+//! Segment trees that answer the stack checker's range queries in logarithmic time.
 
 use std::ops::Range;
 
-/// A rank that was taken out counts as covered this often.
+/// The cover count added to a removed rank.
 const TAKEN_OUT: i32 = i32::MAX / 2;
 
-/// The greatest value of a range of ranks, and the rank that has it.
+/// A range-maximum tree.
 pub(super) struct Greatest {
-    /// A heap-shaped tree: the leaf of rank `r` is node `leaves + r`. Each node holds value and
-    /// rank in one number, so that the greatest of two is a comparison.
+    /// Heap layout: the leaf of rank `r` is node `leaves + r`. Each node packs a value and its rank
+    /// into one integer for fast comparison.
     nodes: Vec<u64>,
     leaves: usize,
 }
 
 impl Greatest {
-    /// Of no rank any value is known.
     pub fn none(ranks: usize) -> Greatest {
         let leaves = ranks.next_power_of_two();
         Greatest {
@@ -35,7 +33,7 @@ impl Greatest {
         tree
     }
 
-    /// Values are greater than 0, which means that there is none.
+    /// Sets the value of a rank. Zero means no value.
     pub fn set(&mut self, rank: usize, value: u32) {
         let mut node = self.leaves + rank;
         self.nodes[node] = packed(rank, value);
@@ -49,7 +47,7 @@ impl Greatest {
         }
     }
 
-    /// The greatest value of these ranks and its rank; 0 where none has a value.
+    /// Returns the maximum in the range and its rank, or zeros if the range has no values.
     pub fn among(&self, ranks: &Range<usize>) -> (u32, usize) {
         let (mut low, mut high) = (self.leaves + ranks.start, self.leaves + ranks.end);
         let mut greatest = 0;
@@ -76,9 +74,9 @@ fn packed(rank: usize, value: u32) -> u64 {
     u64::from(value) << 32 | rank as u64
 }
 
-/// How often each rank is covered, and where the first is that is not.
+/// Counts how many ranges cover each rank.
 pub(super) struct Coverage {
-    /// The least count below each node, without what `added` says of the nodes above it.
+    /// The minimum count in each subtree, excluding the `added` values of its ancestors.
     least: Vec<i32>,
     /// Added to all ranks below a node.
     added: Vec<i32>,
@@ -86,7 +84,6 @@ pub(super) struct Coverage {
 }
 
 impl Coverage {
-    /// No rank is covered.
     pub fn none(ranks: usize) -> Coverage {
         let leaves = ranks.next_power_of_two();
         Coverage {
@@ -104,7 +101,7 @@ impl Coverage {
         self.add(ranks, -1);
     }
 
-    /// The rank is never uncovered again.
+    /// Marks the rank as permanently covered.
     pub fn take_out(&mut self, rank: usize) {
         self.add(rank..rank + 1, TAKEN_OUT);
     }
@@ -144,12 +141,12 @@ impl Coverage {
         }
     }
 
-    /// The first of these ranks that is not covered.
+    /// Returns the first uncovered rank in the range.
     pub fn first_bare(&self, ranks: &Range<usize>) -> Option<usize> {
         self.first_below(1, 0..self.leaves, 0, ranks)
     }
 
-    /// The same among the ranks below a node, `above` being what was added to all of them.
+    /// Searches the subtree of `node`. `above` is the sum of its ancestors' `added` values.
     fn first_below(
         &self,
         node: usize,
@@ -176,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_greatest_of_a_range_is_found_after_changes() {
+    fn range_maximum_reflects_updates() {
         let mut tree = Greatest::of([3, 9, 4, 9, 1].into_iter());
         assert_eq!(tree.among(&(0..5)), (9, 3));
         assert_eq!(tree.among(&(0..3)), (9, 1));
