@@ -1,4 +1,4 @@
-//! Histories made up for tests and benches.
+//! History builders for tests and benchmarks.
 
 #[cfg(test)]
 pub(crate) mod recording;

@@ -1,12 +1,12 @@
-//! Transactions: what isolation a store kept, from what its clients saw.
+//! Checks transaction isolation, following Adya (1999, 2000) and Elle (Kingsbury & Alvaro, VLDB
+//! 2020).
 //!
-//! After Adya's phenomena (1999, 2000) and Elle (Kingsbury & Alvaro, VLDB 2020). Events are lowered
-//! to columns as they come; at the end each key yields dependencies between transactions and the
-//! anomalies a single key shows; then the cycles of the graph are looked for, and the lattice of
-//! models says what all that rules out. Registers are tried first without: an order that explains
-//! every read leaves nothing to look for.
+//! Events are stored in columns as they arrive. At the end, the checker infers dependencies and
+//! single-key anomalies for each key, then searches the dependency graph for cycles. The lattice of
+//! consistency models determines which models the anomalies rule out. For registers, the checker
+//! first looks for a serial order, which makes the graph unnecessary.
 //!
-//! What differs from datatype to datatype is a `Datatype`, each with a folder of its own.
+//! Each datatype implements `Datatype` in its own module.
 
 mod axioms;
 mod branches;
@@ -53,35 +53,34 @@ pub(crate) use set::Set;
 
 pub const FUNCTIONS: &[&str] = &["txn"];
 
-/// A kind of object that transactions are on. A value of the type holds what is known of one key
-/// while the dependencies of that key are inferred.
+/// The type of object that transactions operate on. A value holds the scratch state for inferring
+/// the dependencies of one key.
 pub(crate) trait Datatype: Default + 'static {
-    /// The name of its model in the table of models.
+    /// The model's name in the registry.
     const MODEL: &'static str;
-    /// What the transactions are on, in a sentence.
+    /// The name of the objects in messages.
     const OBJECTS: &'static str;
     /// The micro-operation that changes an object.
     const WRITE: MicroF;
-    /// The micro-operations an event must hold, for one that does not.
+    /// Describes the valid micro-operations, for error messages.
     const EXPECTED: &'static str;
     const READS_SHOW: Shown;
-    /// How the axioms of weak models see such transactions; `None` where anomalies decide those.
+    /// Adapts the history for the weak isolation axioms. If `None`, anomalies decide those models.
     const AXIOMS: Option<View<Self>> = None;
-    /// Decides the models that dependencies leave open.
+    /// Checks the models for which the dependency graph is inconclusive.
     const SEARCH: Search<Self> = serialization::search;
-    /// Looks for a serial order in real time without any dependencies.
+    /// A fast path that looks for a strictly serializable order without building the graph.
     const SERIAL_ORDER: Option<SerialOrder<Self>> = None;
-    /// Says why an edge that was inferred is there.
+    /// Explains an inferred edge.
     const EXPLAIN: Explain<Self>;
 
-    /// What the reads of one key returned.
     type Results: Results;
 
-    /// Checks what one transaction did with a key by itself.
+    /// Checks the internal consistency of one transaction's micro-operations on a key.
     fn check_internal(own: &[u32], inference: &mut Inference<Self>);
 
-    /// Infers dependencies from the micro-operations of a key, whose writers are known where reads
-    /// tell them.
+    /// Infers dependencies from the micro-operations on a key. If reads identify their writers,
+    /// those writers are already resolved.
     fn infer_key(
         &mut self,
         key: u32,
@@ -90,48 +89,47 @@ pub(crate) trait Datatype: Default + 'static {
         meter: &mut Meter,
     ) -> Result<(), Exhausted>;
 
-    /// What objects hold at first, where the user says so.
+    /// The initial value of every object, if configured.
     fn initial(params: &Params) -> Option<Value> {
         params.init.clone()
     }
 
-    /// Whether a micro-operation may write this; never asked of nil.
+    /// Whether the value is valid in a write. Never called with nil.
     fn may_write(_value: Given) -> bool {
         true
     }
 
-    /// Whether a read may return this; never asked of nil, which any read may.
+    /// Whether the value is a valid read result. Never called with nil, which is always valid.
     fn may_read(value: Given) -> bool;
 
-    /// By transaction, whether it took effect for sure. `by_key` has the micro-operations of each
-    /// key.
+    /// Marks the transactions known to have committed. `by_key` lists each key's micro-operations.
     fn committed(history: &History<Self>, _by_key: &Rows) -> Vec<bool> {
         inference::committed(history)
     }
 }
 
-/// Takes the names of both transactions, the first one first.
+/// The strings are the names of the source and target transactions.
 type Explain<D> = fn(&History<D>, &Step, &str, &str) -> Option<Reason>;
 
-/// Says how many reads of what others wrote the order explains; `None` if none is found.
+/// Returns the number of reads-from dependencies, or `None` if no order is found.
 type SerialOrder<D> = fn(&History<D>, &mut Meter) -> Option<usize>;
 
 type Search<D> = fn(&Evidence<D>, &Graph, Vec<Access>, &mut Meter) -> Searched;
 
-/// What a read shows of the writes before it.
+/// How much a read reveals about earlier writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shown {
-    /// All of them, so that reads together show the order of most: lists, sets.
+    /// All writes, so reads reveal most of the version order (lists, sets).
     Order,
-    /// The last one: registers.
+    /// Only the last write (registers).
     Last,
-    /// A number that any of them may have gone into: counters.
+    /// A sum that does not identify its writes (counters).
     Sum,
 }
 
-/// What the reads of one key returned, each result stored once.
+/// Deduplicated storage for the read results of one key.
 pub(crate) trait Results: Default + Send {
-    /// Stores a result. `None` where there are too many that contradict each other.
+    /// Stores a result. Returns `None` if there are too many incompatible results.
     fn store(&mut self, result: Given, codes: &mut codes::Codes) -> Option<branches::Stored>;
 
     /// The elements of a collection that was stored.
@@ -140,7 +138,7 @@ pub(crate) trait Results: Default + Send {
     /// The elements of all collections.
     fn all(&self) -> impl Iterator<Item = Code>;
 
-    /// Sorts elements as a sentence lists them, and answers the brackets around them.
+    /// Sorts elements for display and returns the brackets to print around them.
     fn brackets(elements: &mut [Code]) -> [&'static str; 2];
 }
 
@@ -156,14 +154,14 @@ pub(crate) struct Step {
 #[derive(Debug, Clone)]
 pub(crate) struct Reason {
     pub why: String,
-    /// The key by which it does, if it does by one.
+    /// The key that causes the dependency, if any.
     pub key: Option<u32>,
 }
 
-/// Judges transactions of one datatype.
+/// Checks transactions on one datatype.
 ///
-/// A `txn` carries micro-operations: `[:append k v]`, `[:w k v]`, `[:add k v]` or `[:inc k n]`,
-/// and `[:r k nil]`, in whose place an ok completion has what was read.
+/// A `txn` is a list of micro-operations. Writes are `[:append k v]`, `[:w k v]`, `[:add k v]` or
+/// `[:inc k n]`. Reads are `[:r k nil]`, and the `ok` completion replaces nil with the result.
 pub(crate) struct Transactions<D: Datatype> {
     history: History<D>,
     params: Params,
@@ -187,12 +185,11 @@ impl<D: Datatype> Transactions<D> {
         }
     }
 
-    /// Settles what objects hold before they are written. Reads of nil that tell the same are taken
-    /// for reads of that.
+    /// Determines the initial value and treats equivalent results, such as nil, as reads of it.
     fn settle_initial(&mut self) {
         let history = &mut self.history;
         let is_written = |value: &Value| {
-            // Where nobody read a zero, it does not matter whether somebody wrote one.
+            // Writes of zero only matter if some read returned zero.
             let matters = *value != Value::Int(0) || history.is_zero_read;
             let code = history.codes.code(value);
             !matters || history.is_written(code)
@@ -208,15 +205,15 @@ impl<D: Datatype> Transactions<D> {
         }
     }
 
-    /// The report, and all anomalies that were found.
+    /// Returns the report and all anomalies found.
     fn judge(&mut self, budget: &Budget) -> (Report, AnomalySet) {
         let mut meter = budget.meter();
         self.settle_initial();
         let claims = &self.params.consistency;
         let by_order = serialization::prove_by_order(&self.history, claims, &mut meter);
         let proven = by_order.or_else(|| {
-            // All that can be said of a short history is said in no time. Of others only what was
-            // claimed is looked at, as long as that is kept.
+            // Short histories are cheap to analyze fully. For long ones, first try to prove only
+            // the claimed models.
             let is_short = serialization::is_short(&self.history);
             let in_time = self.params.assume.linearizable_keys;
             (!is_short && !in_time)
@@ -229,7 +226,7 @@ impl<D: Datatype> Transactions<D> {
         (evidence.report(), evidence.shown())
     }
 
-    /// The anomalies of other events of the same kind.
+    /// Checks another history with the same parameters and returns its anomalies.
     fn anomalies_of(&self, ops: &[Op], budget: &Budget) -> AnomalySet {
         let mut other = Transactions::<D>::new(&self.params);
         let taken = each_call(ops, |call, op| other.history.take(call, op));

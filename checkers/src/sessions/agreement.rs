@@ -1,18 +1,19 @@
-//! What breaks a guarantee where all sessions agree on one order of each key's writes.
+//! Checks session guarantees when all sessions share one order of each key's writes.
 //!
-//! Beside what sessions can tell by themselves, each guarantee asks for an order of the writes of
-//! each key, the same for everybody, in which no read is older than a write that it must have seen:
+//! A guarantee holds if there is a write order in which no read is older than a write that must be
+//! visible to it. These writes must be visible:
 //!
-//! - read your writes, monotonic reads: what its session wrote, or read, before;
-//! - monotonic writes: also what those sessions had written before that;
-//! - writes follow reads: also what they had read before that; the order keeps causality;
-//! - PRAM: as monotonic writes; the order keeps what each session knew when it wrote;
-//! - causal models: all of its causal past, which the order keeps too.
+//! - Read your writes, monotonic reads: the writes that the session made or read earlier.
+//! - Monotonic writes: also the earlier writes of each visible write's session.
+//! - Writes follow reads: also the writes that those sessions had read. The order must be causal.
+//! - PRAM: as for monotonic writes. Each write must follow the writes visible to it.
+//! - Causal models: the whole causal past. The order must be causal.
 //!
-//! Causal convergence has such an order anyway, and it must keep real time where writes do.
+//! Causal convergence already implies a shared order, so it gains only the real-time constraints of
+//! linearizable writes.
 //!
-//! Guarantees that are claimed together must have an order together, each session one of its own
-//! where nothing is known of them all.
+//! Guarantees claimed together must hold under the same order. If no shared order is assumed, each
+//! session may use its own.
 
 use super::own;
 use crate::check::Params;
@@ -22,14 +23,14 @@ use crate::sessions::causal::arbitration::{Arbitration, Seen, Sight, Times};
 use crate::sessions::causal::convergence::{Causality, Violation, arbitrate_within};
 use crate::sessions::causal::history::History;
 
-/// What is known of the order of each key's writes beside what the history shows.
+/// The assumption about the order of each key's writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Agreement {
     /// Sessions may see writes in different orders.
     None,
-    /// All see the same order.
+    /// All sessions see the same order.
     OneOrder,
-    /// And it keeps real time.
+    /// All sessions see the same order, and it respects real time.
     RealTime,
 }
 
@@ -45,10 +46,7 @@ impl Agreement {
         }
     }
 
-    /// What breaks the guarantee beside what was `found` without agreement.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Finds the violations that this assumption reveals in addition to `found`.
     pub fn violations(
         self,
         history: &History,
@@ -60,7 +58,7 @@ impl Agreement {
         for violation in found {
             match violation {
                 Violation::Overwritten(found) => broken.push(history.session_of(found.unit)),
-                // What is cyclic already says nothing of an order.
+                // A cyclic history has no order to check.
                 Violation::CyclicOrder(_) | Violation::CyclicConflicts(_) => return Ok(Vec::new()),
             }
         }
@@ -73,23 +71,19 @@ impl Agreement {
             return Ok(Vec::new());
         }
         let times = self.times(history);
-        let asked = Asked {
+        let check = OrderCheck {
             history,
             times: times.as_ref(),
             is_united: false,
         };
-        asked.violations(guarantee, sorted(broken), meter)
+        check.violations(guarantee, sorted(broken), meter)
     }
 
     fn times(self, history: &History) -> Option<Times> {
         (self == Agreement::RealTime).then(|| Times::new(history))
     }
 
-    /// What shows that no order of writes satisfies several of the [`UNITED`] guarantees together,
-    /// though each may have one.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Checks that a single write order satisfies all `guarantees`, a subset of [`UNITED`].
     pub fn violations_together(
         self,
         history: &History,
@@ -97,12 +91,12 @@ impl Agreement {
         meter: &mut Meter,
     ) -> Result<Vec<Violation>, Exhausted> {
         let times = self.times(history);
-        let asked = Asked {
+        let check = OrderCheck {
             history,
             times: times.as_ref(),
             is_united: true,
         };
-        let order = asked.together(guarantees, meter)?;
+        let order = check.together(guarantees, meter)?;
         let found = match (self, order) {
             (_, None) => Vec::new(),
             (Agreement::None, Some(order)) => order.violations_of_each(meter)?,
@@ -112,7 +106,7 @@ impl Agreement {
     }
 }
 
-/// Guarantees that add up: each says of more writes that a read must have seen them.
+/// The guarantees that can be checked jointly. Each adds to the writes that a read must see.
 pub const UNITED: [Model; 4] = [
     Model::ReadYourWrites,
     Model::MonotonicReads,
@@ -126,16 +120,16 @@ fn sorted(mut sessions: Vec<u32>) -> Vec<u32> {
     sessions
 }
 
-/// A history that is asked for an order.
-struct Asked<'h> {
+/// Checks whether a history has a valid write order.
+struct OrderCheck<'h> {
     history: &'h History,
     times: Option<&'h Times>,
-    /// By several guarantees together.
+    /// Whether several guarantees are checked jointly.
     is_united: bool,
 }
 
-impl Asked<'_> {
-    /// What breaks the guarantee by the reads of all sessions but the `broken` ones.
+impl OrderCheck<'_> {
+    /// Finds violations of `guarantee`, skipping the reads of the `broken` sessions.
     fn violations(
         &self,
         guarantee: Model,
@@ -175,7 +169,7 @@ impl Asked<'_> {
         }
     }
 
-    /// What shows that no order keeps what sessions had seen when they wrote, and when they read.
+    /// Finds violations, given the visibility rules for writes (`written`) and reads (`read`).
     fn order(
         &self,
         written: Option<Sight<'_>>,
@@ -186,7 +180,7 @@ impl Asked<'_> {
         self.kept(written, read, broken, meter)?.violations(meter)
     }
 
-    /// The reasons for an order.
+    /// Collects the constraints on the write order.
     fn kept(
         &self,
         written: Option<Sight<'_>>,
@@ -203,8 +197,8 @@ impl Asked<'_> {
         Ok(order)
     }
 
-    /// What all these guarantees ask of an order; `None` where causality is cyclic, which breaks a
-    /// guarantee by itself.
+    /// Collects the constraints of all `guarantees`. Returns `None` if causal order is cyclic,
+    /// which the individual checks report.
     fn together(
         &self,
         guarantees: &[Model],
@@ -233,8 +227,8 @@ impl Asked<'_> {
         Ok(Some(order))
     }
 
-    /// Adds the sessions that do not see their own writes, or whose reads are not monotonic: the
-    /// other guarantees do not show there.
+    /// Adds the sessions that violate read your writes or monotonic reads to `broken`. The other
+    /// guarantees cannot be checked in those sessions.
     fn already_violating(
         &self,
         mut broken: Vec<u32>,

@@ -1,4 +1,4 @@
-//! From calls to units, whatever the datatype.
+//! Converts calls to units, for any datatype.
 
 use rustc_hash::FxHashMap;
 
@@ -8,18 +8,15 @@ use crate::history::sorting::sort_by_number;
 use crate::history::{CallId, Span};
 use crate::{Op, OpType};
 
-/// Records what the calls of a datatype do.
+/// The datatype-specific part of the conversion.
 pub(crate) trait Recording {
-    /// What one call does.
+    /// The reads and writes of one call.
     type Done;
 
-    /// What the operation does; what its reads show only if it succeeded.
-    ///
-    /// # Errors
-    /// It is none of this datatype.
+    /// Parses an event, including read results if `is_ok`. Fails if it does not fit the datatype.
     fn lower(&mut self, op: &Op, is_ok: bool) -> Result<Self::Done, OpError>;
 
-    /// Whether the invocation told all that the call does, whatever the completion carries.
+    /// Whether the invocation fully describes the call, so the completion's value can be ignored.
     fn is_told_by_invocation(&self, _op: &Op, _done: &Self::Done) -> bool {
         false
     }
@@ -34,10 +31,10 @@ struct Open<T> {
     done: T,
 }
 
-/// Makes a unit of every call.
+/// Pairs invocations with completions and records one unit per call.
 pub(crate) struct Calls<R: Recording> {
     recording: R,
-    /// By number of the call.
+    /// Keyed by call number.
     open: FxHashMap<usize, Open<R::Done>>,
     pub succeeded: u64,
 }
@@ -51,7 +48,7 @@ impl<R: Recording> Calls<R> {
         }
     }
 
-    /// Takes the beginning or the end of a call.
+    /// Handles an invocation or a completion.
     pub fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if op.kind == OpType::Invoke {
             let open = Open {
@@ -90,7 +87,7 @@ impl<R: Recording> Calls<R> {
         Ok(())
     }
 
-    /// Everything recorded; calls that never completed are indefinite.
+    /// Records all pending calls as indefinite and returns the recording.
     pub fn finish(mut self) -> R {
         let mut open: Vec<Open<R::Done>> = self.open.into_values().collect();
         sort_by_number(&mut open, |call| call.invoked);

@@ -1,10 +1,11 @@
-//! Causality in histories of registers whose values are written once: what each session knew when,
-//! and whether what it read fits.
+//! Causal consistency of registers with unique values.
 //!
-//! Three strengths are told apart (Bouajjani et al., POPL 2017). Causal consistency (CC): each read
-//! has an explanation by its causal past. Causal convergence (CCv): one order of conflicting
-//! writes explains all reads. Causal memory (CM): for each session one order explains all of its
-//! reads. The last two are each stronger than the first, and neither implies the other.
+//! Bouajjani et al. (POPL 2017) distinguish three models:
+//! - Causal consistency (CC): each read is explained by some order of its causal past.
+//! - Causal convergence (CCv): one order of conflicting writes explains all reads.
+//! - Causal memory (CM): for each session, one order explains all of its reads.
+//!
+//! CCv and CM are both stronger than CC, and neither implies the other.
 
 pub(crate) mod arbitration;
 pub mod constraint;

@@ -1,7 +1,7 @@
-//! Session guarantees of collections that grow: sets, logs, and lists in transactions.
+//! Checks session guarantees of grow-only sets, logs and transactional lists.
 //!
-//! The guarantees are those of [`sessions`](super), and so are the words; what they ask of a read
-//! that shows all there is, is in [`rules`]. Elements must be added once to each key.
+//! [`sessions`](super) defines the guarantees, and [`rules`] applies them to reads of a whole
+//! collection. Elements must be unique per key.
 
 mod clocks;
 mod explain;
@@ -22,11 +22,11 @@ use crate::consistency::Model;
 use crate::history::CallId;
 use history::Lowering;
 
-/// Judges collections by guarantees. `add` or `append` carries an element, an ok `read` all of
-/// them; `txn` is a list of `[append key element]` and `[r key elements]`.
+/// Accepts `add` or `append` with one element, `read` returning all elements, and `txn` with a list
+/// of `[append key element]` and `[r key elements]`.
 pub(crate) struct CollectionsChecker {
     claims: Vec<Model>,
-    /// Reads show an order: lists.
+    /// True for lists, false for sets.
     is_ordered: bool,
     calls: Calls<Lowering>,
 }

@@ -1,7 +1,7 @@
-//! Sessions and their units, whatever these did.
+//! The session structure of a history, independent of the datatype.
 //!
-//! A *unit* is what happens at once: one operation, or a transaction. Units are numbered session by
-//! session, in session order: the unit before another in its session is the number before it.
+//! A *unit* is one operation or one transaction. The units of a session have consecutive ids, in
+//! session order.
 
 use std::ops::Range;
 
@@ -10,7 +10,6 @@ use rustc_hash::FxHashMap;
 use crate::graph::rows::Rows;
 use crate::history::Span;
 
-/// A unit's number.
 pub type UnitId = u32;
 
 /// How a unit ended.
@@ -18,16 +17,16 @@ pub type UnitId = u32;
 pub enum Outcome {
     Committed,
     Aborted,
-    /// It counts if anyone read from it.
+    /// The outcome is unknown. The unit is treated as committed if another unit read from it.
     Indefinite,
 }
 
-/// The sessions of a history. What their units did is in `data`, which differs by datatype.
+/// The sessions of a history. `data` holds the datatype-specific reads and writes.
 #[derive(Debug)]
 pub struct SessionHistory<D> {
     /// The process of each session.
     pub processes: Vec<i64>,
-    /// The first unit of each session, and the number of units.
+    /// The first unit of each session, followed by the total number of units.
     starts: Vec<u32>,
     session_of: Vec<u32>,
     spans: Vec<Span>,
@@ -36,7 +35,7 @@ pub struct SessionHistory<D> {
 }
 
 impl<D> SessionHistory<D> {
-    /// The same units, which did something else.
+    /// Replaces `data`.
     pub(crate) fn with<E>(self, data: E) -> SessionHistory<E> {
         SessionHistory {
             processes: self.processes,
@@ -48,7 +47,7 @@ impl<D> SessionHistory<D> {
         }
     }
 
-    /// The same without the order of sessions: each unit is one of its own.
+    /// Puts every unit in its own session.
     pub fn without_session_order(mut self) -> SessionHistory<D> {
         let units = self.units() as UnitId;
         let process = |session: &u32| self.processes[*session as usize];
@@ -58,7 +57,7 @@ impl<D> SessionHistory<D> {
         self
     }
 
-    /// Whether some session has two units, so that their order says something.
+    /// Whether any session has more than one unit.
     pub fn has_session_order(&self) -> bool {
         let mut sessions = self.starts.windows(2);
         sessions.any(|session| session[1] - session[0] > 1)
@@ -81,7 +80,7 @@ impl<D> SessionHistory<D> {
         self.session_of[unit as usize]
     }
 
-    /// The place of a unit in its session, from 1: how many units of it a clock counts with it.
+    /// The unit's 1-based position in its session, as used in vector clocks.
     pub fn position(&self, unit: UnitId) -> u32 {
         unit - self.starts[self.session_of(unit) as usize] + 1
     }
@@ -90,13 +89,12 @@ impl<D> SessionHistory<D> {
         self.spans[unit as usize]
     }
 
-    /// Whether the client was told that it happened.
+    /// Whether the unit completed with `ok`.
     pub fn is_acknowledged(&self, unit: UnitId) -> bool {
         self.acknowledged[unit as usize]
     }
 }
 
-/// A unit as it was recorded.
 #[derive(Debug, Clone)]
 pub(crate) struct Recorded<T> {
     session: u32,
@@ -105,7 +103,7 @@ pub(crate) struct Recorded<T> {
     pub done: T,
 }
 
-/// Units in the order of their ends.
+/// Units in completion order.
 #[derive(Debug)]
 pub(crate) struct Units<T> {
     /// The open session of each process.
@@ -126,9 +124,8 @@ impl<T> Default for Units<T> {
 }
 
 impl<T> Units<T> {
-    /// Adds the next unit of a process.
-    ///
-    /// An indefinite one ends its session: what the process does later may come before it.
+    /// Adds the next unit of a process. An indefinite unit ends its session, because it may take
+    /// effect after the process's later units.
     pub fn push(&mut self, process: i64, span: Span, outcome: Outcome, done: T) {
         let next = self.processes.len() as u32;
         let session = *self.open.entry(process).or_insert(next);
@@ -146,12 +143,12 @@ impl<T> Units<T> {
         });
     }
 
-    /// Lets the next unit of a process begin a session of its own.
+    /// Starts a new session with the process's next unit.
     pub fn end_session(&mut self, process: i64) {
         self.open.remove(&process);
     }
 
-    /// Numbers the units that count. Answers also the place of each among all that were recorded.
+    /// Builds a history of the units marked in `counts`. Also returns their indices in `all`.
     pub fn numbered<D>(&self, counts: &[bool], data: D) -> (SessionHistory<D>, Vec<u32>) {
         let units = self.all.iter().zip(0..);
         let counted = units.filter(|(_, at)| counts[*at as usize]);

@@ -1,10 +1,12 @@
-//! Read your writes, monotonic reads and monotonic writes: what a session can tell by itself.
+//! Checks read your writes, monotonic reads and monotonic writes from a single session's view.
 //!
-//! Each guarantee says which writes a read must have seen. The read breaks it if it returns a value
-//! that is older than one of them, as far as the session can tell: the older write came first in
-//! its own session, or this session had read it before it wrote the newer one, or it had read both
-//! and goes back. All these orders hold in every serialization that PRAM allows, so a history that
-//! is PRAM breaks none of the three.
+//! A read violates a guarantee if it returns a value older than a write that must be visible. A
+//! session knows that write `a` is older than write `b` if:
+//! - `a` precedes `b` in session order,
+//! - the session saw `a` before it wrote `b`, or
+//! - the session read `a` and then `b`.
+//!
+//! These orderings hold in every PRAM serialization, so a PRAM history passes all three checks.
 
 use rustc_hash::FxHashMap;
 
@@ -12,36 +14,33 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::sessions::causal::convergence::Overwritten;
 use crate::sessions::causal::history::{History, INIT, Read, UnitId};
 
-/// The reads that break each guarantee, in the order of the units; one newer write is told of each.
+/// The reads that violate each guarantee, in unit order.
 #[derive(Debug, Default)]
 pub struct Broken {
     pub read_your_writes: Vec<Overwritten>,
     pub monotonic_reads: Vec<Overwritten>,
-    /// Only those of sessions that keep the other two: the others cannot tell.
+    /// Excludes sessions that violate the other two guarantees, where this check is inconclusive.
     pub monotonic_writes: Vec<Overwritten>,
 }
 
-/// What a session has done so far.
+/// The observations of the current session.
 struct Seen<'a> {
     history: &'a History,
     session: u32,
-    /// For each session how many of its units are known to come before: up to the last read from.
+    /// For each other session, the position of the latest unit read from.
     known: Vec<u32>,
-    /// The values `known` had, each with the session's own unit that raised it.
+    /// The history of `known`, as `(reading unit, new value)`.
     raised: Vec<Vec<(UnitId, u32)>>,
     /// The session's last write of each key.
     own: FxHashMap<u32, UnitId>,
-    /// The last unit of each session that a key was read from, by key and session.
+    /// The latest source read for each `(key, source session)`.
     read: FxHashMap<(u32, u32), UnitId>,
-    /// What was read of each key last.
+    /// The source of the last read of each key.
     read_of_key: FxHashMap<u32, UnitId>,
     touched: Vec<u32>,
 }
 
-/// Finds every read that breaks a guarantee.
-///
-/// # Errors
-/// The budget's end.
+/// Finds every read that violates one of the three guarantees.
 pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted> {
     let sessions = history.sessions();
     let mut broken = Broken::default();
@@ -77,7 +76,7 @@ pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted>
 }
 
 impl Broken {
-    /// The sessions that do not see their own writes, or whose reads are not monotonic. Ascending.
+    /// The sessions that violate read your writes or monotonic reads, in ascending order.
     pub fn sessions(&self, history: &History) -> Vec<u32> {
         let found = self.read_your_writes.iter().chain(&self.monotonic_reads);
         let mut sessions: Vec<u32> = found.map(|found| history.session_of(found.unit)).collect();
@@ -124,7 +123,7 @@ impl Seen<'_> {
         Ok(())
     }
 
-    /// Whether a source is older than an own write for all the session knows.
+    /// Whether `source` is known to be older than the session's write `own`.
     fn is_older(&self, source: UnitId, own: UnitId) -> bool {
         if source == INIT {
             return true;
@@ -138,8 +137,8 @@ impl Seen<'_> {
         then > 0 && raised[then - 1].1 >= self.history.position(source)
     }
 
-    /// A newer write that the session read before. Whatever it read between two reads of the same
-    /// write is newer than that one, and older.
+    /// Finds a newer write that the session read earlier. Reading `a`, `b` and `a` again is a
+    /// violation no matter which write is newer.
     fn newer_read(&self, read: &Read) -> Option<UnitId> {
         let last = self.read_of_key.get(&read.key).copied();
         if read.source == INIT {
@@ -155,7 +154,7 @@ impl Seen<'_> {
             .or_else(|| last.filter(|last| is_read_again && *last != read.source))
     }
 
-    /// A newer write that comes before one that the session read from, in their session.
+    /// Finds a newer write that must be visible because a later unit of its session was read from.
     fn newer_known(&self, read: &Read, meter: &mut Meter) -> Result<Option<UnitId>, Exhausted> {
         let writers = self.history.writers(read.key);
         let is_known = |writer: UnitId| {

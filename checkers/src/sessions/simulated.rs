@@ -1,9 +1,8 @@
-//! Simulated replicated stores that keep every guarantee but one, for any object.
+//! Simulated replicated stores that each violate one guarantee, for testing the checkers.
 //!
-//! Replicas hold sets of writes; a read shows those of its key that its replica holds, in the order
-//! in which they were issued: a register the last, a collection all, a counter their sum. A causal
-//! replica takes a write only together with the writes before it; each break drops one reason for
-//! doing so.
+//! A replica holds a set of writes, in issue order. A register read returns the last write to its
+//! key, a collection read all of them, and a counter read their sum. A causal replica only applies
+//! a write together with its dependencies. Each `Break` ignores one kind of dependency.
 
 use std::collections::BTreeSet;
 
@@ -15,28 +14,28 @@ use crate::testing::recording::{Recording, planted_seeds};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Break {
-    /// Replicas hold the first of all writes.
+    /// Replicas hold a prefix of all writes.
     Nothing,
-    /// Replicas hold any writes together with those before them.
+    /// Replicas hold any causally closed set of writes.
     Prefix,
-    /// Reads may miss what the session wrote, until a read shows it.
+    /// Reads may miss the session's own writes until the session has read them.
     OwnWrites,
-    /// Reads of the observer, which goes from replica to replica, may miss what it read.
+    /// The observer switches replicas and may miss writes that it has already read.
     OwnReads,
-    /// A write arrives without those its session did before.
+    /// A write may arrive before earlier writes of its session.
     WriteOrder,
-    /// A write arrives without those its session had read.
+    /// A write may arrive before writes that its session had read.
     ReadDependencies,
 }
 
-/// What a read tells its session of.
+/// Which of a key's writes a read reveals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shows {
     Last,
     All,
 }
 
-/// A call of a session with a key: the number of the write, or what a read shows, in order.
+/// A simulated read or write. Writes are identified by their issue number.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     process: i64,
@@ -50,7 +49,7 @@ enum Done {
     Read(Vec<usize>),
 }
 
-/// What an object of some kind makes of a history: how a guarantee of it is judged.
+/// A datatype under test and its checker.
 pub(crate) struct Object<'a> {
     pub shows: Shows,
     pub judge: &'a dyn Fn(&[Call], Model) -> Validity,
@@ -60,10 +59,10 @@ const SESSIONS: usize = 6;
 /// A session that never writes.
 const OBSERVER: usize = 0;
 const KEYS: u64 = 3;
-/// Calls of a store that keeps its promises, and of one that breaks one.
+/// History lengths for correct and faulty stores.
 const CALLS: usize = 60;
 const CALLS_BROKEN: usize = 1200;
-/// Writes a read sees beside those it must, and what comes with them.
+/// The number of random extra writes that each read sees, along with their dependencies.
 const OTHERS_SEEN: usize = 1;
 
 struct Random(u64);
@@ -81,12 +80,12 @@ impl Random {
     }
 }
 
-/// A write: its key and what must come with it.
+/// A write and its dependencies.
 struct Issued {
     key: u64,
-    /// The writes of its session before it.
+    /// Earlier writes of the same session.
     own: BTreeSet<usize>,
-    /// What its session had read.
+    /// Writes that the session had read.
     read: BTreeSet<usize>,
 }
 
@@ -96,7 +95,7 @@ struct Session {
     read: BTreeSet<usize>,
 }
 
-/// Adds writes with all they need.
+/// Returns the closure of `of` under the dependencies that the store respects.
 fn with_dependencies(issued: &[Issued], broken: Break, of: &BTreeSet<usize>) -> BTreeSet<usize> {
     let mut all = BTreeSet::new();
     let mut open: Vec<usize> = of.iter().copied().collect();
@@ -121,8 +120,8 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
         Break::Nothing | Break::Prefix => CALLS,
         _ => CALLS_BROKEN,
     };
-    // What was read before a write is missed by those who know little, and where all is shown
-    // everybody soon knows everything: by new sessions.
+    // Restart sessions periodically. Only a session that has seen little can miss a dependency, and
+    // with `Shows::All` sessions soon see everything.
     let life = match (broken, shows) {
         (Break::ReadDependencies, _) | (_, Shows::All) => CALLS,
         _ => count,
@@ -171,12 +170,12 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
     calls
 }
 
-/// A causal memory: each session applies the writes of others in an order of its own, each after
-/// those its writer had applied. `is_causal` is whether it waits for all of those, as a causal
-/// memory does, or only for those of the writer's session, as PRAM does.
+/// Simulates a store in which each session applies writes in its own order. With `is_causal`, a
+/// write waits for all writes that its writer had applied (causal memory). Otherwise it only waits
+/// for the writer's own earlier writes (PRAM).
 fn simulate_memory(is_causal: bool, seed: u64) -> Vec<Call> {
     let mut random = Random::new(seed);
-    // The session and key of each write, and what must be applied before it.
+    // The session, key and dependencies of each write.
     let mut issued: Vec<(usize, u64, BTreeSet<usize>)> = Vec::new();
     let mut applied = vec![BTreeSet::new(); SESSIONS];
     let mut shown: Vec<[Vec<usize>; KEYS as usize]> = vec![Default::default(); SESSIONS];
@@ -208,8 +207,8 @@ fn simulate_memory(is_causal: bool, seed: u64) -> Vec<Call> {
     calls
 }
 
-/// The calls, one after another, as an object has them: what a write is called and carries, and
-/// what a read of some writes returns.
+/// Converts calls to a sequential history. `write` names the write function, `carries` computes a
+/// write's argument, and `returns` computes a read's result.
 pub(crate) fn recorded(
     calls: &[Call],
     write: &'static str,
@@ -229,16 +228,16 @@ pub(crate) fn recorded(
     recording
 }
 
-/// A store whose histories may show what it does not promise, but nothing else.
+/// A simulated store that correctly implements one consistency model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Store {
-    /// Reads show beginnings of one order.
+    /// Reads see prefixes of one total order.
     Beginnings,
-    /// Reads show parts of one order that are closed under causality.
+    /// Reads see causally closed subsets of one total order.
     Convergent,
-    /// Each session sees an order of its own that keeps causality.
+    /// Each session sees its own extension of causal order.
     Memory,
-    /// Each session sees an order of its own that keeps those of the others.
+    /// Each session sees its own extension of session order.
     Pram,
 }
 
@@ -247,9 +246,10 @@ impl Object<'_> {
         (self.judge)(calls, guarantee) == Validity::Invalid
     }
 
-    /// No history of the store breaks any but these. Answers how many break the first of them.
+    /// Asserts that only guarantees in `broken` are flagged. Returns the number of histories that
+    /// violate `broken[0]`.
     pub fn is_flagged_only_for(&self, store: Store, broken: &[Model]) -> u64 {
-        let mut told = 0;
+        let mut flagged = 0;
         for seed in 1..=planted_seeds(60) {
             let calls = match store {
                 Store::Beginnings => simulate(Break::Nothing, self.shows, seed),
@@ -262,15 +262,15 @@ impl Object<'_> {
                 let is_flagged = self.breaks(&calls, guarantee);
                 let is_promised = !broken.contains(&guarantee);
                 assert!(!is_promised || !is_flagged, "{store:?} {name} {seed}");
-                told += u64::from(is_flagged && broken.first() == Some(&guarantee));
+                flagged += u64::from(is_flagged && broken.first() == Some(&guarantee));
             }
         }
-        told
+        flagged
     }
 
-    /// Every history of a store that breaks one of the four guarantees is found to break that one
-    /// and no other, where it is one that the object can `tell`.
-    pub fn is_caught_at_each_of(&self, tell: &[Model]) {
+    /// Breaks each of the four session guarantees in turn. Asserts that the checker flags that
+    /// guarantee if it is in `detectable`, and never flags another.
+    pub fn is_caught_at_each_of(&self, detectable: &[Model]) {
         let breaks = [
             (Break::OwnWrites, ReadYourWrites),
             (Break::OwnReads, MonotonicReads),
@@ -281,7 +281,7 @@ impl Object<'_> {
             for seed in 1..=planted_seeds(2) {
                 let calls = simulate(broken, self.shows, seed);
                 for (_, guarantee) in breaks {
-                    let is_expected = guarantee == of && tell.contains(&guarantee);
+                    let is_expected = guarantee == of && detectable.contains(&guarantee);
                     let is_flagged = self.breaks(&calls, guarantee);
                     assert_eq!(is_flagged, is_expected, "{broken:?} {guarantee:?} {seed}");
                 }

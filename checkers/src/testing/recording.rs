@@ -1,4 +1,4 @@
-//! Histories written down by tests, an event a millisecond.
+//! Builds test histories event by event.
 
 use crate::check::budget::{Budget, Workers};
 use crate::check::report::{Finding, Report};
@@ -7,13 +7,13 @@ use crate::history::{Paired, Pairing};
 use crate::registry::model_named;
 use crate::{Op, OpType, Process, Value};
 
-/// A history in the making. Indices count from 0; event `i` is at `i` milliseconds.
+/// A history under construction. Event `i` has index `i` and time `i` milliseconds.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Recording {
     pub ops: Vec<Op>,
 }
 
-/// An event a line, so that a failed test can be read.
+/// Prints one event per line, for test failure messages.
 impl std::fmt::Display for Recording {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.ops.iter().try_for_each(|op| {
@@ -70,7 +70,7 @@ impl Recording {
         self.event(Process::Client(process), OpType::Info, f, value)
     }
 
-    /// A call that nothing overlaps.
+    /// Records an invocation immediately followed by its `ok`.
     pub fn call(&mut self, process: i64, f: &'static str, value: impl Into<Value> + Clone) {
         self.invoke(
             process,
@@ -84,11 +84,11 @@ impl Recording {
         self.ok(process, f, value);
     }
 
-    /// Shows every event with the call it is of.
+    /// Calls `show` with every event and its pairing.
     pub fn paired(&self, mut show: impl FnMut(&Op, Paired)) {
         let mut pairing = Pairing::default();
         for op in &self.ops {
-            let paired = pairing.place(op).expect("an event that fits");
+            let paired = pairing.place(op).expect("a well-formed history");
             pairing.take(op, paired);
             show(op, paired);
         }
@@ -98,7 +98,7 @@ impl Recording {
         self.check_within(model, params, &Budget::unlimited())
     }
 
-    /// Takes no time for smaller examples, which cost more than the verdict.
+    /// Checks the history without shrinking, which would cost more than the check.
     pub fn judge(&self, model: &str, params: &Params) -> Report {
         let budget = Budget {
             workers: &InHaste,
@@ -114,7 +114,7 @@ impl Recording {
         params: &Params,
         budget: &Budget,
     ) -> Result<Report, OpError> {
-        let kind = model_named(model).expect("a model of the table");
+        let kind = model_named(model).expect("a registered model");
         let mut checker = kind.checker(params);
         for op in &self.ops {
             checker.push(op)?;
@@ -128,7 +128,7 @@ impl Recording {
     }
 }
 
-/// The calling thread, which has no time for smaller examples.
+/// Runs jobs on the calling thread and disables shrinking.
 pub(crate) struct InHaste;
 
 impl Workers for InHaste {
@@ -145,7 +145,6 @@ impl Workers for InHaste {
     }
 }
 
-/// The anomalies of a report in its order.
 pub(crate) fn anomalies(report: &Report) -> Vec<&'static str> {
     report
         .findings
@@ -154,7 +153,7 @@ pub(crate) fn anomalies(report: &Report) -> Vec<&'static str> {
         .collect()
 }
 
-/// The events of the minimal part of a finding, and whether none of them can be left out.
+/// The events of a finding's shrunk example, and whether the example is known to be minimal.
 pub(crate) fn minimal(finding: &Finding) -> Option<(Vec<u64>, bool)> {
     let minimal = finding.details.get("minimal")?;
     let ops = minimal["ops"].as_array()?.iter();
@@ -166,8 +165,7 @@ pub(crate) fn ints(items: &[i64]) -> Value {
     Value::List(items.iter().map(|n| Value::Int(*n)).collect())
 }
 
-/// Histories of each simulated store that a test judges: as many as usual, or what
-/// `FAULTBENCH_PLANTED_SEEDS` says.
+/// Seeds to test per simulated store: `FAULTBENCH_PLANTED_SEEDS` if set, otherwise `usual`.
 pub(crate) fn planted_seeds(usual: u64) -> u64 {
     let asked = std::env::var("FAULTBENCH_PLANTED_SEEDS").ok();
     asked.and_then(|asked| asked.parse().ok()).unwrap_or(usual)

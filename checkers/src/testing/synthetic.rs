@@ -1,8 +1,7 @@
-//! Histories made up from a seed, linearizable by construction: for benchmarks, and to try a
-//! checker on.
+//! Generates linearizable histories from a seed, for benchmarks and tests.
 //!
-//! Each call takes effect on a real object at one instant between its invocation and its
-//! completion; both are drawn at random.
+//! Each call is applied to an in-memory object at a random point between its invocation and its
+//! completion.
 
 mod containers;
 mod registers;
@@ -33,44 +32,43 @@ impl Random {
     }
 }
 
-/// How many calls there are and how they end.
 struct Shape {
     processes: u32,
     calls: u64,
-    /// Calls that certainly fail without effect, of 1000.
+    /// The rate of calls that fail without effect.
     failed_permille: u32,
-    /// Calls whose outcome is unknown, of 1000; half of them take effect.
+    /// The rate of calls with an unknown outcome. Half of them take effect.
     indefinite_permille: u32,
     seed: u64,
 }
 
-/// A real object that calls take effect on.
+/// The in-memory object that calls are applied to.
 trait Object {
     type Call;
 
-    fn draw(&mut self, random: &mut Random) -> Self::Call;
+    fn generate(&mut self, random: &mut Random) -> Self::Call;
 
     /// Whether the outcome of the call may be unknown.
     fn may_be_indefinite(&self, call: &Self::Call) -> bool;
 
-    /// What the call returns; `None` if it fails.
+    /// Applies the call and returns its result, or `None` if it fails.
     fn take_effect(&mut self, call: &Self::Call) -> Option<Value>;
 
-    /// Function, value and key of an event: `result` is that of an `ok`.
+    /// Returns an event's function, value and key. `result` is set for `ok` events.
     fn event(&self, call: &Self::Call, result: Option<&Value>) -> (&'static str, Value, Value);
 }
 
-/// A call that was invoked, and its end once it took effect.
+/// A pending call. `end` is set once its outcome is decided.
 struct Running<C> {
     slot: usize,
     call: C,
     end: Option<(OpType, Value)>,
 }
 
-/// Hands every event of a history of `object` to `take`, in order.
+/// Generates a history and calls `take` with each event.
 fn run<O: Object>(shape: &Shape, object: &mut O, mut take: impl FnMut(&Op)) {
     let mut random = Random(shape.seed);
-    // The process that each slot runs under: slots take a new one after an indefinite call.
+    // Each slot gets a new process id after an indefinite call.
     let mut processes: Vec<i64> = (0..i64::from(shape.processes)).collect();
     let mut next_process = i64::from(shape.processes);
     let mut index = 0;
@@ -82,7 +80,7 @@ fn run<O: Object>(shape: &Shape, object: &mut O, mut take: impl FnMut(&Op)) {
         let (slot, kind, event);
         if invokes && (running.is_empty() || random.below(2) == 0) {
             slot = idle.swap_remove(random.below(idle.len() as u64) as usize);
-            let call = object.draw(&mut random);
+            let call = object.generate(&mut random);
             (kind, event) = (OpType::Invoke, object.event(&call, None));
             let end = None;
             running.push(Running { slot, call, end });

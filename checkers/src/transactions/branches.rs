@@ -1,17 +1,16 @@
-//! The results of the reads of one key, collections each stored once.
+//! Deduplicates the collections returned by the reads of one key.
 //!
-//! Where a store keeps its promise, every read shows a part of what later ones show. So a read is
-//! kept as a length: the first elements of a branch. What fits no other is a branch of its own.
+//! In a correct store, each read is contained in all later reads. A read can therefore be stored as
+//! a prefix length of a shared *branch*. An incompatible read starts a new branch.
 
 use super::Results;
 use super::codes::{Code, Codes};
 use super::part::Given;
 
-/// Branches looked at for one that a collection fits. What fits none of them is stored whole: a
-/// matter of memory, not of the verdict.
+/// Branches to try before starting a new one. This affects memory use but not the verdict.
 pub(crate) const BRANCHES_TRIED_MAX: usize = 8;
 
-/// Branches of one key at the most; a broken store has few distinct lies worth telling.
+/// Maximum number of branches per key. Only a faulty store needs more than one.
 const BRANCHES_MAX: usize = u16::MAX as usize;
 
 /// The first `length` elements of a branch.
@@ -21,15 +20,15 @@ pub(crate) struct BranchRef {
     pub length: u32,
 }
 
-/// What stands for a result.
+/// A handle to a read result.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Stored {
     Value(Code),
-    /// A collection, and an element that was in it twice although it is a set.
+    /// A collection and, for sets, an element that the read returned twice.
     Collection(BranchRef, Option<Code>),
 }
 
-/// Values stand for themselves.
+/// Scalar results need no storage.
 impl Results for () {
     #[inline]
     fn store(&mut self, result: Given, codes: &mut Codes) -> Option<Stored> {
@@ -49,11 +48,11 @@ impl Results for () {
     }
 }
 
-/// Collections of which each is a part of the next.
+/// A chain of collections, each contained in the next.
 pub(crate) trait Branch: Default + Send {
     fn elements(&self) -> &[Code];
 
-    /// Takes a collection in, if it fits: then it is the first elements, as many as it has.
+    /// Tries to add a collection. On success, it is the branch's first `elements.len()` elements.
     fn fit(&mut self, elements: &[Code]) -> bool;
 
     /// See [`Results::store`].
@@ -69,7 +68,7 @@ pub(crate) struct Branches<B> {
 }
 
 impl<B: Branch> Branches<B> {
-    /// Stores a collection. `None` where there are too many that contradict each other.
+    /// Stores a collection. Returns `None` if there are too many branches.
     pub fn store_elements(&mut self, elements: &[Code]) -> Option<BranchRef> {
         let length = elements.len() as u32;
         let mut tried = self.branches.iter_mut().take(BRANCHES_TRIED_MAX);
@@ -98,12 +97,11 @@ impl<B: Branch> Branches<B> {
         self.branches.len()
     }
 
-    /// All elements of a branch.
     pub fn branch(&self, number: usize) -> &[Code] {
         self.branches.get(number).map_or(&[], B::elements)
     }
 
-    /// The longest branch, the first of several.
+    /// The index of the longest branch. Ties go to the first.
     pub fn longest(&self) -> usize {
         let longest = (0..self.branches.len()).rev();
         longest

@@ -1,4 +1,4 @@
-//! Keys and values as small numbers.
+//! Encodes keys and values as 32-bit integers.
 
 use rustc_hash::FxHashMap;
 
@@ -7,10 +7,10 @@ use crate::Value;
 use crate::history::intern::Interner;
 use crate::history::value::{big, natural, numbers};
 
-/// A value's number. Most values of histories are small integers and are their own numbers.
+/// An encoded value. Most values are small integers, which encode as themselves.
 pub(crate) type Code = u32;
 
-/// Integers below this are their own codes, everything else is interned from here on.
+/// Non-negative integers below this encode as themselves. Interned values start here.
 const SMALL: u32 = 1 << 31;
 
 /// Nil has the first interned code.
@@ -38,7 +38,7 @@ impl Codes {
         }
     }
 
-    /// The code of a natural number in decimal.
+    /// Encodes a non-negative decimal integer.
     #[inline]
     pub fn number(&mut self, digits: &[u8]) -> Code {
         match natural(digits) {
@@ -61,7 +61,7 @@ impl Codes {
         }
     }
 
-    /// The codes of a collection's elements; of anything else there are none.
+    /// Encodes a collection's elements. Returns an empty list for any other value.
     pub fn elements(&mut self, given: Given) -> Vec<Code> {
         match given {
             Given::Items(items) => items.iter().map(|item| self.code(item)).collect(),
@@ -77,7 +77,6 @@ impl Codes {
         }
     }
 
-    /// The integer of this code, if it is one.
     pub fn as_int(&self, code: Code) -> Option<i64> {
         match code {
             small if small < SMALL => Some(i64::from(small)),
@@ -112,8 +111,7 @@ impl Keys {
     }
 }
 
-/// A map from codes that may be emptied and filled again for every key: small codes, which nearly
-/// all are, index an array.
+/// A map keyed by code that is cheap to clear. Small codes, the common case, index an array.
 #[derive(Debug, Default)]
 pub(crate) struct CodeMap {
     dense: Vec<u32>,
@@ -135,7 +133,7 @@ impl CodeMap {
         self.sparse.get(&code).copied()
     }
 
-    /// Sets the value and answers the one before.
+    /// Sets the value and returns the previous one.
     #[inline]
     pub fn insert(&mut self, code: Code, value: u32) -> Option<u32> {
         if code >= DENSE_CODES {

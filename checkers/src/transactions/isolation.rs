@@ -1,15 +1,16 @@
-//! Weak isolation of transactions on registers whose values are written once, without a version
-//! order: read committed, read atomic, causal.
+//! Checks weak isolation levels on registers with unique values and an unknown version order.
 //!
 //! Each level is an axiom (Biswas & Enea, *On the complexity of checking transactional
-//! consistency*, OOPSLA 2019): there is a commit order that extends session order and reads-from,
-//! in which certain writers of a key come before the one a transaction `t` read it from: at *read
-//! committed* those `t` had read from before that read, at *read atomic* those `t` read from or
-//! follows in its session, at *causal* those of its causal past. Such constraints hold in every
-//! commit order, so a level holds iff they are not cyclic (Møldrup & Pavlogiannis, *AWDIT*, PLDI
-//! 2025).
+//! consistency*, OOPSLA 2019). There must be a commit order that extends session order and
+//! reads-from. When `t` reads a key, all other visible writers of that key must commit before the
+//! read's source. The level defines which transactions are visible:
+//! - *Read committed*: the sources of earlier reads in `t`.
+//! - *Read atomic*: the sources of all reads in `t`, and earlier transactions of its session.
+//! - *Causal*: the causal past of `t`.
 //!
-//! A transaction that reads what it wrote itself, or the same value again, says nothing new.
+//! These constraints do not depend on the commit order, so a level holds iff they are acyclic
+//! (Møldrup & Pavlogiannis, *AWDIT*, PLDI 2025). Reading a local write or rereading a value adds
+//! no information.
 
 pub mod axioms;
 mod clauses;
@@ -28,7 +29,7 @@ use crate::sessions::causal::convergence::{self, Causality, Violation};
 use crate::sessions::causal::history::History;
 use crate::sessions::causal::order;
 
-/// How far transactions are kept apart, weakest first: each implies those before it.
+/// Isolation levels, from weakest to strongest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
     ReadCommitted,
@@ -44,10 +45,7 @@ impl Level {
     ];
 }
 
-/// What breaks the level beside misreads.
-///
-/// # Errors
-/// The budget's end.
+/// Finds violations of `level`, excluding misreads.
 pub fn violations(
     history: &History,
     level: Level,

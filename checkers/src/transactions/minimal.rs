@@ -1,8 +1,8 @@
-//! The smallest part of a history that shows the same anomaly.
+//! Shrinks a history to a minimal example of an anomaly.
 //!
-//! A history of some of the transactions, each with what it did with some keys, keeps every model
-//! the whole one keeps, if all that was read is there. So parts are fed to the checker again, and
-//! must show the anomaly and nothing that the whole history does not ([`shrink`]).
+//! Restricting a history to some transactions and keys preserves every consistency model, provided
+//! that each read keeps its source. [`shrink`] rechecks such subhistories. It accepts one if it has
+//! the target anomaly and no anomaly that the full history lacks.
 
 use rustc_hash::FxHashMap;
 
@@ -18,8 +18,8 @@ use crate::history::sorting::sort_by_number;
 use crate::history::value::MicroF;
 use crate::{Op, OpType, Process, Value};
 
-/// Adds to the first finding of each anomaly the transactions it takes. `shown` are the anomalies
-/// of the whole history, `again` finds those of another.
+/// Adds a minimal example to the first finding of each anomaly. `shown` holds the anomalies of the
+/// full history, and `again` checks a subhistory.
 pub(crate) fn shrink<D: Datatype>(
     history: &History<D>,
     report: &mut Report,
@@ -74,7 +74,7 @@ impl<D: Datatype> Parts for History<D> {
             for mop in self.mops_on(txn, keys) {
                 if mop.kind == MopKind::Write {
                     writers.insert((mop.key, mop.value), txn);
-                    // A sum does not say whose amounts are in it.
+                    // A sum does not identify its writers, so keep them all.
                     open.extend((D::READS_SHOW == Shown::Sum).then_some(txn));
                 }
                 if mop.kind == MopKind::ReadAll {
@@ -85,7 +85,7 @@ impl<D: Datatype> Parts for History<D> {
                 }
             }
         }
-        // The longest list is the order of its key, the largest set has all that is ordered.
+        // Keep the largest read of each key, because it establishes the version order.
         open.extend(longest.values().map(|(_, txn)| *txn));
         reached(open, |txn| {
             let seen = self.mops_on(txn, keys).flat_map(|mop| {
@@ -100,13 +100,13 @@ impl<D: Datatype> Parts for History<D> {
 }
 
 impl<D: Datatype> History<D> {
-    /// What a transaction did with some keys, ascending.
+    /// The transaction's micro-operations on `keys`, which must be sorted.
     fn mops_on(&self, txn: TxnId, keys: &[u32]) -> impl Iterator<Item = &Mop> {
         let mops = self.mops_of(txn).iter();
         mops.filter(|mop| keys.binary_search(&mop.key).is_ok())
     }
 
-    /// The events of some transactions, with what they did with these keys.
+    /// Rebuilds the events of `txns`, restricted to `keys`.
     fn ops(&self, txns: &[TxnId], keys: &[u32]) -> Vec<Op> {
         let mut events: Vec<(u32, Op)> = Vec::new();
         for txn in txns {

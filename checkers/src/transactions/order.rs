@@ -1,8 +1,8 @@
-//! Session order and real-time order, in as many edges as there are events.
+//! Encodes session order and real-time order in a linear number of edges.
 //!
-//! Real time: every instant at which transactions complete has a waypoint, the waypoints form a
-//! chain in time, a completed transaction leads to its instant, and an instant to what was invoked
-//! directly after it. One waypoint does for completions without an invocation in between.
+//! Real time is a chain of waypoints, one per run of consecutive completions. Each completed
+//! transaction has an edge to its waypoint. Each waypoint has edges to the transactions invoked
+//! before the next waypoint.
 
 use rustc_hash::FxHashMap;
 
@@ -12,8 +12,8 @@ use super::inference::Inference;
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::{Node, PROCESS, REALTIME, THROUGH};
 
-/// Adds both orders between transactions that did not fail. One of unknown outcome may have taken
-/// effect at any time after its invocation, and nothing follows it.
+/// Adds both orders for all transactions that did not fail. A transaction with an unknown outcome
+/// may take effect any time after its invocation, so it gets no outgoing edges.
 pub(crate) fn add<D: Datatype>(
     inference: &mut Inference<D>,
     meter: &mut Meter,
@@ -25,8 +25,8 @@ pub(crate) fn add<D: Datatype>(
     }
 }
 
-/// By transaction, where it is among those of its session, from 0 to [`NEVER`]: a guess of when it
-/// was where there are no times.
+/// Each transaction's position in its session, scaled to `0..=NEVER`. This estimates time in
+/// histories without timing information.
 pub(crate) fn turns<D: Datatype>(history: &History<D>) -> Vec<u32> {
     let mut lengths: FxHashMap<i64, u64> = FxHashMap::default();
     for row in &history.txns {
@@ -48,7 +48,7 @@ fn sessions<D: Datatype>(inference: &mut Inference<D>, meter: &mut Meter) -> Res
             continue;
         }
         meter.step(inference.builder.bytes())?;
-        // What follows one of unknown outcome follows only what was known to have ended before it.
+        // A transaction with an unknown outcome never becomes a predecessor.
         let before = match row.end {
             NEVER => last.get(&row.process).copied(),
             _ => last.insert(row.process, txn),

@@ -1,10 +1,10 @@
-//! A micro-operation as an event holds it, packed or as a list: one view of both.
+//! A common view of packed and list-encoded micro-operations.
 
 use super::Datatype;
 use crate::history::Value;
 use crate::history::value::{MicroF, MicroOp, MicroOps, MicroValue};
 
-/// A micro-operation of an event.
+/// A borrowed micro-operation.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Part<'v> {
     pub f: MicroF,
@@ -12,12 +12,12 @@ pub(crate) struct Part<'v> {
     pub value: Given<'v>,
 }
 
-/// A value in it.
+/// A borrowed key or value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Given<'v> {
     Nil,
     Int(i64),
-    /// A list of natural numbers in decimal, a blank between two.
+    /// A list of natural numbers as space-separated decimals.
     Digits(&'v [u8]),
     Items(&'v [Value]),
     Other(&'v Value),
@@ -43,7 +43,7 @@ impl<'v> Given<'v> {
 }
 
 impl<'v> Part<'v> {
-    /// The view of a list of two or three members, if they are a micro-operation's.
+    /// Parses `[f key]` or `[f key value]`.
     pub fn of(item: &'v Value) -> Option<Part<'v>> {
         let (name, key, value) = match item.as_items()? {
             [name, key] => (name, key, &Value::Nil),
@@ -70,7 +70,7 @@ impl<'v> Part<'v> {
         }
     }
 
-    /// Whether transactions of this datatype hold such. Of `results`, reads have values.
+    /// Whether this micro-operation is valid for `D`. Read values are only checked if `results`.
     #[inline]
     pub fn fits<D: Datatype>(&self, results: bool) -> bool {
         let is_nil = matches!(self.value, Given::Nil);

@@ -1,16 +1,20 @@
-//! The cycles of a dependency graph by the phenomena of Adya (1999) they are.
+//! Finds dependency cycles and classifies them as Adya's phenomena (1999).
 //!
-//! The smallest sets of edges come first: dependencies alone, then with session order, then with
-//! real-time order; and in each, writes over writes alone (G0), then with reads of writes (G1c),
-//! then with one anti-dependency (G-single), with several of which no two follow each other
-//! (G-nonadjacent), and any (G2-item). What an anomaly already found implies is not looked for
-//! again: it would rule out nothing more. So a cycle found in a larger set has an edge of it.
+//! The search first uses only data dependencies, then adds session order, then real-time order. At
+//! each level it looks for:
+//! - G0: only write dependencies.
+//! - G1c: write and read dependencies.
+//! - G-single: exactly one anti-dependency.
+//! - G-nonadjacent: several anti-dependencies, no two of them consecutive.
+//! - G2-item: any anti-dependencies.
 //!
-//! Each question is answered for all of the graph, in about linear time: G0, G1c and G2-item exist
-//! where an edge of the last kind joins a strongly connected component to itself; G-nonadjacent
-//! where it does so in the graph of states ([`states`]); G-single where its target reaches its
-//! source by other edges, asked for 64 edges in one sweep. Witnesses are shortest cycles through
-//! such edges, one a component, found by as many searches as [`WITNESS_STEPS_MAX`] allows.
+//! Anomalies implied by an earlier result are skipped, since they rule out no further models. A
+//! cycle reported at a later level therefore uses that level's edges.
+//!
+//! Each check covers the whole graph in roughly linear time. G0, G1c and G2-item exist if their
+//! defining edge lies within a strongly connected component. G-nonadjacent applies the same test to
+//! the [`states`] graph. G-single uses reachability queries, 64 per sweep. Each component's witness
+//! is the shortest cycle found within [`WITNESS_STEPS_MAX`].
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::{Anomaly, AnomalySet};
@@ -20,10 +24,10 @@ use crate::graph::reach::{PAIRS_MAX, Reach};
 use crate::graph::{Graph, Kinds, Node, PROCESS, REALTIME, RW, THROUGH, WR, WW};
 use crate::history::sorting::sort_by_number;
 
-/// Witnesses of one anomaly.
+/// Maximum number of witnesses per anomaly.
 const WITNESSES_MAX: usize = 8;
 
-/// Edges looked at for a shorter witness in one component, once there is one.
+/// Stop looking for a shorter witness in a component after examining this many edges.
 const WITNESS_STEPS_MAX: u64 = 200_000;
 
 /// A cycle that shows an anomaly.
@@ -33,18 +37,17 @@ pub(crate) struct Witness {
     pub cycle: Vec<Edge>,
 }
 
-/// What the cycles of a graph show.
 #[derive(Debug, Default)]
 pub(crate) struct Phenomena {
     pub witnesses: Vec<Witness>,
-    /// Components of two transactions and more by all edges, and transactions in them.
+    /// The number of strongly connected components that contain a cycle.
     pub components: u64,
     pub nodes_in_cycles: u64,
-    /// The search ended early.
+    /// Set if the budget ran out.
     pub exhausted: Option<Exhausted>,
 }
 
-/// The anomalies of one set of edges: G0, G1c, G-single, G-nonadjacent, G2-item.
+/// Each level's extra edges and its variants of G0, G1c, G-single, G-nonadjacent and G2-item.
 const LEVELS: [(Kinds, [Anomaly; 5]); 3] = [
     (
         0,
@@ -67,7 +70,7 @@ const LEVELS: [(Kinds, [Anomaly; 5]); 3] = [
         ],
     ),
     (
-        // Session order is part of it.
+        // Real-time order includes session order.
         REALTIME,
         [
             Anomaly::G0Realtime,
@@ -79,7 +82,7 @@ const LEVELS: [(Kinds, [Anomaly; 5]); 3] = [
     ),
 ];
 
-/// Looks for every phenomenon. Where there are `sessions_only`, their order is part of all.
+/// Searches for all phenomena. With `sessions_only`, every level includes session order.
 pub(crate) fn find(graph: &Graph, sessions_only: bool, meter: &mut Meter) -> Phenomena {
     let mut phenomena = Phenomena::default();
     let always = if sessions_only { PROCESS } else { 0 };
@@ -125,7 +128,7 @@ fn find_in(
 struct Levels<'g> {
     graph: &'g Graph,
     cycles: CycleSearch<'g>,
-    /// What was found, and what that implies.
+    /// The anomalies found so far and the anomalies they imply.
     shown: AnomalySet,
     witnesses: Vec<Witness>,
 }
@@ -186,7 +189,7 @@ impl Levels<'_> {
         nodes.flat_map(out).filter(keep).collect()
     }
 
-    /// Those anti-dependencies whose target reaches their source without another.
+    /// Selects the anti-dependencies that close a cycle with no other anti-dependency.
     fn closed_without_rw(
         &mut self,
         edges: &[Edge],
@@ -199,7 +202,7 @@ impl Levels<'_> {
         let mut left = edges.to_vec();
         sort_by_number(&mut left, |edge| components.of[edge.to as usize].into());
         let mut closed: Vec<Edge> = Vec::new();
-        // One component with an answer needs no other: sweeps end as soon as all have one.
+        // One hit per component is enough, so skip the component's remaining edges.
         let mut answered = vec![false; parts.sizes.len()];
         let mut answers = 0;
         for batch in left.chunks(PAIRS_MAX) {
@@ -222,7 +225,7 @@ impl Levels<'_> {
         Ok(closed)
     }
 
-    /// Keeps a shortest cycle through one of the edges for each of the first components.
+    /// Records a short cycle through one of `edges` in each of up to [`WITNESSES_MAX`] components.
     fn witness(
         &mut self,
         anomaly: Anomaly,

@@ -105,22 +105,12 @@ impl Counts {
         let mut at = *first;
         while at != NONE {
             let from = at as usize * self.kinds;
-            let seen = &mut self.counts[from..from + self.kinds];
-            if seen
-                .iter()
-                .zip(used.clone())
-                .all(|(seen, used)| *seen <= used)
-            {
+            let old = &mut self.counts[from..from + self.kinds];
+            if old.iter().zip(used.clone()).all(|(old, used)| *old <= used) {
                 return false;
             }
-            if seen
-                .iter()
-                .zip(used.clone())
-                .all(|(seen, used)| used <= *seen)
-            {
-                seen.iter_mut()
-                    .zip(used)
-                    .for_each(|(seen, used)| *seen = used);
+            if old.iter().zip(used.clone()).all(|(old, used)| used <= *old) {
+                old.iter_mut().zip(used).for_each(|(old, used)| *old = used);
                 return true;
             }
             at = self.next[at as usize];

@@ -1,12 +1,10 @@
 //! Arbitration: one order of the writes of each key on which all sessions agree (Viotti & Vukolić,
 //! *Consistency in non-transactional distributed storage systems*, ACM CSUR 2016).
 //!
-//! A guarantee says which writes a read must have seen. A read returns the newest write it has
-//! seen, so all the others come before that one, for everybody. The order keeps that of each
-//! session and, for models that promise it, what a session knew of when it wrote. Where writes are
-//! known to be linearizable, it also keeps real time: a write that had taken effect when another
-//! began is the older one. A guarantee is broken if no such order exists: if these reasons are
-//! cyclic.
+//! A guarantee defines which writes are visible to a read. The read returns the newest of them, so
+//! all others must precede the returned write. The arbitration order also respects session order.
+//! Some models further order each write after the writes visible to it, and linearizable writes are
+//! also ordered by real time. The guarantee is violated if these constraints form a cycle.
 
 mod sight;
 
@@ -23,24 +21,24 @@ use crate::graph::{GraphBuilder, Kinds};
 use crate::history::sorting::sort_by_number;
 pub use sight::{Seen, Sight};
 
-/// Why one write of a key comes before another, as kinds of edges: a session did or knew of the
-/// older when it did the newer; the older had taken effect; a read returned the newer.
+/// Edge kinds. `KNOWN`: the older write was visible to the newer. `REAL_TIME`: the older took
+/// effect before the newer started. `SEEN`: a read saw both and returned the newer.
 const KNOWN: Kinds = 1;
 const REAL_TIME: Kinds = 1 << 1;
 const SEEN: Kinds = 1 << 2;
 
-/// A read that is the reason for an order: older and newer write, and who read.
+/// An ordering forced by a read: `(older write, newer write, reader)`.
 type Reason = (u32, u32, UnitId);
 
-/// When writes took effect, as far as the history tells.
+/// Upper bounds on when writes took effect.
 #[derive(Debug)]
 pub struct Times {
-    /// By write: until when it certainly had; the end of time if nobody knows.
+    /// Indexed by write id. `u64::MAX` means no bound.
     taken: Vec<u64>,
 }
 
 impl Times {
-    /// A write has taken effect when it is acknowledged, and when somebody has read it.
+    /// A write has taken effect once it is acknowledged or read.
     pub fn new(history: &History) -> Times {
         let writes = 0..history.write_count() as u32;
         let mut taken: Vec<u64> = writes
@@ -55,7 +53,7 @@ impl Times {
         for unit in 0..history.units() as UnitId {
             for (key, source) in history.reads_from(unit) {
                 let taken = &mut taken[history.write_id(key, source) as usize];
-                // Whoever reads what is written only later says nothing of when that was.
+                // Even if it was read earlier, a write cannot take effect before it starts.
                 let read = history.span(unit).completed.max(history.began(source));
                 *taken = (*taken).min(read);
             }
@@ -68,7 +66,7 @@ impl Times {
         self.taken[history.write_id(key, older) as usize] < history.began(newer)
     }
 
-    /// Which write of a key had taken effect when another began, as few as say it all. Sorted.
+    /// Returns the transitive reduction of the real-time order of each key's writes, sorted.
     pub fn constraints(&self, history: &History) -> Vec<Constraint> {
         let mut constraints = Vec::new();
         for key in 0..history.keys() as u32 {
@@ -93,26 +91,26 @@ impl Times {
     }
 }
 
-/// Collects the reasons for one write to come before another, and finds out whether they fit.
+/// Collects constraints on the write order and checks them for cycles.
 #[derive(Debug)]
 pub struct Arbitration<'h> {
     history: &'h History,
-    /// Where writes are linearizable.
+    /// Present if writes are linearizable.
     times: Option<&'h Times>,
-    /// Whether reads of the initial value count. What single guarantees say of them, sessions tell
-    /// by themselves.
+    /// Whether to check reads of the initial value. Only joint checks need this; for a single
+    /// guarantee, the per-session check covers these reads.
     pub counts_initial: bool,
-    /// Its nodes are the writes.
+    /// The constraint graph over write ids.
     order: GraphBuilder,
-    /// The edges that reads are the reason for.
+    /// The read behind each `SEEN` edge.
     readers: Vec<Reason>,
-    /// Reads of a write that had taken effect when one began that the reader must have seen, or of
-    /// none at all though it must have seen one.
+    /// Reads that returned the initial value despite a visible write, or a write that precedes a
+    /// visible write in real time.
     stale: Vec<Overwritten>,
 }
 
 impl<'h> Arbitration<'h> {
-    /// Begins with the order of each session, and with real time where that is known.
+    /// Starts with session order and, if `times` is given, real-time order.
     pub fn new(history: &'h History, times: Option<&'h Times>) -> Arbitration<'h> {
         let mut order = GraphBuilder::with_nodes(history.write_count() as u32);
         let mut edge = |key, before, after, kind| {
@@ -139,10 +137,7 @@ impl<'h> Arbitration<'h> {
         }
     }
 
-    /// What a session knew of when it wrote a key is older.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Orders each write after the writes to the same key that are visible to it.
     pub fn keep_known(&mut self, seen: &mut Seen<'_>, meter: &mut Meter) -> Result<(), Exhausted> {
         let history = self.history;
         for session in 0..history.sessions() as u32 {
@@ -163,11 +158,8 @@ impl<'h> Arbitration<'h> {
         Ok(())
     }
 
-    /// What a session must have seen is older than what it read, but for these sessions. They are
-    /// sorted.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Orders each read's source after the other visible writes. Skips the sessions in `except`,
+    /// which must be sorted.
     pub fn keep_read(
         &mut self,
         seen: &mut Seen<'_>,
@@ -207,7 +199,7 @@ impl<'h> Arbitration<'h> {
                 .is_some_and(|t| t.is_before(history, key, source, *newer))
         };
         let newer = match source {
-            // Every write is newer than none.
+            // Every write is newer than the initial value.
             INIT if self.counts_initial => seen.of(key).find(|newer| *newer != reader),
             INIT => None,
             _ => seen.latest(key).filter(had_taken_effect),
@@ -232,10 +224,7 @@ impl<'h> Arbitration<'h> {
         }
     }
 
-    /// The sessions of reads for which there is no order.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Returns the sessions with a read that is stale or contributes to a cycle.
     pub fn contradicted(self, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let parts = components(&self.order.build(), Kinds::MAX, meter)?;
         let readers = self.readers.iter();
@@ -245,11 +234,7 @@ impl<'h> Arbitration<'h> {
         Ok(units.map(|unit| self.history.session_of(unit)).collect())
     }
 
-    /// What shows that there is no order: each stale read, and a cycle of all that contradicts
-    /// itself.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Returns every stale read and one cycle per strongly connected component.
     pub fn violations(mut self, meter: &mut Meter) -> Result<Vec<Violation>, Exhausted> {
         self.readers.sort_unstable();
         let order = std::mem::take(&mut self.order).build();
@@ -259,11 +244,8 @@ impl<'h> Arbitration<'h> {
         Ok(self.stale_reads().chain(cycles).collect())
     }
 
-    /// The same where each session may have an order of its own: one cycle of each that has none.
-    /// What has an order for all sessions is not looked at again.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Like [`Self::violations`], but each session may use its own order. Reports at most one cycle
+    /// per session. Only writes on a cycle of the combined graph need to be rechecked.
     pub fn violations_of_each(mut self, meter: &mut Meter) -> Result<Vec<Violation>, Exhausted> {
         let order = std::mem::take(&mut self.order).build();
         let parts = components(&order, Kinds::MAX, meter)?;
@@ -300,13 +282,13 @@ impl<'h> Arbitration<'h> {
         self.stale.iter().copied().map(Violation::Overwritten)
     }
 
-    /// Writes that must each come before the next, for these reasons, which are sorted.
+    /// Converts a cycle of writes to a violation. `readers` must be sorted.
     fn cyclic(&self, cycle: &[Edge], readers: &[Reason]) -> Violation {
         let steps = cycle.iter().flat_map(|edge| self.steps(edge, readers));
         Violation::CyclicConflicts(steps.collect())
     }
 
-    /// Why one write comes before another. Nothing has to be said of those of one session.
+    /// Explains an edge. Session order needs no steps.
     fn steps(&self, edge: &Edge, readers: &[Reason]) -> Vec<Step> {
         let (key, source) = self.history.write_of(edge.from);
         let (_, reader) = self.history.write_of(edge.to);

@@ -1,18 +1,19 @@
-//! Causal consistency (CC) and causal convergence (CCv) by their bad patterns.
+//! Checks causal consistency (CC) and causal convergence (CCv) by looking for bad patterns.
 //!
-//! Bouajjani, Enea, Guerraoui & Hamza, *On verifying causal consistency*, POPL 2017. With `co` the
-//! causal order, a history is not CC if a unit reads `w'` while its past holds another write `w` of
-//! the key with `w' co w` (WriteCORead), or reads the initial value while its past holds a write of
-//! the key (WriteCOInitRead). It is not CCv if `co` with the conflicts `w → w'`, one for every read
-//! of `w'` whose past holds `w`, is cyclic (CyclicCF). With transactions as units CCv is the causal
-//! consistency of Biswas & Enea, *On the complexity of checking transactional consistency*,
-//! OOPSLA 2019.
+//! The patterns come from Bouajjani, Enea, Guerraoui & Hamza, *On verifying causal consistency*,
+//! POPL 2017. Let `co` be the causal order, and let a read have a write `w` to its key in its past.
+//! - WriteCORead violates CC: the read returns a write `w'` with `w' co w`.
+//! - WriteCOInitRead violates CC: the read returns the initial value.
+//! - CyclicCF violates CCv: each read of `w'` adds a conflict edge `w → w'`, and these edges form a
+//!   cycle with `co`.
 //!
-//! The order of conflicting writes is guessed: some topological order of `co`. If every read
-//! returns the last write of its past in that order, the order itself proves CCv. A read that does
-//! not adds its conflicts, which hold in every order, and the guess is made anew; a read is wrong
-//! once at most, since its conflicts settle it. On histories of real stores the first guess is
-//! nearly right, and the check costs one sweep.
+//! For transactions, CCv is the causal consistency of Biswas & Enea, *On the complexity of checking
+//! transactional consistency*, OOPSLA 2019.
+//!
+//! The checker guesses a topological order of `co`. If every read returns the last write of its
+//! past in that order, CCv holds. Otherwise, the offending reads add their conflict edges and the
+//! checker guesses again. Those edges hold in every valid order, so a read offends at most once.
+//! For real stores the first guess is nearly correct, and the check costs about one sweep.
 
 use super::constraint::{Constraint, settle};
 use super::history::{History, INIT, UnitId};
@@ -23,18 +24,18 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_by_number;
 
-/// A pattern that no causally consistent store shows.
+/// A bad pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Violation {
     /// Session order and reads-from are cyclic (CyclicCO).
     CyclicOrder(Vec<Step>),
-    /// A unit read an older write than one in its past, or none at all.
+    /// A unit read a value that had been overwritten in its past.
     Overwritten(Overwritten),
-    /// Units must come before one another (CyclicCF, CyclicHB).
+    /// The ordering constraints are cyclic (CyclicCF, CyclicHB).
     CyclicConflicts(Vec<Step>),
 }
 
-/// `unit` read `key` from `source`, though it knew of `newer`.
+/// `unit` read `key` from `source`, although the later write `newer` was visible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Overwritten {
     pub unit: UnitId,
@@ -44,7 +45,7 @@ pub struct Overwritten {
     pub newer: UnitId,
 }
 
-/// Causality worked out.
+/// The causal order, as a topological sort and vector clocks.
 #[derive(Debug)]
 pub struct Causality {
     pub sorted: Vec<UnitId>,
@@ -52,10 +53,7 @@ pub struct Causality {
 }
 
 impl Causality {
-    /// Sorts the history by causality, unless that is cyclic.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Computes the causal order, or returns a violation if it is cyclic.
     pub fn new(
         history: &History,
         meter: &mut Meter,
@@ -66,14 +64,14 @@ impl Causality {
         };
         let clocks = Clocks::new(history, &sorted, meter)?;
         if history.is_timeless() {
-            // Who knows of more was later, mostly; and whoever knows of another always was.
+            // The size of the causal past approximates time and is consistent with causal order.
             sort_by_number(&mut sorted, |unit| clocks.known(*unit).into());
         }
         Ok(Ok(Causality { sorted, clocks }))
     }
 }
 
-/// A newer write that a suspect knew of, if there is one for sure.
+/// Finds a visible write that causally follows the write that the suspect read.
 fn overwritten(
     history: &History,
     clocks: &Clocks,
@@ -96,10 +94,7 @@ fn overwritten(
     })
 }
 
-/// Every read that breaks CC, in the order of the units.
-///
-/// # Errors
-/// The budget's end.
+/// Finds all reads that violate CC, in unit order.
 pub fn overwritten_reads(
     history: &History,
     causality: &Causality,
@@ -115,11 +110,8 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Every read that is older than a write which a unit of its past had read, in the order of the
-/// units. What the reader's own session wrote or read does not count: that is for other guarantees.
-///
-/// # Errors
-/// The budget's end.
+/// Finds all reads that are older than a write that was read in their causal past, in unit order.
+/// Ignores writes that the reader's own session made or read; other guarantees cover those.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,
@@ -145,7 +137,7 @@ pub fn forgotten_reads(
     Ok(found)
 }
 
-/// By unit, those that read from it.
+/// For each unit, the units that read from it.
 fn readers(history: &History) -> Rows<UnitId> {
     let units = 0..history.units() as UnitId;
     let pairs = |unit| {
@@ -156,11 +148,7 @@ fn readers(history: &History) -> Rows<UnitId> {
     Rows::new(history.units(), units.flat_map(pairs))
 }
 
-/// Decides CCv: an order that proves it, or what breaks it: the reads that break CC already, or a
-/// cycle of conflicts.
-///
-/// # Errors
-/// The budget's end.
+/// Checks CCv. Returns a valid order, the reads that violate CC, or a conflict cycle.
 pub fn arbitrate(
     history: &History,
     causality: &Causality,
@@ -169,10 +157,7 @@ pub fn arbitrate(
     arbitrate_within(history, causality, Vec::new(), meter)
 }
 
-/// The same by an order that keeps these `constraints`, too. They are sorted.
-///
-/// # Errors
-/// The budget's end.
+/// Like [`arbitrate`], but the order must also satisfy the sorted `constraints`.
 pub fn arbitrate_within(
     history: &History,
     causality: &Causality,
@@ -193,11 +178,8 @@ pub fn arbitrate_within(
     mend(history, &causality.sorted, constraints, meter, sweep)
 }
 
-/// Begins with an order of causality and makes others, as near to it as may be, until one keeps all
-/// that is asked of it: `sweep` adds what an order lacks, and answers what none helps.
-///
-/// # Errors
-/// The budget's end.
+/// Refines the order `causal` until it satisfies all constraints. `sweep` checks a candidate order:
+/// it adds the constraints that the order violates and returns violations that no order can fix.
 pub(crate) fn mend<S>(
     history: &History,
     causal: &[UnitId],
@@ -230,7 +212,7 @@ where
     }
 }
 
-/// The last write of each session that the suspect knew of comes before the one it read.
+/// Orders the last visible write of each session before the write that the suspect read.
 fn conflicts(history: &History, suspect: &Suspect, constraints: &mut Vec<Constraint>) {
     if suspect.read.source == INIT {
         return;

@@ -1,10 +1,8 @@
-//! A history as causality sees it: sessions of units, each of which read some writes of others.
+//! A register history as sessions of units and a reads-from relation.
 //!
-//! Every value is written to a key once, so a read tells which unit it reads from.
-//!
-//! Reads that no store can explain (of values nobody wrote, or only a failed or later part of a
-//! unit did) are [`Misread`]s and leave no edge. Reads of a value written twice tell nothing, and
-//! are only counted.
+//! Values are unique per key, so each read identifies its *source*, the unit that wrote the value.
+//! A read that no order can explain becomes a [`Misread`] and adds no edge. Reads of a value that
+//! was written twice are ambiguous and are only counted.
 
 mod part;
 mod resolve;
@@ -37,18 +35,18 @@ pub struct Write {
     pub value: ValueId,
 }
 
-/// Why a read has no explanation.
+/// Why a read is invalid in every order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
-    /// Nobody wrote the value.
+    /// The value was never written.
     ThinAir,
-    /// Only units that failed wrote it.
+    /// Only aborted units wrote the value.
     Aborted,
-    /// Its writer overwrote it within the same transaction.
+    /// The writer overwrote the value within the same transaction.
     Intermediate,
-    /// Its own transaction had written another value to the key before.
+    /// The reading transaction had already written a different value to the key.
     Internal,
-    /// Its own transaction wrote the value, but later.
+    /// The reading transaction wrote the value only after the read.
     Future,
 }
 
@@ -65,7 +63,7 @@ impl Fault {
     }
 }
 
-/// A read without explanation.
+/// A read that no order can explain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Misread {
     pub fault: Fault,
@@ -76,34 +74,34 @@ pub struct Misread {
     pub writer: Option<Span>,
 }
 
-/// One access of a unit, as it was recorded.
+/// A recorded read or write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Access {
     pub key: u32,
-    /// The number of the key's value.
+    /// The id of the (key, value) pair.
     pub version: u32,
     pub is_write: bool,
 }
 
-/// Takes units in the order of their ends and makes a [`History`] of them.
+/// Builds a [`History`] from units in completion order.
 #[derive(Debug)]
 pub struct Recorder {
-    /// What reads return of a key before it is written; the first is what it holds.
+    /// The values that a read of an unwritten key may return. The first is canonical.
     initial: Vec<ValueId>,
     keys: Interner,
     values: Interner,
     /// The value of each version.
     versions: Vec<ValueId>,
     version_ids: FxHashMap<u64, u32>,
-    /// With each, where its accesses end; they begin where those of the unit before end.
+    /// Each unit stores its end offset in `accesses`.
     units: Units<u32>,
     accesses: Vec<Access>,
-    /// Spans tell nothing of when a unit was but within its session.
+    /// Set if spans are only comparable within a session.
     pub timeless: bool,
 }
 
 impl Recorder {
-    /// `init` is what every key holds before it is written.
+    /// `init` is the initial value of every key.
     pub fn new(init: &Value) -> Recorder {
         let mut values = Interner::default();
         Recorder {
@@ -118,8 +116,8 @@ impl Recorder {
         }
     }
 
-    /// For accesses of keys and values that are numbered already: `versions` has each value unless
-    /// it is `init`.
+    /// Creates a recorder for keys and versions that already have ids. `versions` yields the value
+    /// of each version, or `None` for `init`.
     pub fn numbered(
         init: &Value,
         keys: Vec<Value>,
@@ -141,12 +139,11 @@ impl Recorder {
         }
     }
 
-    /// Makes room for so many accesses at once.
     pub fn reserve(&mut self, accesses: usize) {
         self.accesses.reserve_exact(accesses);
     }
 
-    /// Says what every key holds before it is written, once all writes are recorded.
+    /// Sets the initial value of every key. Call this after recording all writes.
     pub fn begin_with(&mut self, initial: &InitialValue) {
         let written = |value: &Value| {
             let value = self.values.intern(value);
@@ -158,7 +155,6 @@ impl Recorder {
         self.initial = values.iter().map(|v| self.values.intern(v)).collect();
     }
 
-    /// A read that returned `value`.
     pub fn read(&mut self, key: &Value, value: &Value) -> Access {
         self.access(key, value, false)
     }
@@ -182,16 +178,15 @@ impl Recorder {
         }
     }
 
-    /// The next unit of a process.
-    ///
-    /// An indefinite one ends its session: what the process does later may come before it.
+    /// Records the next unit of a process. An indefinite unit ends its session, because it may take
+    /// effect after the process's later units.
     pub fn unit(&mut self, process: i64, span: Span, outcome: Outcome, accesses: &[Access]) {
         self.accesses.extend_from_slice(accesses);
         let end = self.accesses.len() as u32;
         self.units.push(process, span, outcome, end);
     }
 
-    /// Lets the next unit of a process begin a session of its own.
+    /// Starts a new session with the process's next unit.
     pub fn end_session(&mut self, process: i64) {
         self.units.end_session(process);
     }
@@ -200,19 +195,18 @@ impl Recorder {
 /// A history of registers, or of transactions on them.
 pub type History = SessionHistory<Registers>;
 
-/// What units read and wrote.
+/// The reads and writes of all units.
 #[derive(Debug, Default)]
 pub struct Registers {
     pub(crate) keys: Interner,
     pub(crate) values: Interner,
     pub(crate) init: ValueId,
-    /// By unit.
+    /// One row per unit, as in `writes`.
     reads: Rows<Read>,
     writes: Rows<Write>,
     /// The units that write each key, ascending.
     writers: Rows<UnitId>,
     pub(crate) misreads: Vec<Misread>,
-    /// Spans tell nothing of when a unit was.
     timeless: bool,
     /// Reads of values that were written more than once.
     pub(crate) ambiguous_reads: u64,
@@ -224,12 +218,12 @@ impl History {
         (self.position(unit) > 1).then(|| unit - 1)
     }
 
-    /// Whether nothing tells when units were but the order of each session.
+    /// Whether the history lacks timing information across sessions.
     pub fn is_timeless(&self) -> bool {
         self.data.timeless
     }
 
-    /// Where to guess the unit among those of all sessions.
+    /// A sort key that estimates when the unit took effect.
     pub fn turn(&self, unit: UnitId) -> u64 {
         if !self.data.timeless {
             return self.span(unit).completed;
@@ -238,36 +232,36 @@ impl History {
         (u64::from(unit - session.start) << 32) / u64::from(session.end - session.start)
     }
 
-    /// When the unit began, by the events; 0 if that is not known.
+    /// The index of the unit's invocation, or 0 if unknown.
     pub fn began(&self, unit: UnitId) -> u64 {
         let span = self.span(unit);
         let stands_alone = self.is_acknowledged(unit) && span.invoked == span.completed;
         if stands_alone { 0 } else { span.invoked }
     }
 
-    /// Whether it is known of every read who wrote what it found.
+    /// Whether every read has exactly one valid source.
     pub fn explains_all_reads(&self) -> bool {
         self.data.misreads.is_empty() && self.data.ambiguous_reads == 0
     }
 
-    /// How many reads found what another unit had written.
+    /// The number of reads-from edges.
     pub fn dependencies(&self) -> usize {
         let reads = self.data.reads.all().iter();
         reads.filter(|read| read.source != INIT).count()
     }
 
-    /// What the unit read from other units, in its order.
+    /// The unit's external reads, in program order.
     pub fn reads(&self, unit: UnitId) -> &[Read] {
         self.data.reads.of(unit)
     }
 
-    /// The keys it read that had been written, and who wrote what it found.
+    /// The `(key, source)` of each external read, excluding reads of the initial value.
     pub fn reads_from(&self, unit: UnitId) -> impl Iterator<Item = (u32, UnitId)> + Clone {
         let written = self.reads(unit).iter().filter(|read| read.source != INIT);
         written.map(|read| (read.key, read.source))
     }
 
-    /// The last write to each key it wrote.
+    /// The unit's final write to each key.
     pub fn writes(&self, unit: UnitId) -> &[Write] {
         self.data.writes.of(unit)
     }
@@ -276,29 +270,28 @@ impl History {
         self.data.writers.len()
     }
 
-    /// The units that write a key, session by session.
+    /// The units that write `key`, in ascending order.
     pub fn writers(&self, key: u32) -> &[UnitId] {
         self.data.writers.of(key)
     }
 
-    /// The number of what a unit wrote to a key, among all that is written.
+    /// A dense id for the write of `unit` to `key`.
     pub fn write_id(&self, key: u32, unit: UnitId) -> u32 {
         let place = self.writers(key).partition_point(|writer| *writer < unit);
         (self.data.writers.range(key).start + place) as u32
     }
 
-    /// The key and the unit of a write by its number.
+    /// The inverse of `write_id`: returns the key and the unit.
     pub fn write_of(&self, id: u32) -> (u32, UnitId) {
         let writers = &self.data.writers;
         (writers.row_of(id), writers.all()[id as usize])
     }
 
-    /// How many there are.
     pub fn write_count(&self) -> usize {
         self.data.writers.all().len()
     }
 
-    /// The last of each session's units among ascending ones.
+    /// Keeps the last unit of each session. `units` must be ascending.
     pub fn last_of_each_session(&self, units: impl Iterator<Item = UnitId>) -> Vec<UnitId> {
         let mut last: Vec<UnitId> = Vec::new();
         for unit in units {
@@ -310,7 +303,7 @@ impl History {
         last
     }
 
-    /// The value a unit leaves in a key; the initial one where it does not write it.
+    /// The final value that `unit` wrote to `key`, or the initial value if it wrote none.
     pub(crate) fn value(&self, unit: UnitId, key: u32) -> &Value {
         let written = (unit != INIT)
             .then(|| self.writes(unit).iter().find(|write| write.key == key))
@@ -320,7 +313,7 @@ impl History {
             .value(written.map_or(self.data.init, |w| w.value))
     }
 
-    /// Bytes a row of one clock takes.
+    /// The size of one vector clock.
     pub fn clock_bytes(&self) -> u64 {
         4 * self.sessions() as u64
     }

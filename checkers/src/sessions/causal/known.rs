@@ -1,29 +1,29 @@
-//! What a session knows of each key at each of its units: a sweep through its causal past.
+//! Finds reads that may be stale with respect to their causal past.
 //!
-//! The past only grows along a session. If a read returns the latest known write in a given
-//! topological order, no known write can be newer, whatever the order of concurrent writes; only
-//! other reads need a closer look.
+//! Fix any topological order of causality. A read that returns the last visible write in that order
+//! cannot have missed a causally newer write. Only the remaining reads need an exact check.
 
 use super::history::{History, INIT, Read, UnitId};
 use super::order::{Clocks, ranks};
 use crate::check::budget::{Exhausted, Meter};
 
-/// A read that did not return the latest known write.
+/// A read that did not return the last visible write.
 #[derive(Debug, Clone, Copy)]
 pub struct Suspect<'a> {
     pub unit: UnitId,
     pub read: Read,
-    /// How many units of each session are in the unit's past.
+    /// The unit's vector clock.
     pub past: &'a [u32],
 }
 
-/// Whether a past holds a unit.
+/// Whether the vector clock `past` includes `unit`.
 #[inline]
 pub fn knows(history: &History, past: &[u32], unit: UnitId) -> bool {
     past[history.session_of(unit) as usize] >= history.position(unit)
 }
 
-/// Adds what a unit reads from, and the pasts of that, to its past, with `learn` shown what is new.
+/// Merges the sources of `unit` and their clocks into `past`. Calls `learn` with each session that
+/// advanced and the range of its new units.
 #[inline]
 pub fn extend_telling(
     history: &History,
@@ -51,15 +51,11 @@ pub fn extend_telling(
     }
 }
 
-/// Hands every read to `suspect` that is not of the latest write in its past.
+/// Calls `suspect` for every read that does not return the last write in its causal past.
 ///
-/// `sorted` is a topological order of causality, in which the units are gone through: what a unit
-/// knows of was looked at a short while before, and the writers it may know of are those so far.
-/// They are looked through from the last back to the source. Where many of them are not in the
-/// past, the last of each session that is are compared instead.
-///
-/// # Errors
-/// The budget's end: of its bytes at once.
+/// Visits units in the topological order `sorted`, which has good locality. For each read, it scans
+/// the key's writers backwards to the source. If that scan gets long, it checks the last visible
+/// writer of each session instead.
 pub fn sweep(
     history: &History,
     clocks: &Clocks,
@@ -70,7 +66,7 @@ pub fn sweep(
     let sessions = history.sessions();
     meter.step(clocks.bytes() + sessions as u64 * history.clock_bytes())?;
     let mut latest = Latest::new(history, sorted);
-    // By session: the past of the unit it has come to.
+    // The current vector clock of each session.
     let mut pasts = vec![0u32; sessions * sessions];
     for unit in sorted.iter().copied() {
         let session = history.session_of(unit) as usize;
@@ -92,7 +88,6 @@ pub fn sweep(
     Ok(())
 }
 
-/// Who writes a key.
 #[derive(Debug, Clone, Copy)]
 struct Writer {
     unit: UnitId,
@@ -106,16 +101,16 @@ const NO_WRITER: Writer = Writer {
     position: 0,
 };
 
-/// The writers of each key that were gone through, with all that is looked at in one row.
+/// The writers visited so far, stored contiguously per key for fast scans.
 struct Latest<'a> {
     history: &'a History,
-    /// By unit: its place in the order.
+    /// Each unit's position in the topological order.
     rank: Vec<u32>,
-    /// By key, and there in the order.
+    /// Grouped by key, then in topological order.
     writers: Vec<Writer>,
-    /// Where those of each key begin, and where they end so far.
+    /// The filled range of `writers` for each key.
     ranges: Vec<[u32; 2]>,
-    looked_through_max: usize,
+    scan_max: usize,
 }
 
 impl<'a> Latest<'a> {
@@ -132,11 +127,11 @@ impl<'a> Latest<'a> {
             writers: vec![NO_WRITER; history.write_count()],
             ranges: (0..history.keys() as u32).map(range).collect(),
             // With more writers than sessions, one comparison for each session is cheaper.
-            looked_through_max: history.sessions(),
+            scan_max: history.sessions(),
         }
     }
 
-    /// Goes past a unit: what it wrote is there for those after it.
+    /// Records the writes of a visited unit.
     fn pass(&mut self, unit: UnitId) {
         for write in self.history.writes(unit) {
             let end = &mut self.ranges[write.key as usize][1];
@@ -149,12 +144,12 @@ impl<'a> Latest<'a> {
         }
     }
 
-    /// Whether a write in the unit's past comes after what it read.
+    /// Whether `past` contains a write that is ordered after the read's source.
     #[inline]
     fn is_newer(&self, unit: UnitId, read: &Read, past: &[u32]) -> bool {
         let [begin, end] = self.ranges[read.key as usize];
         let writers = &self.writers[begin as usize..end as usize];
-        for writer in writers.iter().rev().take(self.looked_through_max) {
+        for writer in writers.iter().rev().take(self.scan_max) {
             if writer.unit == read.source {
                 return false;
             }
@@ -162,10 +157,10 @@ impl<'a> Latest<'a> {
                 return true;
             }
         }
-        writers.len() > self.looked_through_max && self.is_newer_of_any(unit, read, past)
+        writers.len() > self.scan_max && self.is_newer_of_any(unit, read, past)
     }
 
-    /// The same, by the last known writer of each session.
+    /// The fallback of `is_newer`: checks the last visible writer of each session.
     fn is_newer_of_any(&self, unit: UnitId, read: &Read, past: &[u32]) -> bool {
         let writers = self.history.writers(read.key);
         let sessions = (0..past.len() as u32).filter(|session| past[*session as usize] > 0);
@@ -185,9 +180,9 @@ impl<'a> Latest<'a> {
     }
 }
 
-/// Latest known reads, by key.
+/// The latest visible write to each key.
 struct Seen {
-    /// The session each entry is from: others are void.
+    /// The session that set each entry. Entries of other sessions are ignored.
     session: Vec<u32>,
     unit: Vec<UnitId>,
 }
@@ -203,7 +198,7 @@ impl Seen {
         }
     }
 
-    /// Sees what a unit read, and of one's own what it wrote.
+    /// Marks the sources of `unit` as visible, and also its writes if it belongs to `session`.
     #[inline]
     fn reveal(&mut self, history: &History, session: u32, unit: UnitId, rank: &[u32]) {
         if history.session_of(unit) == session {
@@ -219,12 +214,8 @@ impl Seen {
     }
 }
 
-/// Hands every read to `suspect` that is not of the latest write its session wrote or a unit of its
-/// past read, session by session: each goes through the reads of all others once, O(reads ·
-/// sessions) in all.
-///
-/// # Errors
-/// The budget's end.
+/// Calls `suspect` for every read whose source ranks below a write that its session made or its
+/// causal past read. Takes O(reads × sessions).
 pub fn sweep_reads(
     history: &History,
     clocks: &Clocks,

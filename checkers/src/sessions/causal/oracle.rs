@@ -1,4 +1,4 @@
-//! Definitions taken literally, for small histories: every order is tried.
+//! Brute-force reference checkers that try every order of a small history.
 
 use super::history::{History, INIT, UnitId};
 
@@ -23,7 +23,7 @@ pub(crate) fn is_cyclic(relation: &Relation) -> bool {
     (0..relation.len()).any(|at| relation[at][at])
 }
 
-/// Session order, and the reads of the sessions `reads_of` holds for; closed.
+/// The transitive closure of session order and the reads of the sessions that `reads_of` selects.
 pub(crate) fn order(history: &History, reads_of: impl Fn(u32) -> bool) -> Relation {
     let n = history.units();
     let mut relation = vec![vec![false; n]; n];
@@ -46,7 +46,7 @@ pub(crate) fn causality(history: &History) -> Relation {
     order(history, |_| true)
 }
 
-/// Whether some order of the `members` that extends the relation passes.
+/// Whether some linear extension of `before` on `members` satisfies `passes`.
 pub(crate) fn any_order(
     members: &[UnitId],
     before: &Relation,
@@ -104,7 +104,7 @@ fn past(history: &History, co: &Relation, unit: UnitId) -> Vec<UnitId> {
     units
 }
 
-/// Causal consistency: some order of each unit's past explains what it read.
+/// Causal consistency: some order of each unit's past explains its reads.
 pub(crate) fn is_causal(history: &History) -> bool {
     let co = causality(history);
     !is_cyclic(&co)
@@ -115,12 +115,12 @@ pub(crate) fn is_causal(history: &History) -> bool {
         })
 }
 
-/// Causal convergence: one order of everything explains every read by its past.
+/// Causal convergence: one total order, restricted to each unit's past, explains its reads.
 pub(crate) fn is_convergent(history: &History) -> bool {
     is_convergent_within(history, |_, _| false)
 }
 
-/// The same by an order that also puts one unit before another where `before` says so.
+/// Like [`is_convergent`], but the order must also extend `before`.
 pub(crate) fn is_convergent_within(
     history: &History,
     before: impl Fn(UnitId, UnitId) -> bool,
@@ -144,7 +144,7 @@ pub(crate) fn is_convergent_within(
         })
 }
 
-/// For each session some order of all its operations and the `others` explains all its reads.
+/// Whether each session has an order that extends `before` and explains all its reads.
 fn each_session(history: &History, before: impl Fn(u32) -> Relation, only_past: bool) -> bool {
     (0..history.sessions() as u32).all(|session| {
         let Some(last) = history.session(session).last() else {
@@ -162,17 +162,15 @@ fn each_session(history: &History, before: impl Fn(u32) -> Relation, only_past: 
     })
 }
 
-/// Causal memory.
 pub(crate) fn is_causal_memory(history: &History) -> bool {
     each_session(history, |_| causality(history), true)
 }
 
-/// PRAM.
 pub(crate) fn is_pram(history: &History) -> bool {
     each_session(history, |_| order(history, |_| false), false)
 }
 
-/// Whether no read of `unit` from the `since`-th on is older, by `older`, than a write of `seen`.
+/// Whether no read of `unit` is `older` than a write that `seen` accepts.
 pub(crate) fn is_fresh(
     history: &History,
     unit: UnitId,
@@ -190,7 +188,7 @@ pub(crate) fn is_fresh(
     })
 }
 
-/// A commit order in which the writers that `sees` tells of come before those a unit read from.
+/// Whether some commit order puts each read's source after all other writers that it `sees`.
 pub(crate) fn has_commit_order(
     history: &History,
     sees: impl Fn(UnitId, UnitId, usize) -> bool,

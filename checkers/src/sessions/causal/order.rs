@@ -1,10 +1,9 @@
-//! Causal order: the union of session order and reads-from, closed.
+//! Causal order: the transitive closure of session order and reads-from.
 //!
-//! Units are sorted topologically, by the time of their completion where causality leaves a choice,
-//! since stores mostly take effect in that order, and all sessions evenly where there are no times.
-//! A vector clock (Fidge 1988, Mattern 1989) for each unit that writes says how many units of each
-//! session are in its causal past: the past of a session's unit is a prefix of every other session.
-//! O(units · sessions) time, O(writing units · sessions) memory.
+//! The topological sort breaks ties by completion time, which is usually close to the real order.
+//! Without timing information, it interleaves the sessions evenly. A causal past contains a prefix
+//! of every session, so it is stored as a vector clock (Fidge 1988, Mattern 1989). This takes
+//! O(units × sessions) time and O(writing units × sessions) memory.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -16,16 +15,11 @@ use crate::check::budget::{Exhausted, Meter};
 
 const NO_ROW: u32 = u32::MAX;
 
-/// Steps of a cycle through which shorter ones are looked for.
+/// Maximum number of a cycle's steps from which to search for a shorter cycle.
 const CYCLE_STEPS_TRIED_MAX: usize = 32;
 
-/// Sorts all units so that each comes after those before it in its session, those it reads from,
-/// and those that `constraints` (sorted) put before it.
-///
-/// Where that is impossible the answer is a cycle instead.
-///
-/// # Errors
-/// The budget's end.
+/// Sorts the units topologically by session order, reads-from and the sorted `constraints`. Returns
+/// a cycle if there is one.
 pub fn sort(
     history: &History,
     constraints: &[Constraint],
@@ -34,7 +28,7 @@ pub fn sort(
     sort_by(history, constraints, &|unit| history.turn(unit), meter)
 }
 
-/// The same, with `turn` to say which unit goes first of those that may.
+/// Like [`sort`], but breaks ties by `turn`.
 fn sort_by(
     history: &History,
     constraints: &[Constraint],
@@ -69,10 +63,7 @@ fn sort_by(
     Ok(Err(sorting.cycle()))
 }
 
-/// The same, as near to another order as `constraints` allow.
-///
-/// # Errors
-/// The budget's end.
+/// Like [`sort`], but stays as close to `order` as the constraints allow.
 pub fn sort_near(
     history: &History,
     order: &[UnitId],
@@ -88,7 +79,7 @@ pub fn sort_near(
     )
 }
 
-/// The place of each unit in an order.
+/// The position of each unit in `sorted`.
 pub fn ranks(sorted: &[UnitId]) -> Vec<u32> {
     let mut rank = vec![0; sorted.len()];
     for (at, unit) in sorted.iter().enumerate() {
@@ -97,7 +88,7 @@ pub fn ranks(sorted: &[UnitId]) -> Vec<u32> {
     rank
 }
 
-/// Where the constraints on each unit begin, and the last ones end.
+/// The offset of each unit's constraints, followed by the total count.
 fn first_constraints(history: &History, constraints: &[Constraint]) -> Vec<u32> {
     let mut at = 0;
     let first = |unit: UnitId| {
@@ -111,18 +102,17 @@ fn first_constraints(history: &History, constraints: &[Constraint]) -> Vec<u32> 
 struct Sorting<'a> {
     history: &'a History,
     constraints: &'a [Constraint],
-    /// By unit.
     first_constraint: Vec<u32>,
     turn: &'a dyn Fn(UnitId) -> u64,
     is_done: Vec<bool>,
-    /// Units that wait for another, in linked lists from `first_waiting` of that other.
+    /// Linked lists of blocked units. `first_waiting` has the list head for each blocker.
     waiting: Vec<(UnitId, u32)>,
     first_waiting: Vec<u32>,
     ready: BinaryHeap<Reverse<(u64, UnitId)>>,
 }
 
 impl Sorting<'_> {
-    /// Makes a unit, whose session has come to it, ready or waiting.
+    /// Queues the next unit of a session as either ready or blocked.
     fn place(&mut self, unit: UnitId) {
         let open = self.blocker(unit).map(|step| step.source);
         match open {
@@ -137,7 +127,7 @@ impl Sorting<'_> {
         }
     }
 
-    /// What the unit still waits for.
+    /// Finds an edge into `unit` from a unit that is not sorted yet.
     fn blocker(&self, unit: UnitId) -> Option<Step> {
         let first = |unit: UnitId| self.first_constraint[unit as usize] as usize;
         let own = &self.constraints[first(unit)..first(unit + 1)];
@@ -145,8 +135,8 @@ impl Sorting<'_> {
         steps.find(|step| !self.is_done[step.source as usize])
     }
 
-    /// A short cycle among the units that wait for each other: following what each waits for leads
-    /// onto one, and of the shortest cycles through its steps the shortest is told.
+    /// Finds a short cycle among the blocked units. Follows blockers until they loop, then returns
+    /// the shortest cycle through any step of that loop.
     fn cycle(&self) -> Vec<Step> {
         let history = self.history;
         let next_of = |session: u32| {
@@ -188,21 +178,18 @@ impl Sorting<'_> {
     }
 }
 
-/// The causal past of every writing unit.
+/// The vector clock of every unit that writes.
 #[derive(Debug)]
 pub struct Clocks {
     sessions: usize,
     row_of: Vec<u32>,
     rows: Vec<u32>,
-    /// By unit: how many units are in its past.
+    /// The size of each unit's causal past.
     known: Vec<u32>,
 }
 
 impl Clocks {
-    /// Goes through the units in a topological order.
-    ///
-    /// # Errors
-    /// The budget's end: of its bytes at once.
+    /// Computes the clocks. `sorted` must be a topological order.
     pub fn new(
         history: &History,
         sorted: &[UnitId],
@@ -233,7 +220,7 @@ impl Clocks {
         Ok(clocks)
     }
 
-    /// Makes the past of a unit of that of the one before it in its session.
+    /// Advances `past` from the clock of the session's previous unit to the clock of `unit`.
     pub fn follow(&self, history: &History, unit: UnitId, past: &mut [u32]) {
         if self.row_of[unit as usize] != NO_ROW {
             past.copy_from_slice(self.past(unit));
@@ -243,7 +230,7 @@ impl Clocks {
         self.learn(history, unit, past);
     }
 
-    /// Adds what a unit reads from, and the pasts of that, to a clock.
+    /// Merges the sources of `unit` and their clocks into `clock`.
     #[inline]
     fn learn(&self, history: &History, unit: UnitId, clock: &mut [u32]) {
         for (_, source) in history.reads_from(unit) {
@@ -265,18 +252,17 @@ impl Clocks {
         &self.rows[row * self.sessions..(row + 1) * self.sessions]
     }
 
-    /// How many units are in the past of a unit.
+    /// The size of the unit's causal past.
     pub fn known(&self, unit: UnitId) -> u32 {
         self.known[unit as usize]
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
         let numbers = self.rows.len() + self.row_of.len() + self.known.len();
         (numbers * size_of::<u32>()) as u64
     }
 
-    /// Whether `before` is in the causal past of `unit`, which writes.
+    /// Whether `before` is in the causal past of `unit`, which must be a writer.
     #[inline]
     pub fn is_before(&self, history: &History, before: UnitId, unit: UnitId) -> bool {
         let session = history.session_of(before) as usize;

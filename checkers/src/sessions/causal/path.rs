@@ -1,22 +1,21 @@
-//! Why one unit comes before another: the path with the fewest steps from session to session.
+//! Finds the causal path between two units that has the fewest hops between sessions.
 //!
-//! A breadth-first search backwards. A session is reached up to a position, so each of its units is
-//! looked at once, and session order costs nothing.
+//! This is a backward breadth-first search in which session order is free. It tracks the prefix
+//! reached in each session, so it visits every unit at most once.
 
 use std::collections::VecDeque;
 
 use super::constraint::{Constraint, constraints_on};
 use super::history::{History, INIT, Read, UnitId};
 
-/// A step of a path: `source` comes before `reader`, which is of another session as a rule.
+/// An edge from `source` to `reader`, usually between different sessions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
     pub source: UnitId,
     pub reader: UnitId,
     pub key: u32,
-    /// `None` where `reader` reads the key from `source`; else `reader` wrote the key too, and the
-    /// named unit, which knew of both writes, read that of `reader`. Where that is `reader` itself,
-    /// the write of `source` had taken effect before it began.
+    /// `None` if `reader` read `key` from `source`. Otherwise both wrote the key, and this is
+    /// [`Constraint::because`].
     pub because: Option<UnitId>,
 }
 
@@ -31,8 +30,7 @@ impl From<&Constraint> for Step {
     }
 }
 
-/// What comes directly before `unit` although its session does not say so: the sources of its
-/// `reads`, and what `constraints` (sorted) put before it.
+/// The edges into `unit` from its `reads` and the sorted `constraints`.
 pub fn steps_to<'a>(
     unit: UnitId,
     reads: &'a [Read],
@@ -48,9 +46,8 @@ pub fn steps_to<'a>(
     reads.chain(forced).filter(|step| step.source != INIT)
 }
 
-/// The steps by which `from` is before `to`: each step's source is `from` or follows it, or the
-/// reader before, in its session. Empty where session order alone says so; `None` where nothing
-/// does.
+/// Finds a path from `from` to `to`. Session-order edges are implicit, so a path within one session
+/// is empty.
 pub fn path(
     history: &History,
     constraints: &[Constraint],
@@ -59,13 +56,13 @@ pub fn path(
 ) -> Option<Vec<Step>> {
     let goal = history.session_of(from);
     let mut reached = vec![0u32; history.sessions()];
-    // Found steps, and for each the place of the step that follows it on the way to `to`.
+    // Each step found, with the index of the next step towards `to`.
     let mut steps: Vec<(Step, Option<usize>)> = Vec::new();
     let mut queue = VecDeque::from([(to, None)]);
     let mut is_first = true;
     while let Some((unit, next)) = queue.pop_front() {
         let session = history.session_of(unit);
-        // The unit `to` is not in its own past, everything before it is.
+        // `to` is not in its own past.
         let holds = if is_first { unit } else { unit + 1 };
         if session == goal && from < holds {
             return Some(unwind(&steps, next));
@@ -99,7 +96,7 @@ fn unwind(steps: &[(Step, Option<usize>)], mut next: Option<usize>) -> Vec<Step>
     path
 }
 
-/// A shortest cycle through `step`, which must be on one; it begins with that step.
+/// Finds a shortest cycle that starts with `step`.
 pub fn cycle(history: &History, constraints: &[Constraint], step: Step) -> Option<Vec<Step>> {
     let mut steps = vec![step];
     steps.extend(path(history, constraints, step.reader, step.source)?);

@@ -1,17 +1,19 @@
-//! Causal memory (CM) and PRAM: each session sees all writes in some order of its own.
+//! Checks causal memory (CM) and PRAM, in which each session has its own order of all writes.
 //!
-//! For each session there must be one order of its own operations and the writes it may know of,
-//! in which each of its reads returns the last write before it. That order extends causality for
-//! causal memory (Ahamad et al., *Causal memory*, Distributed Computing 1995), and for PRAM
-//! (Lipton & Sandberg 1988) session order and what the session itself read.
+//! Each session needs a *serialization*: an order of its operations and the writes it may see, in
+//! which each of its reads returns the latest write. For causal memory, this order extends causal
+//! order (Ahamad et al., *Causal memory*, Distributed Computing 1995). For PRAM, it extends session
+//! order and the session's own reads-from edges (Lipton & Sandberg 1988).
 //!
-//! A write known before a read of another write must come before that one; such constraints are
-//! added until nothing changes. The session is possible iff they are not cyclic and no read of the
-//! initial value comes after a write of its key (CyclicHB and WriteHBInitRead of Bouajjani et al.,
-//! POPL 2017; for PRAM the read-write closure of Wei et al., *Verifying PRAM consistency over
-//! read/write traces*, 2013). Rather than close the relation, a pass lays the session's operations
-//! down one by one, each preceded by what must come before it; a read that finds another write on
-//! top adds its constraints for the next pass. A pass that finds none is a proof.
+//! A write that precedes a read of its key must also precede that read's source. Such constraints
+//! are added until a fixed point is reached. A serialization exists iff they are acyclic and no
+//! read of the initial value follows a write to its key. See CyclicHB and WriteHBInitRead in
+//! Bouajjani et al., POPL 2017, and the read-write closure in Wei et al., *Verifying PRAM
+//! consistency over read/write traces*, 2013.
+//!
+//! To avoid a transitive closure, each pass places the session's units in order, each after its
+//! predecessors. A read that would return the wrong write adds constraints for the next pass. A
+//! pass that adds none has found a serialization.
 
 use super::constraint::{Constraint, settle};
 use super::convergence::{Overwritten, Violation};
@@ -19,7 +21,7 @@ use super::history::{History, INIT, UnitId};
 use super::path::{Step, steps_to};
 use crate::check::budget::{Exhausted, Meter};
 
-/// What the order of a session must extend.
+/// The relation that a serialization must extend.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extends {
     /// Session order and the reads of every session: causal memory.
@@ -28,10 +30,7 @@ pub enum Extends {
     SessionOrder,
 }
 
-/// Decides for each session; the first violation of each that has one, in their order.
-///
-/// # Errors
-/// The budget's end.
+/// Returns the first violation in each session.
 pub fn serialize(
     history: &History,
     extends: Extends,
@@ -69,7 +68,7 @@ fn decide(
             found: Vec::new(),
         };
         for unit in history.session(session) {
-            if let Some(violation) = pass.lay(unit, meter)? {
+            if let Some(violation) = pass.place(unit, meter)? {
                 return Ok(Some(violation));
             }
         }
@@ -85,12 +84,12 @@ fn decide(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     New,
-    /// On the stack: what must come before it is being laid.
+    /// On the stack while its predecessors are placed.
     Open,
-    Laid,
+    Placed,
 }
 
-/// A unit on the stack, how it came there, and how many of those before it were looked at.
+/// A depth-first search frame. `looked_at` counts the predecessors visited.
 struct Frame {
     unit: UnitId,
     /// The step to the unit below it on the stack; `None` for session order.
@@ -104,15 +103,15 @@ struct Pass<'a> {
     extends: Extends,
     constraints: &'a [Constraint],
     state: Vec<State>,
-    /// The write of each key that was laid last.
+    /// The last placed write to each key.
     top: Vec<UnitId>,
     stack: Vec<Frame>,
     found: Vec<Constraint>,
 }
 
 impl Pass<'_> {
-    /// Lays a unit of the session after all that must come before it.
-    fn lay(&mut self, unit: UnitId, meter: &mut Meter) -> Result<Option<Violation>, Exhausted> {
+    /// Places `unit` after all its predecessors.
+    fn place(&mut self, unit: UnitId, meter: &mut Meter) -> Result<Option<Violation>, Exhausted> {
         if self.state[unit as usize] == State::New {
             self.open(unit, None);
         }
@@ -129,7 +128,7 @@ impl Pass<'_> {
             match self.state[before as usize] {
                 State::New => self.open(before, step),
                 State::Open => return Ok(Some(self.cycle(before, step))),
-                State::Laid => {}
+                State::Placed => {}
             }
         }
         Ok(None)
@@ -144,7 +143,7 @@ impl Pass<'_> {
         });
     }
 
-    /// The `at`-th unit that must come before `unit`, and why.
+    /// Returns the `at`-th direct predecessor of `unit` and the edge from it.
     fn before(&self, unit: UnitId, at: usize) -> Option<(UnitId, Option<Step>)> {
         let previous = self.history.previous(unit);
         if let (Some(previous), 0) = (previous, at) {
@@ -163,7 +162,7 @@ impl Pass<'_> {
 
     fn close(&mut self, unit: UnitId) -> Option<Violation> {
         self.stack.pop();
-        self.state[unit as usize] = State::Laid;
+        self.state[unit as usize] = State::Placed;
         if self.history.session_of(unit) == self.session {
             for read in self.history.reads(unit) {
                 let top = self.top[read.key as usize];
@@ -187,13 +186,13 @@ impl Pass<'_> {
         None
     }
 
-    /// Every write of the key that is laid comes before the one that was read.
+    /// Requires all other placed writes to `key` to precede `source`.
     fn constrain(&mut self, because: UnitId, key: u32, source: UnitId) {
         let writers = self.history.writers(key).iter().copied();
-        let laid = writers.filter(|writer| {
-            *writer != source && *writer != because && self.state[*writer as usize] == State::Laid
+        let placed = writers.filter(|writer| {
+            *writer != source && *writer != because && self.state[*writer as usize] == State::Placed
         });
-        let last = self.history.last_of_each_session(laid);
+        let last = self.history.last_of_each_session(placed);
         self.found.extend(last.into_iter().map(|before| Constraint {
             after: source,
             before,
@@ -202,7 +201,7 @@ impl Pass<'_> {
         }));
     }
 
-    /// The cycle that `step` closes: it leads from the open unit `first` to the top of the stack.
+    /// Builds the cycle closed by `step`, an edge from `first` to the top of the stack.
     fn cycle(&self, first: UnitId, step: Option<Step>) -> Violation {
         let begin = self.stack.iter().position(|frame| frame.unit == first);
         let inner = self.stack[begin.unwrap_or(0)..].iter().skip(1).rev();

@@ -1,4 +1,4 @@
-//! What the past of every unit holds: of each session, how many of its units.
+//! Vector clocks for histories of collections.
 
 use super::history::{History, Read};
 use super::own_order;
@@ -7,23 +7,22 @@ use crate::graph::components::components;
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{GraphBuilder, Kinds, WR, WW};
 
-/// What makes a unit part of the past.
+/// Defines which units are in a unit's past.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Past {
-    /// Its session had read from it, or from one whose past holds it: writes follow reads.
+    /// Units that the session has read from, and their pasts. Used for writes follow reads.
     Read,
-    /// That, or it came before in its session: causality.
+    /// The full causal past, which also includes the session's earlier units.
     Causal,
 }
 
-/// The pasts of all units.
 #[derive(Debug)]
 pub(super) struct Clocks {
     sessions: usize,
     rows: Vec<u32>,
 }
 
-/// For each session that a read shows adds of: the last of their units.
+/// The last unit of each session that added an element returned by `read`.
 pub(super) fn latest(history: &History, read: &Read) -> Vec<u32> {
     let mut units: Vec<u32> = history
         .shown(read)
@@ -36,7 +35,7 @@ pub(super) fn latest(history: &History, read: &Read) -> Vec<u32> {
     same.filter_map(|same| same.last().copied()).collect()
 }
 
-/// Edges from what comes before to what comes after by sessions and by reads.
+/// Builds the graph of session order and reads-from.
 pub(super) fn causality(history: &History) -> GraphBuilder {
     let mut builder = own_order::sessions(history);
     for read in history.data.reads.all() {
@@ -47,7 +46,7 @@ pub(super) fn causality(history: &History) -> GraphBuilder {
     builder
 }
 
-/// A cycle of causality and the order of all lists, if there is one.
+/// Finds a cycle in the union of causal order and the element order of all lists.
 pub(super) fn with_lists(
     history: &History,
     meter: &mut Meter,
@@ -63,7 +62,7 @@ pub(super) fn with_lists(
 }
 
 impl Clocks {
-    /// Of a history whose sessions and reads are not cyclic.
+    /// The history's causal order must be acyclic.
     pub fn new(history: &History, past: Past, meter: &mut Meter) -> Result<Clocks, Exhausted> {
         let sessions = history.sessions();
         let held = (history.units() * sessions * size_of::<u32>()) as u64;
@@ -94,7 +93,7 @@ impl Clocks {
         Ok(clocks)
     }
 
-    /// Adds a unit and its past to a past.
+    /// Merges `unit` and its clock into `past`.
     pub fn learn(&self, history: &History, unit: u32, past: &mut [u32]) {
         for (known, more) in past.iter_mut().zip(self.past(unit)) {
             *known = (*known).max(*more);

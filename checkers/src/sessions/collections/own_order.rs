@@ -1,15 +1,15 @@
-//! Whether lists fit one order of all that a session sees, keys taken together.
+//! Checks that a single order explains a session's list reads across all keys.
 //!
-//! For itself a session sees all operations it knows of in one order: those of each session in
-//! theirs, or in causal order; each of its reads behind what it shows and before what it does not;
-//! and what lists show in the order of the lists. Such an order exists iff that is not cyclic.
+//! The order must extend session order (or causal order) and the element order of each list. Each
+//! read must follow the appends it returns and precede the appends it misses. Such an order exists
+//! iff these constraints are acyclic.
 
 use super::history::{AddId, History, Read};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{GraphBuilder, PROCESS, RW, THROUGH, WR, WW};
 
-/// A cycle of what `session` must see, if there is one. Its reads of each key must begin alike.
+/// Finds a cycle in the session's constraints. Its reads of a key must be prefixes of each other.
 pub(super) fn cycle(
     history: &History,
     session: u32,
@@ -54,7 +54,7 @@ pub(super) fn cycle(
     shortest_of_any(&builder.build(), history.units() as u32, meter)
 }
 
-/// The order of each session.
+/// Builds the session-order graph.
 pub(super) fn sessions(history: &History) -> GraphBuilder {
     let mut builder = GraphBuilder::with_nodes(history.units() as u32);
     for unit in 1..history.units() as u32 {

@@ -1,9 +1,9 @@
-//! Consistent prefix: every read shows the beginning of one order of all adds, which keeps that of
-//! each session (prefix sequential in Viotti & Vukolić, *Consistency in non-transactional
-//! distributed storage systems*, ACM CSUR 2016).
+//! Consistent prefix: every read returns a prefix of one total order of adds that respects session
+//! order. This is "prefix sequential" in Viotti & Vukolić, *Consistency in non-transactional
+//! distributed storage systems*, ACM CSUR 2016.
 //!
-//! Of one key the reads then form a chain, each showing all that a shorter one shows. What a read
-//! shows comes before what it lacks, through a waypoint for each read of the chain.
+//! The reads of a key must therefore form a chain under inclusion. For each read, a waypoint orders
+//! the adds it returns before the adds it misses.
 
 use super::history::{AddId, History, Read};
 use super::own_order;
@@ -12,7 +12,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::shortest_of_any;
 use crate::graph::{GraphBuilder, Node, THROUGH, WW};
 
-/// What breaks it: reads that do not begin alike, else a cycle of chains and sessions.
+/// Finds reads that break a chain or, failing that, a cycle of chains and session order.
 pub(super) fn violations(
     history: &History,
     is_ordered: bool,
@@ -79,7 +79,7 @@ pub(super) fn violations(
     Ok(found)
 }
 
-/// Puts adds behind all of the layers before; answers the waypoint behind them.
+/// Orders `adds` after the waypoint `behind` and returns a new waypoint that follows them.
 fn layer(
     history: &History,
     adds: &[AddId],

@@ -1,18 +1,17 @@
-//! What a read of a collection must show, and in which order.
+//! Defines which elements a read of a collection must return, and in which order.
 //!
-//! A read shows a set of adds: what the replica it reached held of its key. A guarantee says which
-//! other adds that replica must have held; those of other keys are free, so a history keeps a
-//! guarantee iff each read by itself is closed under it:
+//! A read reveals all adds to one key on one replica, and nothing about other keys. Each read can
+//! therefore be checked separately. It must include:
 //!
-//! - read your writes, monotonic reads: what its session added, or was shown, before;
-//! - monotonic writes: with an add, those of its session before it;
-//! - writes follow reads: with an add, what its session had been shown before it, and so on;
-//! - PRAM: of each session as much as this one was ever shown, and all it added itself;
-//! - causality: all of its causal past.
+//! - Read your writes, monotonic reads: the elements that its session added or read earlier.
+//! - Monotonic writes: for each returned add, the earlier adds of the same session.
+//! - Writes follow reads: for each returned add, the elements its session had read, transitively.
+//! - PRAM: its session's adds, and each other session's adds up to the latest one it has seen.
+//! - Causal: all adds in its causal past.
 //!
-//! A list must also show them in that order. An order of its own that each session sees (PRAM,
-//! causal memory) only ever grows at the end; one order that all see (causal convergence) is not
-//! cyclic with causality.
+//! Lists must also respect these dependencies in their order. Under PRAM and causal memory, a
+//! session's view of a list may only grow at the end. Under causal convergence, the union of list
+//! order and causal order must be acyclic.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -28,11 +27,10 @@ use crate::graph::{PROCESS, WR};
 /// Adds of a key by session, as `(unit, add)`.
 type BySession = FxHashMap<u32, Vec<(u32, AddId)>>;
 
-/// What is looked up for every read.
 struct Index {
-    /// By key: what each session added, in order.
+    /// For each key, the adds of each session, in order.
     added: Vec<BySession>,
-    /// By key: what each session was shown first when.
+    /// For each key, the adds that each session read, with the unit that first read them.
     shown: Vec<BySession>,
 }
 
@@ -61,7 +59,7 @@ impl Index {
         index
     }
 
-    /// What a guarantee is about: what sessions added to a key, or were shown of it.
+    /// Selects `shown` or `added`, depending on the guarantee.
     fn of(&self, guarantee: Model, key: u32) -> &BySession {
         match guarantee {
             Model::MonotonicReads | Model::WritesFollowReads => &self.shown[key as usize],
@@ -76,20 +74,17 @@ pub(super) struct Rules<'h> {
     is_serial: bool,
     index: Index,
     clocks: Option<Clocks>,
-    /// By add: the read that showed it last, by number.
+    /// For each add, the `stamp` of the last read that returned it.
     present: Vec<u32>,
     stamp: u32,
-    /// By session: how many of its units the one at hand was shown.
+    /// The number of units of each session that are visible to the current session.
     known: FxHashMap<u32, u32>,
-    /// By key: the last read of the session at hand.
+    /// The current session's last read of each key.
     last: FxHashMap<u32, Read>,
     pub found: Vec<Violation>,
 }
 
-/// Everything that breaks the guarantee, in the order of the units; of each read one thing.
-///
-/// # Errors
-/// The budget's end.
+/// Finds violations of `guarantee` in unit order, at most one per read.
 pub(super) fn violations(
     history: &History,
     guarantee: Model,
@@ -99,11 +94,7 @@ pub(super) fn violations(
     judge(history, guarantee, is_ordered, true, meter)
 }
 
-/// The same of guarantees that are claimed together, each of which holds by itself: what a read
-/// shows must be closed under all of them.
-///
-/// # Errors
-/// The budget's end.
+/// Checks jointly claimed guarantees, assuming that each holds individually.
 pub(super) fn violations_together(
     history: &History,
     guarantees: &[Model],
@@ -111,7 +102,7 @@ pub(super) fn violations_together(
     meter: &mut Meter,
 ) -> Result<Vec<Violation>, Exhausted> {
     use Model::*;
-    let closed_alike = match guarantees {
+    let equivalent = match guarantees {
         [ReadYourWrites, MonotonicReads, MonotonicWrites] => Pram,
         [
             ReadYourWrites,
@@ -121,11 +112,10 @@ pub(super) fn violations_together(
         ] => Causal,
         _ => return Ok(Vec::new()),
     };
-    judge(history, closed_alike, is_ordered, false, meter)
+    judge(history, equivalent, is_ordered, false, meter)
 }
 
-/// `is_serial`: where the guarantee has sessions see operations one after another, lists must show
-/// that.
+/// `is_serial` also enables the checks that a serial order explains each session's reads.
 fn judge(
     history: &History,
     guarantee: Model,
@@ -162,7 +152,7 @@ fn judge(
         found: Vec::new(),
     };
     for session in 0..history.sessions() as u32 {
-        // New ones, since to clear one costs as much as the longest session.
+        // Clearing a map takes time proportional to its capacity, so allocate new maps.
         rules.known = FxHashMap::default();
         rules.last = FxHashMap::default();
         for unit in history.session(session) {
@@ -189,7 +179,7 @@ fn judge(
     Ok(rules.found)
 }
 
-/// Cycles among the lists of several keys, each of which fits.
+/// Finds ordering cycles across keys whose lists are individually valid.
 fn together(
     history: &History,
     guarantee: Model,
@@ -212,7 +202,7 @@ fn together(
 }
 
 impl Rules<'_> {
-    /// An add the read must show and does not.
+    /// Finds a required add that the read does not return.
     fn missing(
         &mut self,
         session: u32,
@@ -232,7 +222,7 @@ impl Rules<'_> {
             return Ok(Some(add));
         }
         let mut must = self.must(session, read);
-        // In the order of sessions, so that the answer is the same every time.
+        // Sort to make the result deterministic.
         must.sort_unstable();
         let by_session = self.index.of(self.guarantee, read.key);
         for (other, units) in must {
@@ -255,7 +245,8 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// Sessions, and of each how many units the read must show what they added, or were shown, of.
+    /// Returns `(session, n)` pairs. The read must include the elements that the session's first
+    /// `n` units added or read, depending on the guarantee.
     fn must(&mut self, session: u32, read: &Read) -> Vec<(u32, u32)> {
         use Model::*;
         let history = self.history;
@@ -292,7 +283,7 @@ impl Rules<'_> {
         }
     }
 
-    /// What its own session added only later, in the order that a session has for itself.
+    /// Under PRAM, detects a read of an element that the same session only adds later.
     fn own_later(&self, session: u32, read: &Read) -> Option<Violation> {
         let history = self.history;
         if self.guarantee != Model::Pram || !self.is_serial {
@@ -309,14 +300,14 @@ impl Rules<'_> {
         })
     }
 
-    /// Two elements of a list in the wrong order, or a list that is not what it was.
+    /// Detects misordered elements, or a list that contradicts the session's previous read.
     fn misplaced(&self, read: &Read, meter: &mut Meter) -> Result<Option<Violation>, Exhausted> {
         use Model::*;
         let history = self.history;
         let shown = history.shown(read);
         let keeps = |before: &Read| match self.guarantee {
             Pram | CausalMemory => !self.is_serial || shown.starts_with(history.shown(before)),
-            MonotonicReads => is_within(history.shown(before), shown),
+            MonotonicReads => is_subsequence(history.shown(before), shown),
             _ => true,
         };
         if let Some(before) = self.last.get(&read.key).filter(|before| !keeps(before)) {
@@ -333,7 +324,7 @@ impl Rules<'_> {
         }
     }
 
-    /// An element of a list that its session added before one that stands before it.
+    /// Finds two elements whose list order contradicts session order.
     fn session_before(
         &self,
         read: &Read,
@@ -357,7 +348,7 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// An element of a list that is in the causal past of one before it.
+    /// Finds two elements whose list order contradicts causal order.
     fn past_before(
         &self,
         read: &Read,
@@ -366,7 +357,7 @@ impl Rules<'_> {
     ) -> Result<Option<Violation>, Exhausted> {
         let history = self.history;
         let shown = history.shown(read);
-        // Of each session, how many units must not come any more.
+        // The combined causal past of the elements so far. No later element may be in it.
         let mut past = vec![0; history.sessions()];
         for (at, add) in shown.iter().enumerate() {
             meter.step(0)?;
@@ -394,7 +385,7 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// An element of a list that the session of one before it had been shown, or one it follows.
+    /// Finds two elements whose list order contradicts writes follow reads.
     fn read_before(
         &self,
         read: &Read,
@@ -432,8 +423,7 @@ impl Rules<'_> {
     }
 }
 
-/// Whether a list has all elements of another in the same order.
-fn is_within(part: &[AddId], whole: &[AddId]) -> bool {
+fn is_subsequence(part: &[AddId], whole: &[AddId]) -> bool {
     let mut whole = whole.iter();
     part.iter().all(|add| whole.any(|other| other == add))
 }

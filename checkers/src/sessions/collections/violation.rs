@@ -1,40 +1,39 @@
-//! What breaks a guarantee of a collection, and why.
+//! Violations of session guarantees on collections.
 
 use super::history::{AddId, Read};
 use crate::graph::cycles::Edge;
 
-/// What breaks a guarantee.
 #[derive(Debug, Clone)]
 pub(super) enum Violation {
-    /// A read lacks an add that it must show.
+    /// A read misses a required add.
     Missing { read: Read, add: AddId, why: Why },
-    /// A list shows an add behind one that it must come before.
+    /// A list has `early` before `late`, but the guarantee requires the opposite order.
     Order {
         read: Read,
         early: AddId,
         late: AddId,
     },
-    /// A session's list does not begin as it was shown before.
+    /// A list contradicts an earlier read of the same session.
     Rewritten { read: Read, before: Read },
-    /// Two lists do not begin alike, whoever read them.
+    /// Neither list is a prefix of the other. The reads may be from different sessions.
     Forked { read: Read, before: Read },
-    /// Units must each come before the next.
+    /// The ordering constraints are cyclic.
     Cycle(Vec<Edge>),
 }
 
-/// Why a read must show an add.
+/// Why a read must include an element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Why {
-    /// Its session added it.
+    /// The reader's session added the element.
     Own,
-    /// Its session had been shown it.
+    /// The reader's session read the element earlier.
     Seen,
-    /// It shows a later add of the same session.
+    /// The read includes a later add from the same session.
     SameSession,
-    /// It shows an add whose session had been shown this one.
+    /// The read includes an add from a session that had read the element.
     ReadBefore,
-    /// Its session knew of it.
+    /// The element is in the reader's past.
     Known,
-    /// A read that shows no more shows it.
+    /// Another read of at most the same size includes the element.
     Shorter,
 }

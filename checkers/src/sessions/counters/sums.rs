@@ -1,21 +1,21 @@
-//! Whether the reads of a session can each be the sum of adds that it must have seen, and others.
+//! Checks that each counter read is the sum of its required adds and a subset of the other adds.
 //!
-//! To find adds with a given sum is NP-complete (Karp 1972), so only of a few adds all choices are
-//! tried. Of more, single sums are decided as long as their range is small, and a choice for all
-//! reads that is found proves that there is one.
+//! Subset sum is NP-complete (Karp 1972), so the search is exhaustive only for a few adds. With
+//! more adds, independent reads use dynamic programming if the range of sums is small. Monotonic
+//! reads use a greedy choice, which may be inconclusive.
 
 use std::collections::BTreeMap;
 
 use crate::check::budget::{Exhausted, Meter};
 
-/// What a session's reads must show.
+/// The adds that each read must include.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Rule {
-    /// What the session added itself.
+    /// The session's own adds.
     pub own: bool,
-    /// What its last read showed.
+    /// The adds included in the session's previous read.
     pub last: bool,
-    /// With an add all that its session had added before.
+    /// For each included add, all earlier adds of the same session.
     pub earlier: bool,
 }
 
@@ -26,11 +26,11 @@ pub(super) struct Add {
     pub amount: i64,
     pub begun: u64,
     pub ended: u64,
-    /// Of the session itself, and acknowledged.
+    /// Whether this is an acknowledged add of the session being checked.
     pub is_own: bool,
 }
 
-/// A read: what all adds in it come to, and when it ended.
+/// A read's result and completion index.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shown {
     pub sum: i128,
@@ -40,21 +40,18 @@ pub(super) struct Shown {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     Holds,
-    /// No choice explains this read and those before it.
+    /// The index of the first read that cannot be explained together with the earlier reads.
     Broken(usize),
-    /// There are too many choices.
+    /// Inconclusive: there are too many subsets.
     Open,
 }
 
-/// Adds of which all choices are tried.
+/// Maximum number of adds for the exhaustive search.
 const TRIED_MAX: usize = 12;
-/// Sums of which each is found out whether it is possible.
+/// Maximum range of sums for dynamic programming.
 const RANGE_MAX: i128 = 1 << 16;
 
-/// Adds in the order of their beginnings, reads in that of the session.
-///
-/// # Errors
-/// The budget's end.
+/// Checks one session. `adds` must be in invocation order and `reads` in session order.
 pub(super) fn decide(
     adds: &[Add],
     reads: &[Shown],
@@ -98,17 +95,17 @@ pub(super) fn decide(
     Ok(Answer::Holds)
 }
 
-/// All choices of a few adds, as bits.
+/// All subsets of a few adds, indexed by bit mask.
 struct Choices<'a> {
     adds: &'a [Add],
-    /// By choice: what it comes to, and whether it has with each add all before it of its session.
+    /// Each subset's sum, and whether it consists of a prefix of every session.
     sums: Vec<(i128, bool)>,
 }
 
 impl Choices<'_> {
     fn new(adds: &[Add]) -> Choices<'_> {
         let adds = &adds[..adds.len().min(TRIED_MAX)];
-        // By add: those of its session before it.
+        // For each add, the mask of earlier adds in its session.
         let earlier = adds.iter().enumerate().map(|(at, add)| {
             let before = adds[..at].iter().enumerate();
             let same = before.filter(|(_, other)| other.process == add.process);
@@ -126,13 +123,13 @@ impl Choices<'_> {
         Choices { adds, sums }
     }
 
-    /// Goes from the choices that explain the reads so far to those that explain the next one, too.
+    /// Checks the reads in order, tracking the subsets that remain possible.
     fn decide(&self, reads: &[Shown], rule: Rule, meter: &mut Meter) -> Result<Answer, Exhausted> {
         let bits = |is_in: &dyn Fn(&Add) -> bool| -> usize {
             let adds = self.adds.iter().enumerate().filter(|(_, add)| is_in(add));
             adds.map(|(at, _)| 1 << at).sum()
         };
-        // Whether all reads so far allow a choice, or one that is part of it.
+        // Whether each subset is compatible with the reads so far.
         let mut follows = vec![true; self.sums.len()];
         let mut before = None;
         for (at, read) in reads.iter().enumerate() {
@@ -166,7 +163,7 @@ impl Choices<'_> {
     }
 }
 
-/// Adds that a read may show, by amount, and the sum of those that it must.
+/// The number of optional adds of each amount, and the sum of the required adds.
 #[derive(Default)]
 struct Pool {
     left: BTreeMap<i128, i128>,
@@ -180,8 +177,8 @@ impl Pool {
         }
     }
 
-    /// Takes the largest that fit, so that small ones are left for later; false if that does not
-    /// lead to the sum.
+    /// Greedily consumes adds to reach `sum`, largest first, which saves small amounts for later
+    /// reads. Returns whether it succeeded.
     fn take(&mut self, sum: i128) -> bool {
         let goes_up = sum >= self.sum;
         let fitting = self
@@ -198,9 +195,9 @@ impl Pool {
         self.sum == sum
     }
 
-    /// Whether some of them lead to the sum; `None` if there are too many sums to tell.
+    /// Whether some subset reaches `sum`, or `None` if the range is too large to decide.
     fn has(&self, sum: i128, meter: &mut Meter) -> Result<Option<bool>, Exhausted> {
-        // What is taken away is as good as added to the least there can be.
+        // Start from the minimum sum. Omitting a negative add then acts as a positive add.
         let mut amounts: BTreeMap<i128, i128> = BTreeMap::new();
         let mut wanted = sum - self.sum;
         for (amount, count) in &self.left {
@@ -211,7 +208,7 @@ impl Pool {
         if !(0..=range).contains(&wanted) {
             return Ok(Some(false));
         }
-        // Where each amount is at most one more than all smaller ones together, there is every sum.
+        // Every sum is reachable if no amount exceeds the total of smaller ones by more than 1.
         let mut below = 0;
         let is_dense = amounts.iter().all(|(amount, count)| {
             let is_next = *amount <= below + 1;
@@ -224,7 +221,7 @@ impl Pool {
         let mut possible = vec![false; range as usize + 1];
         possible[0] = true;
         for (amount, count) in amounts {
-            // By sum: how many of this amount it takes.
+            // The number of adds of this amount needed to reach each sum.
             let mut taken = vec![0; possible.len()];
             for sum in amount as usize..possible.len() {
                 meter.step(0)?;

@@ -1,33 +1,32 @@
-//! Queues, stacks, priority queues and sets, into which every element is put once.
+//! Generates histories of queues, stacks, priority queues and sets with unique elements.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{Object, Random, Shape, run};
 use crate::{Op, Value};
 
-/// In which order elements are given back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Container {
     Queue,
     Stack,
     PriorityQueue,
-    /// Elements are removed by name, and looked for.
+    /// Supports removal by value and membership tests.
     Set,
 }
 
-/// The shape of a history: as many puts as takes, on one container.
+/// Parameters of a history on one container. Half of the calls are puts.
 #[derive(Debug, Clone, Copy)]
 pub struct ContainerLoad {
     pub container: Container,
     pub processes: u32,
     pub calls: u64,
-    /// Puts whose outcome is unknown, of 1000; half of them take effect.
+    /// The rate of puts with an unknown outcome. Half of them take effect.
     pub indefinite_puts_permille: u32,
     pub seed: u64,
 }
 
 impl Container {
-    /// The model that judges its histories.
+    /// The name of the model that checks this container.
     pub fn model(self) -> &'static str {
         match self {
             Container::Queue => "queue",
@@ -37,7 +36,7 @@ impl Container {
         }
     }
 
-    /// The functions that put, take and look.
+    /// The function names for put, take and lookup.
     fn functions(self) -> [&'static str; 3] {
         match self {
             Container::Queue => ["enqueue", "dequeue", ""],
@@ -49,7 +48,6 @@ impl Container {
 }
 
 impl ContainerLoad {
-    /// The whole history.
     pub fn history(&self) -> Vec<Op> {
         let shape = Shape {
             processes: self.processes,
@@ -70,7 +68,7 @@ impl ContainerLoad {
     }
 }
 
-/// The elements of the container; queues and stacks have an order, the others are sorted.
+/// Queues and stacks use `in_order`. The other containers use `sorted`.
 struct Elements {
     container: Container,
     in_order: VecDeque<i64>,
@@ -85,7 +83,7 @@ enum Call {
     Contains(i64),
 }
 
-/// An odd factor below 2^20: multiplication modulo 2^40 by it mixes numbers and repeats none.
+/// An odd factor below 2^20. Multiplying by it modulo 2^40 scrambles numbers without collisions.
 const MIXING: i64 = 0x9_e377;
 
 fn mixed(n: i64) -> i64 {
@@ -95,7 +93,7 @@ fn mixed(n: i64) -> i64 {
 impl Object for Elements {
     type Call = Call;
 
-    fn draw(&mut self, random: &mut Random) -> Call {
+    fn generate(&mut self, random: &mut Random) -> Call {
         let puts = random.below(2) == 0;
         if puts {
             self.next += 1;

@@ -1,25 +1,25 @@
-//! Registers, each with a key of its own.
+//! Generates register histories.
 
 use super::{Object, Random, Shape, run};
 use crate::{Op, Value};
 
-/// The shape of a history. Half of the calls read, a quarter writes, a quarter compares and sets.
+/// Parameters of a history with 50% reads, 25% writes and 25% compare-and-sets.
 #[derive(Debug, Clone, Copy)]
 pub struct RegisterLoad {
     pub processes: u32,
     pub calls: u64,
     pub keys: u32,
-    /// Values are drawn below this number; `None` makes every written value unique.
+    /// The number of distinct values. `None` makes every written value unique.
     pub values: Option<u32>,
-    /// Calls that certainly fail without effect, of 1000.
+    /// The rate of calls that fail without effect.
     pub failed_permille: u32,
-    /// Writes and compare-and-sets whose outcome is unknown, of 1000; half of them take effect.
+    /// The rate of writes and compare-and-sets with an unknown outcome. Half of them take effect.
     pub indefinite_permille: u32,
     pub seed: u64,
 }
 
 impl RegisterLoad {
-    /// Hands every event of the history to `take`, in order.
+    /// Generates the history and calls `take` with each event.
     pub fn each(&self, take: impl FnMut(&Op)) {
         let shape = Shape {
             processes: self.processes,
@@ -36,7 +36,6 @@ impl RegisterLoad {
         run(&shape, &mut registers, take);
     }
 
-    /// The whole history.
     pub fn history(&self) -> Vec<Op> {
         let mut ops = Vec::new();
         self.each(|op| ops.push(op.clone()));
@@ -74,10 +73,10 @@ fn number(n: Option<i64>) -> Value {
 }
 
 impl Object for Registers {
-    /// The key and what is done to it.
+    /// A key and a call on it.
     type Call = (usize, Call);
 
-    fn draw(&mut self, random: &mut Random) -> (usize, Call) {
+    fn generate(&mut self, random: &mut Random) -> (usize, Call) {
         let key = random.below(self.registers.len() as u64) as usize;
         let call = match random.below(4) {
             0 | 1 => Call::Read,

@@ -1,32 +1,32 @@
-//! What was added to a counter, and the least and the most that a read of it may show.
+//! Lower and upper bounds on the result of a counter read.
 
 use super::Counter;
 use crate::check::sums::Sums;
 use crate::transactions::history::{History, NEVER, Outcome, TxnId};
 
-/// What one transaction added to the counter.
+/// One transaction's increments to a counter.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Inc {
     pub txn: TxnId,
     pub sums: Sums,
 }
 
-/// Sums of all amounts before a place in an order.
+/// Prefix sums of increments, sorted by `K`.
 #[derive(Debug, Default)]
-struct Before<K> {
+struct PrefixSums<K> {
     places: Vec<K>,
     sums: Vec<Sums>,
 }
 
-impl<K: Ord + Copy> Before<K> {
-    fn new(mut all: Vec<(K, Sums)>) -> Before<K> {
+impl<K: Ord + Copy> PrefixSums<K> {
+    fn new(mut all: Vec<(K, Sums)>) -> PrefixSums<K> {
         all.sort_unstable_by_key(|(place, _)| *place);
         let mut sum = Sums::default();
         let sums = all.iter().map(|(_, sums)| {
             sum = sum + *sums;
             sum
         });
-        Before {
+        PrefixSums {
             sums: sums.collect(),
             places: all.iter().map(|(place, _)| *place).collect(),
         }
@@ -44,7 +44,7 @@ impl<K: Ord + Copy> Before<K> {
     }
 }
 
-/// Which increments an order of transactions puts before a read, and which behind it.
+/// The order that determines which increments must precede or follow a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kept {
     Nothing,
@@ -52,16 +52,16 @@ pub(super) enum Kept {
     RealTime,
 }
 
-/// All increments of a counter that may have happened, by the orders that are kept.
+/// Prefix sums over all increments that may have taken effect.
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     pub all: Sums,
-    /// By end, of those acknowledged, and by beginning.
-    ended: Before<u32>,
-    begun: Before<u32>,
-    /// By process and transaction: those acknowledged, and all.
-    session_ended: Before<(i64, TxnId)>,
-    session: Before<(i64, TxnId)>,
+    /// Acknowledged increments by completion. `begun` has all increments by invocation.
+    ended: PrefixSums<u32>,
+    begun: PrefixSums<u32>,
+    /// Acknowledged increments in session order. `session` has all increments.
+    session_ended: PrefixSums<(i64, TxnId)>,
+    session: PrefixSums<(i64, TxnId)>,
 }
 
 impl Totals {
@@ -73,14 +73,14 @@ impl Totals {
         let session_ended = session.clone().filter(|(_, row)| is_sure(row.outcome));
         Totals {
             all: incs.iter().fold(Sums::default(), |sum, inc| sum + inc.sums),
-            ended: Before::new(ended.map(|(inc, row)| (row.end, inc.sums)).collect()),
-            begun: Before::new(rows().map(|(inc, row)| (row.begin, inc.sums)).collect()),
-            session_ended: Before::new(
+            ended: PrefixSums::new(ended.map(|(inc, row)| (row.end, inc.sums)).collect()),
+            begun: PrefixSums::new(rows().map(|(inc, row)| (row.begin, inc.sums)).collect()),
+            session_ended: PrefixSums::new(
                 session_ended
                     .map(|(inc, row)| ((row.process, inc.txn), inc.sums))
                     .collect(),
             ),
-            session: Before::new(
+            session: PrefixSums::new(
                 session
                     .map(|(inc, row)| ((row.process, inc.txn), inc.sums))
                     .collect(),
@@ -88,8 +88,8 @@ impl Totals {
         }
     }
 
-    /// The least and the most that others can have added before `txn`, which added `own`: an
-    /// increment that comes before it counts, one behind it does not, and any other may.
+    /// The minimum and maximum sum that `txn` can observe, excluding its `own` increments. Earlier
+    /// increments must be included, later ones must not, and the rest are optional.
     pub fn range(
         &self,
         history: &History<Counter>,

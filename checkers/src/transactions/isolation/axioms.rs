@@ -1,8 +1,7 @@
 //! The constraints of read committed and read atomic on the commit order.
 //!
-//! Both ask, for pairs of transactions one of which the other saw, which keys the first wrote and
-//! the second read. The smaller side is gone through, so that the whole takes O(n^1.5) for n
-//! operations (AWDIT, §4).
+//! Both levels intersect a transaction's read set with the write set of each visible transaction.
+//! Iterating over the smaller set gives O(n^1.5) for n operations (AWDIT, §4).
 
 use super::Level;
 use crate::check::budget::{Exhausted, Meter};
@@ -11,25 +10,25 @@ use crate::sessions::causal::constraint::Constraint;
 use crate::sessions::causal::convergence::Overwritten;
 use crate::sessions::causal::history::{History, INIT, Read, UnitId};
 
-/// What an axiom asks of the commit order.
+/// An axiom's requirements on the commit order.
 #[derive(Debug, Default)]
 pub struct Demands {
     /// Sorted.
     pub constraints: Vec<Constraint>,
-    /// Reads of the initial value by transactions that had seen a write of the key: no order helps.
+    /// Reads of the initial value despite a visible write. No order can explain them.
     pub impossible: Vec<Overwritten>,
 }
 
 /// The first and last read of a key by one transaction.
 #[derive(Clone, Copy)]
 struct Reading {
-    /// That of another is void.
+    /// The entry is only valid while this is the current unit.
     unit: UnitId,
     first: u32,
     last: u32,
 }
 
-/// Notes by key what a transaction reads.
+/// Indexes a transaction's reads by key.
 fn note_reads(reading: &mut [Reading], unit: UnitId, reads: &[Read]) {
     for (at, read) in (0..).zip(reads) {
         let noted = &mut reading[read.key as usize];
@@ -41,7 +40,7 @@ fn note_reads(reading: &mut [Reading], unit: UnitId, reads: &[Read]) {
 }
 
 impl Demands {
-    /// Asks that `before` comes before the writer that `unit` read from.
+    /// Requires `before` to precede the source of `read`.
     #[inline]
     fn add(&mut self, unit: UnitId, read: &Read, before: UnitId) {
         if read.source == INIT {
@@ -70,12 +69,7 @@ impl Demands {
     }
 }
 
-/// What a level asks. At read committed, every writer that `unit` read from before it read a key
-/// that the writer wrote comes before the writer it read that key from. At read atomic, so does
-/// every writer that it read from at all, or that comes before it in its session.
-///
-/// # Errors
-/// The budget's end.
+/// Collects the constraints of read committed or read atomic, as defined in the parent module.
 pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Demands, Exhausted> {
     let is_committed = level == Level::ReadCommitted;
     let unread = Reading {
@@ -86,7 +80,7 @@ pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Dem
     let mut reading = vec![unread; history.keys()];
     let mut found = Demands::default();
     let mut sources: Vec<(UnitId, u32)> = Vec::new();
-    // In the order of time, whom a unit read from was looked at a short while before.
+    // Time order improves locality: a unit's sources were visited recently.
     let mut units: Vec<UnitId> = (0..history.units() as UnitId).collect();
     sort_by_number(&mut units, |unit| history.turn(*unit));
     for unit in units {
@@ -113,7 +107,7 @@ pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Dem
     Ok(found.sorted())
 }
 
-/// Adds what each read says of the last writer of its key in its own session.
+/// Orders the session's last write to a key before the source of each later read of that key.
 fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Result<(), Exhausted> {
     let mut own: Vec<(u32, UnitId)> = vec![(INIT, INIT); history.keys()];
     for unit in 0..history.units() as UnitId {
@@ -132,7 +126,7 @@ fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Res
     Ok(())
 }
 
-/// For each key that `writer` wrote, adds what the reads of `unit` from the `since`-th on say.
+/// Adds a constraint for each read of `unit`, from index `since`, whose key `writer` wrote.
 fn overlap(
     history: &History,
     reading: &[Reading],

@@ -1,45 +1,42 @@
-//! Clauses learnt from conflicts, each watched by two of its literals (Moskewicz et al., *Chaff*,
-//! DAC 2001).
+//! Learned clauses with two watched literals (Moskewicz et al., *Chaff*, DAC 2001).
 
-/// A choice and a side of it: the number of the choice twice, and one more where the first writer
-/// comes first. Edges of it bear its number.
+/// One side of a choice, encoded as `2 * choice + one_first`. Also the tag of that side's edges.
 pub(crate) type Literal = u32;
 
-/// The literal of a side.
 pub(crate) fn literal(choice: u32, one_first: bool) -> Literal {
     choice * 2 + u32::from(one_first)
 }
 
-/// All clauses, and who watches them.
 #[derive(Debug, Default)]
 pub(crate) struct Clauses {
     literals: Vec<Literal>,
-    /// Where each clause begins and ends.
+    /// Each clause's range in `literals`.
     ranges: Vec<[u32; 2]>,
-    /// By literal: the clauses to look at once it is false.
+    /// For each literal, the clauses to visit when it becomes false.
     watched: Vec<Vec<u32>>,
 }
 
-/// What a clause says of the values so far.
+/// The status of a clause under the current assignment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Says {
-    /// Its last literal must hold.
+    /// All other literals are false, so this literal must be true.
     Unit(u32, Literal),
-    /// None holds.
+    /// All literals are false.
     Conflict(u32),
 }
 
 impl Clauses {
-    /// Makes room for another choice.
+    /// Adds the watch lists for a new choice.
     pub fn add_choice(&mut self) {
         self.watched.extend([Vec::new(), Vec::new()]);
     }
 
-    /// Bytes held, about.
+    /// Approximate memory use.
     pub fn bytes(&self) -> u64 {
-        let a_clause = size_of::<[u32; 2]>() + 2 * size_of::<u32>();
+        let per_clause = size_of::<[u32; 2]>() + 2 * size_of::<u32>();
         let watched = self.watched.len() * size_of::<Vec<u32>>();
-        (self.literals.len() * size_of::<Literal>() + self.ranges.len() * a_clause + watched) as u64
+        (self.literals.len() * size_of::<Literal>() + self.ranges.len() * per_clause + watched)
+            as u64
     }
 
     /// Adds a clause of at least two literals; the first two are watched.
@@ -59,8 +56,9 @@ impl Clauses {
         &self.literals[begin as usize..end as usize]
     }
 
-    /// Looks at the clauses that watched `lost`, which is false now. `value` is what is known of a
-    /// literal. Units are handed to `units`; a conflict ends the look.
+    /// Visits the clauses that watch `lost`, which just became false. Appends unit clauses to
+    /// `units`, and stops at and returns the first conflicting clause. `value` is the current
+    /// assignment.
     pub fn lose(
         &mut self,
         lost: Literal,
@@ -89,7 +87,7 @@ impl Clauses {
         conflict
     }
 
-    /// Finds another literal to watch in a clause. `None` where it holds already.
+    /// Tries to move the watch to another literal. Returns `None` if the clause is satisfied.
     fn visit(
         &mut self,
         clause: u32,
@@ -119,7 +117,7 @@ impl Clauses {
     }
 }
 
-/// What became of a watch.
+/// The result of trying to move a watch.
 enum Moved {
     Away,
     Says(Says),

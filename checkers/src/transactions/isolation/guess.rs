@@ -1,11 +1,10 @@
-//! A first order of the events: run what can be run.
+//! Guesses an initial order of events by greedy simulation.
 //!
-//! Of the events that nothing known keeps back, one is taken whose writes replace what nobody still
-//! has to read, where no version that has to come first is missing. Among several the most urgent
-//! goes first: by the latest time it can have happened at. Only where nothing can run is something
-//! run that should not, and left to the search; who reads what that replaced goes next, as later
-//! would be no better. On the history of a store that keeps its promise this comes close to what
-//! happened, at the cost of a sort.
+//! An event is runnable once its known predecessors have run, the versions it overwrites have no
+//! readers left, and all earlier versions are written. The runnable event with the earliest
+//! deadline goes first. If no event is runnable, a blocked event runs anyway, and the search
+//! repairs the order later. For a correct store, this approximates the real order at the cost of a
+//! sort.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -16,36 +15,35 @@ use super::windows::Windows;
 use crate::graph::Node;
 use crate::graph::topology::Choose;
 
-/// Events woken at once that wait for the same key: those with more time than these hardly go
-/// first.
+/// Maximum number of events woken per key at once. Events with later deadlines rarely go first.
 const WOKEN_MAX: usize = 8;
 
 /// Runs events as they become ready.
 #[derive(Debug)]
 pub(super) struct Guess<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
-    /// By event: when it has to have happened.
+    /// The latest possible time of each event.
     deadlines: &'p [u32],
     versions: &'p Versions,
-    /// By version: how many have not read it yet that will.
+    /// The number of remaining readers of each version.
     left: Vec<u32>,
-    /// By key: the version there now, who began and will replace it, and how many of its versions,
-    /// by the ends of their zones, are surely written.
+    /// Per key, `top` is the current version and `holder` the running transaction that will
+    /// overwrite it. `written` is the length of the committed prefix of `Versions::finishing`.
     top: Vec<Version>,
     holder: Vec<u32>,
     written: Vec<u32>,
-    /// By key: events that wait until its version may be replaced.
+    /// The events waiting to overwrite each key.
     parked: Vec<Queue>,
     /// Events that may be able to run.
     awake: Queue,
-    /// Events that were kept back, some of which are done since.
+    /// Events that were blocked at some point. Some may have run since.
     kept: Queue,
-    /// Waypoints that may come next: they touch no key, so nothing keeps them back.
+    /// Ready waypoints. They access no key, so they never block.
     free: Vec<Node>,
     state: Vec<State>,
 }
 
-/// Events by deadline, which stands above each in one number: that is compared without a branch.
+/// A min-heap of `deadline << 32 | event`. Packing makes comparisons branch-free.
 type Queue = BinaryHeap<Reverse<u64>>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,7 +83,7 @@ impl<'p, 'g> Guess<'p, 'g> {
         Some((txn, reads, commits))
     }
 
-    /// A key whose version may not be replaced yet, or not by this event.
+    /// Finds a key that this event may not overwrite yet.
     fn blocked(&self, event: Node) -> Option<u32> {
         let (txn, reads, commits) = self.parts(event)?;
         let polygraph = self.polygraph;
@@ -109,7 +107,7 @@ impl<'p, 'g> Guess<'p, 'g> {
         None
     }
 
-    /// Whether a version of the key that must come before this one is not written yet.
+    /// Whether a version that must precede version `number` is still unwritten.
     fn is_early(&self, key: u32, number: u32) -> bool {
         let first = self
             .versions
@@ -155,7 +153,7 @@ impl<'p, 'g> Guess<'p, 'g> {
         *written += rest.iter().take_while(is_written).count() as u32;
     }
 
-    /// Wakes who may replace the version of the key now.
+    /// Wakes the events that may be able to overwrite `key`.
     fn wake(&mut self, key: u32) {
         let top = self.top[key as usize];
         match self.left[top as usize] {
@@ -167,13 +165,13 @@ impl<'p, 'g> Guess<'p, 'g> {
                     self.awake.push(entry);
                 }
             }
-            // The only one that has not read it yet may be about to replace it.
+            // The last remaining reader may itself overwrite the version.
             1 => {
                 let update = self.versions.updates[top as usize];
                 if update != NOBODY {
                     let txn = self.polygraph.accesses.all()[update as usize].txn;
                     let [_, commit] = self.polygraph.events_of(txn);
-                    self.stir(commit);
+                    self.enqueue(commit);
                 }
             }
             _ => {}
@@ -185,7 +183,7 @@ impl<'p, 'g> Guess<'p, 'g> {
         Reverse(u64::from(deadline) << 32 | u64::from(event))
     }
 
-    fn stir(&mut self, event: Node) {
+    fn enqueue(&mut self, event: Node) {
         if self.state[event as usize] == State::Ready {
             self.awake.push(self.entry(event));
         }
@@ -199,7 +197,7 @@ impl Choose for Guess<'_, '_> {
             return;
         }
         self.state[event as usize] = State::Ready;
-        self.stir(event);
+        self.enqueue(event);
     }
 
     fn next(&mut self) -> Option<Node> {

@@ -1,19 +1,15 @@
-//! Weak isolation where the order of versions is known: transactions on lists.
+//! Checks weak isolation levels when the version order is known, as it is for lists.
 //!
-//! A commit order must agree with that order too. Of a key it is total among the versions that
-//! reads return, all other writes come behind these, in any order among themselves. Then a level
-//! holds iff session order, reads-from and the order of versions have no cycle together, and no
-//! read is *stale*: no unit reads a key from a source although it sees, as the level has it,
-//! another writer of the key that is newer in the order of versions.
+//! The observed versions of a key are totally ordered, and unobserved writes follow them in any
+//! order. A read is *stale* if the level makes a newer version of its key visible. A level holds
+//! iff no read is stale and the union of session order, reads-from and version order is acyclic.
 //!
-//! - No stale read is possible: the level's axiom wants the newer writer before the source, and the
-//!   order of versions wants it behind. No writer comes before the initial value.
-//! - Nothing else is asked: take any order that extends all three. The source of a read is a
-//!   version that a read returns, so each writer the reader sees is older or newer than it. None is
-//!   newer, so all of them come before the source, as the axiom wants.
+//! - Necessary: for a stale read, the axiom orders the newer writer before the source, which
+//!   contradicts the version order. No writer can precede the initial value either.
+//! - Sufficient: take any order that extends all three relations. A read's source is observed, so
+//!   it is comparable with every visible writer. None is newer, so all precede the source.
 //!
-//! So any such order tells the newer of a source and another writer of its key, and there is
-//! nothing to guess.
+//! Any topological order can therefore be used to compare versions, and no search is needed.
 
 use super::{Level, axioms, sessionless};
 use crate::check::budget::{Exhausted, Meter};
@@ -23,14 +19,11 @@ use crate::sessions::causal::history::{History, INIT, UnitId};
 use crate::sessions::causal::known::{self, knows};
 use crate::sessions::causal::order::{self, Clocks, ranks};
 
-/// Stale reads whose writers are looked for.
+/// Maximum number of stale reads that `in_sessions` reports.
 const STALE_MAX: usize = 16;
 
-/// What breaks the level beside misreads. `versions`, sorted, say which writers of a key follow
-/// each other.
-///
-/// # Errors
-/// The budget's end.
+/// Finds violations of `level`, excluding misreads. `versions` is the version order, as sorted
+/// constraints.
 pub(crate) fn violations(
     history: &History,
     level: Level,
@@ -58,7 +51,7 @@ pub(crate) fn violations(
     Ok(impossible.chain(stale).collect())
 }
 
-/// The read that asks for a writer before its source that is newer.
+/// Converts a constraint that contradicts the version order into a stale read.
 fn stale_read(asked: &Constraint) -> Violation {
     Violation::Overwritten(Overwritten {
         unit: asked.because,
@@ -68,7 +61,7 @@ fn stale_read(asked: &Constraint) -> Violation {
     })
 }
 
-/// The reads that are older than what their causal past holds.
+/// Finds reads that are older than a write in their causal past.
 fn in_sessions(
     history: &History,
     sorted: &[UnitId],

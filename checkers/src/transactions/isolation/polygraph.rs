@@ -1,14 +1,15 @@
-//! Transactions on registers without an order of their versions: a polygraph (Papadimitriou, *The
+//! The polygraph of register transactions with an unknown version order (Papadimitriou, *The
 //! serializability of concurrent database updates*, JACM 1979).
 //!
-//! What is known are edges. What is not are choices: of two writers of a key, one comes first, and
-//! then everyone who read what it wrote comes before the other as well. A history keeps a level iff
-//! the choices can be made so that no cycle arises. For serializability the cycle is one of
-//! transactions. For snapshot isolation each transaction is two events, its snapshot and its commit
-//! (Zhang et al., *Viper*, EuroSys 2023): dependencies lead from commit to snapshot,
-//! anti-dependencies from snapshot to commit, so that a cycle of events is a cycle of transactions
-//! without two anti-dependencies in a row. Consistent prefix is the same with writers of a key that
-//! may run at once: only their commits are in order (Cerone, Bernardi & Gotsman, CONCUR 2015).
+//! A polygraph has known edges and *choices*. A choice orders two writers of a key: the first
+//! writer and all its readers precede the second writer. A level holds iff some assignment of the
+//! choices leaves the graph acyclic.
+//!
+//! For serializability, each transaction is one event. For snapshot isolation, it is a snapshot and
+//! a commit (Zhang et al., *Viper*, EuroSys 2023). Dependencies go from commit to snapshot, and
+//! anti-dependencies from snapshot to commit. A cycle of events is then a cycle of transactions
+//! without two consecutive anti-dependencies. Consistent prefix also lets writers of a key overlap,
+//! ordering only their commits (Cerone, Bernardi & Gotsman, CONCUR 2015).
 
 use crate::graph::rows::Rows;
 use crate::graph::topology::Tagged;
@@ -18,35 +19,34 @@ use crate::history::sorting::sort_by_number;
 /// How a transaction takes effect: as one event, or as a snapshot and a later commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// A transaction as a whole: serializability.
+    /// Serializability: a single event.
     Serial,
-    /// A snapshot, and later a commit, with no other writer of its keys in between.
+    /// Snapshot isolation: no conflicting write commits between the snapshot and the commit.
     Snapshot,
-    /// A snapshot, and later a commit.
+    /// Consistent prefix: conflicting writers may overlap.
     Prefix,
 }
 
-/// Nobody wrote it: the source of a read of the initial value.
+/// The source of a read of the initial value.
 pub(crate) const INIT: u32 = u32::MAX;
-/// The source where nothing was read.
+/// The source of a blind write, which reads nothing.
 pub(crate) const NOTHING: u32 = u32::MAX - 1;
 
-/// What a transaction did with a key, as others see it: what it found there before it wrote
-/// itself, and whether it left a value of its own.
+/// A transaction's external read and final write of one key.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Access {
     pub key: u32,
-    /// The transaction that had written what was found, [`INIT`] or [`NOTHING`].
+    /// The transaction read from, [`INIT`] or [`NOTHING`].
     pub source: u32,
     pub txn: u32,
     pub writes: bool,
 }
 
-/// Two writers of a key of which one comes first: `one` where it is true.
+/// The order of two writers of a key. The side `true` puts `one` first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Choice {
     pub key: u32,
-    /// The smaller number; other than the second it may be [`INIT`], and then it is the first.
+    /// The writer with the smaller id, or [`INIT`], which always comes first.
     pub one: u32,
     pub other: u32,
 }
@@ -62,7 +62,7 @@ impl Choice {
         (Choice { key, one, other }, first_is_one)
     }
 
-    /// Who comes first and second on a side.
+    /// Returns the two writers in the order that the side selects.
     pub fn side(self, one_first: bool) -> (u32, u32) {
         match one_first {
             true => (self.one, self.other),
@@ -71,17 +71,17 @@ impl Choice {
     }
 }
 
-/// What all transactions did.
+/// The accesses of all transactions. An access's id is its index in `all()`.
 #[derive(Debug)]
 pub(crate) struct Accesses {
-    /// By key, in the order of their sources.
+    /// Each row is sorted by source.
     by_key: Rows<Access>,
-    /// By transaction, as numbers of those.
+    /// The access ids of each transaction.
     by_txn: Rows,
 }
 
 impl Accesses {
-    /// Those of transactions below `txns`, key after key.
+    /// `txns` is the number of transactions. `all` must be sorted by key.
     pub fn new(txns: u32, mut all: Vec<Access>) -> Accesses {
         debug_assert!(all.is_sorted_by_key(|access| access.key));
         for same in all.chunk_by_mut(|a, b| a.key == b.key) {
@@ -97,7 +97,6 @@ impl Accesses {
         }
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
         self.by_key.bytes() + self.by_txn.bytes()
     }
@@ -110,36 +109,36 @@ impl Accesses {
         self.by_key.all()
     }
 
-    /// Numbers of what a transaction did.
+    /// The ids of the transaction's accesses.
     #[inline]
     pub fn of_txn(&self, txn: u32) -> &[u32] {
         self.by_txn.of(txn)
     }
 
-    /// Where a transaction wrote a key, if it did.
+    /// The id of the transaction's write to `key`, if any.
     #[inline]
     pub fn written(&self, txn: u32, key: u32) -> Option<u32> {
         let access = |number: u32| &self.all()[number as usize];
-        // They lie in the order of their keys.
+        // A transaction's accesses are sorted by key.
         let own = self.of_txn(txn);
         let at = own.partition_point(|number| access(*number).key < key);
         let number = own.get(at).copied()?;
         (access(number).key == key && access(number).writes).then_some(number)
     }
 
-    /// Keys are below this.
+    /// The number of keys.
     pub fn keys(&self) -> u32 {
         self.by_key.len() as u32
     }
 
-    /// Numbers of what was done with a key.
+    /// The ids of the accesses to `key`.
     #[inline]
     pub fn of_key(&self, key: u32) -> std::ops::Range<u32> {
         let own = self.by_key.range(key);
         own.start as u32..own.end as u32
     }
 
-    /// Who read from `source`.
+    /// The transactions that read `key` from `source`.
     pub fn readers(&self, key: u32, source: u32) -> impl Iterator<Item = u32> {
         let own = self.by_key.of(key);
         let begin = own.partition_point(|access| access.source < source);
@@ -149,19 +148,18 @@ impl Accesses {
     }
 }
 
-/// What is known, and who read what.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Polygraph<'g> {
     pub form: Form,
-    /// Edges between transactions, its first nodes, and waypoints behind them.
+    /// The known edges. Transactions are numbered before waypoints.
     pub graph: &'g Graph,
-    /// The kinds of edges that count.
+    /// The edge kinds to include.
     pub mask: Kinds,
     pub accesses: &'g Accesses,
 }
 
 impl Polygraph<'_> {
-    /// Events, waypoints included.
+    /// The number of events, including waypoints.
     pub fn events(&self) -> u32 {
         match self.form {
             Form::Serial => self.graph.len() as u32,
@@ -169,7 +167,7 @@ impl Polygraph<'_> {
         }
     }
 
-    /// The transaction an event is of, and whether it is its commit; `None` for waypoints.
+    /// Returns the event's transaction and whether it is the commit, or `None` for a waypoint.
     #[inline]
     pub fn txn_of(&self, event: Node) -> Option<(u32, bool)> {
         let (node, commits) = match self.form {
@@ -179,7 +177,7 @@ impl Polygraph<'_> {
         (node < self.accesses.txns()).then_some((node, commits))
     }
 
-    /// The snapshot and the commit of a transaction, which may be one.
+    /// The transaction's snapshot and commit events, which coincide for [`Form::Serial`].
     #[inline]
     pub fn events_of(&self, txn: u32) -> [Node; 2] {
         [self.snapshot(txn), self.commit(txn)]
@@ -199,7 +197,7 @@ impl Polygraph<'_> {
         }
     }
 
-    /// What is known, as edges between events.
+    /// Converts the known edges to edges between events.
     pub fn known(&self) -> Vec<[Node; 2]> {
         let mut edges = Vec::new();
         for from in 0..self.graph.len() as Node {
@@ -223,8 +221,7 @@ impl Polygraph<'_> {
         edges
     }
 
-    /// What a side of a choice asks for: the first writer, and all who read from it, come before
-    /// the second.
+    /// Fills `edges` for one side of a choice: from the first writer and its readers to the second.
     pub fn edges(&self, choice: Choice, one_first: bool, tag: u32, edges: &mut Vec<Tagged>) {
         edges.clear();
         let (first, second) = choice.side(one_first);

@@ -1,4 +1,4 @@
-//! Why no choices fit, as far as a search found out.
+//! Evidence that every assignment of a polygraph's choices has a cycle.
 
 use std::collections::BTreeSet;
 
@@ -8,21 +8,20 @@ use super::clauses::Literal;
 use super::polygraph::Choice;
 use crate::graph::topology::{GIVEN, Tagged};
 
-/// Why there is no order.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Refutation {
-    /// Orders of writers that are forced, each for a reason; later ones may need earlier ones.
+    /// The forced write orders. Each may depend on earlier entries.
     pub forced: Vec<Forced>,
-    /// The cycle that is left in any case.
+    /// The unavoidable cycle.
     pub cycle: Vec<Tagged>,
-    /// The choices that came up, by number: edges bear twice that.
+    /// The choices encountered, indexed by `tag / 2`.
     pub choices: Vec<Choice>,
-    /// Combinations of choices that were tried and failed.
+    /// The number of conflicts during the search.
     pub conflicts: u64,
 }
 
 impl Refutation {
-    /// `held` are the literals that hold in any case, in order, and `why` the reasons by choice.
+    /// `held` lists the forced literals in assignment order. `why` maps choices to their reasons.
     pub fn new(
         held: &[Literal],
         why: &FxHashMap<u32, Why>,
@@ -36,7 +35,7 @@ impl Refutation {
                 continue;
             }
             if let Some(Why::Cycle(cycle)) = why.get(&(tag / 2)) {
-                // The edge of the refuted side is no support of this one.
+                // The refuted side's own edge is not a premise.
                 let others = cycle.iter().map(|edge| edge.tag);
                 needed.extend(others.filter(|other| *other / 2 != tag / 2));
             }
@@ -56,7 +55,7 @@ impl Refutation {
         }
     }
 
-    /// The choice an edge is of.
+    /// The choice that added the edge with this tag.
     pub fn choice(&self, tag: Literal) -> Option<Choice> {
         self.choices.get(tag as usize / 2).copied()
     }
@@ -71,10 +70,10 @@ pub(crate) struct Forced {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Why {
-    /// The initial value is the first.
+    /// The initial value precedes every write.
     Initial,
     /// The other side closes this cycle.
     Cycle(Vec<Tagged>),
-    /// The other side failed, whatever else was chosen.
+    /// The other side conflicts with every assignment of the remaining choices.
     Cases,
 }

@@ -1,34 +1,32 @@
-//! Runs transactions in an order and finds the reads and writes it does not explain.
+//! Replays transactions in a candidate order to find the reads and writes that contradict it.
 //!
-//! Each key by itself: where events moved since, only the keys they touch are run again.
+//! Keys are replayed independently. A valid key is only replayed again if one of its events moves.
 
 use super::polygraph::{Choice, Form, INIT, NOTHING, Polygraph};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::Topology;
 
-/// Writers between what a read found and what it would find, looked at for each read: one is
-/// enough to go on, and more save turns.
+/// Maximum number of intervening writers reported per stale read. One guarantees progress, but more
+/// save rounds.
 const BETWEEN_MAX: usize = 16;
 
-/// A store that transactions are run on.
 #[derive(Debug)]
 pub(crate) struct Replay<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
-    /// By key: whether it has to be run again.
+    /// Whether each key must be replayed again.
     is_stale: Vec<bool>,
-    /// By access that wrote: the one that had written before. By one about to write: what it found
-    /// at its snapshot.
+    /// For each access, the preceding write: as of its snapshot at first, then as of its commit.
     below: Vec<u32>,
-    /// What happens to the key at hand: a place above an access, as one number.
-    happens: Vec<u64>,
+    /// The current key's events, packed as `position << 32 | access`.
+    events: Vec<u64>,
 }
 
-fn happening(place: u32, number: u32) -> u64 {
+fn pack_event(place: u32, number: u32) -> u64 {
     u64::from(place) << 32 | u64::from(number)
 }
 
-/// Nobody has written yet.
+/// The key has not been written yet.
 const NO_ACCESS: u32 = u32::MAX;
 
 impl<'p, 'g> Replay<'p, 'g> {
@@ -37,21 +35,20 @@ impl<'p, 'g> Replay<'p, 'g> {
             polygraph,
             is_stale: vec![true; polygraph.accesses.keys() as usize],
             below: vec![NO_ACCESS; polygraph.accesses.all().len()],
-            happens: Vec::new(),
+            events: Vec::new(),
         }
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
         (self.is_stale.len() + self.below.len() * size_of::<u32>()) as u64
     }
 
-    /// All events have a new place.
+    /// Marks all keys for replay.
     pub fn renew(&mut self) {
         self.is_stale.fill(true);
     }
 
-    /// The event has a new place.
+    /// Marks the keys of a moved event for replay.
     pub fn moved(&mut self, event: Node) {
         if let Some((txn, _)) = self.polygraph.txn_of(event) {
             for number in self.polygraph.accesses.of_txn(txn) {
@@ -61,8 +58,7 @@ impl<'p, 'g> Replay<'p, 'g> {
         }
     }
 
-    /// The choices that this order leaves open and that break it, each with the side on which the
-    /// order has it now.
+    /// Returns the choices that `order` violates, each with the current order of its two writers.
     pub fn open(
         &mut self,
         order: &Topology,
@@ -90,25 +86,25 @@ impl<'p, 'g> Replay<'p, 'g> {
     ) -> Result<(), Exhausted> {
         let polygraph = self.polygraph;
         let is_serial = polygraph.form == Form::Serial;
-        self.happens.clear();
+        self.events.clear();
         for number in polygraph.accesses.of_key(key) {
             let access = &polygraph.accesses.all()[number as usize];
             let [snapshot, commit] = polygraph.events_of(access.txn);
             if !is_serial {
-                self.happens.push(happening(order.place(snapshot), number));
+                self.events.push(pack_event(order.place(snapshot), number));
             }
             if is_serial || access.writes {
-                self.happens.push(happening(order.place(commit), number));
+                self.events.push(pack_event(order.place(commit), number));
             }
         }
-        self.happens.sort_unstable();
+        self.events.sort_unstable();
         let mut top = NO_ACCESS;
-        for at in 0..self.happens.len() {
+        for at in 0..self.events.len() {
             meter.step(0)?;
-            let number = self.happens[at] as u32;
+            let number = self.events[at] as u32;
             let access = &polygraph.accesses.all()[number as usize];
             let [_, commit] = polygraph.events_of(access.txn);
-            let commits = is_serial || self.happens[at] == happening(order.place(commit), number);
+            let commits = is_serial || self.events[at] == pack_event(order.place(commit), number);
             if is_serial || !commits {
                 if access.source != NOTHING && self.writer(top) != access.source {
                     self.between(key, top, access.source, open);
@@ -133,7 +129,7 @@ impl<'p, 'g> Replay<'p, 'g> {
         }
     }
 
-    /// The writers that came after `source`, the last first.
+    /// Adds a choice for each writer between `source` and `top`, newest first.
     fn between(&self, key: u32, top: u32, source: u32, open: &mut Vec<(Choice, bool)>) {
         let mut at = top;
         for _ in 0..BETWEEN_MAX {

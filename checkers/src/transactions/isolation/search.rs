@@ -1,15 +1,15 @@
-//! Makes the choices of a polygraph so that no cycle arises, or proves that they cannot be made.
+//! Finds an acyclic assignment of a polygraph's choices, or proves that none exists.
 //!
-//! Cobra (Tan et al., OSDI 2020) and PolySI (Huang et al., VLDB 2023) lay down every choice, prune
-//! those that known order decides, and hand the rest to a solver that keeps the graph acyclic. Here
-//! choices are not laid down before they matter: the events are sorted, by their times where
-//! nothing else is known, and the transactions run in that order ([`Replay`]). Reads and writes the
-//! order does not explain name choices; those that known order decides are decided, the others are
-//! searched for by conflicts: each cycle is a clause of choices that cannot be made together
-//! (conflict-driven clause learning, Marques-Silva & Sakallah 1999). The graph is kept in a
-//! topological order ([`Topology`]), which is then replayed, and so on until it explains all. A
-//! store that keeps its promise mostly takes effect in the order of time, so few choices ever
-//! matter.
+//! Cobra (Tan et al., OSDI 2020) and PolySI (Huang et al., VLDB 2023) generate all choices, prune
+//! them and pass the rest to a solver. This search generates choices lazily instead:
+//!
+//! 1. Sort the events topologically ([`Topology`]), breaking ties by time.
+//! 2. [`Replay`] that order. Each read or write that contradicts it yields a choice.
+//! 3. Assign the choices that known edges force. Solve the rest by conflict-driven clause learning
+//!    (Marques-Silva & Sakallah 1999), where each cycle is a conflict.
+//! 4. Repeat from step 2 with the updated order until the replay succeeds.
+//!
+//! A correct store mostly commits in time order, so few choices are ever generated.
 
 mod trail;
 
@@ -29,10 +29,10 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::{GIVEN, Tagged, Topology};
 
-/// Guesses made at the most, each with what the one before showed to be forced.
+/// Maximum number of guesses. Each uses the choices that earlier rounds forced.
 const GUESSES_MAX: u32 = 16;
 
-/// Another guess is made where one in so many of the choices that came up is forced.
+/// Guess again if more than one in this many violated choices was forced.
 const FORCED_SHARE: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ struct Known {
     reason: Reason,
 }
 
-/// A contradiction: literals that all hold and cannot together.
+/// Assigned literals that cannot all be true.
 struct Conflict {
     literals: Vec<Literal>,
     cycle: Option<Vec<Tagged>>,
@@ -62,16 +62,16 @@ pub(crate) struct Search<'p, 'g> {
     known: Vec<Option<Known>>,
     /// The side to try first.
     phase: Vec<bool>,
-    /// Whether the choice is to be made: others the order has agreed with so far.
+    /// Whether the solver must assign each choice. The order satisfies inactive choices so far.
     is_active: Vec<bool>,
-    /// Where the choice is in the order of events, and those to be made by that: conflicts are
-    /// between neighbours, so the search goes back a short way only.
+    /// Each choice's position in the event order, which is its priority in `open`. Conflicts
+    /// involve nearby choices, so this keeps backjumps short.
     place: Vec<u32>,
     open: BinaryHeap<Reverse<(u32, u32)>>,
     clauses: Clauses,
-    /// Literals that hold, in order, each with the edges there were before.
+    /// The assigned literals in order, each with the number of edges inserted before it.
     trail: Vec<(Literal, u32)>,
-    /// Where each level begins in the trail; level 0 is not listed.
+    /// The trail offset of each decision level above 0.
     levels: Vec<u32>,
     propagated: usize,
     why: FxHashMap<u32, Why>,
@@ -80,11 +80,7 @@ pub(crate) struct Search<'p, 'g> {
     edges: Vec<Tagged>,
 }
 
-/// Decides a polygraph: whether an order of the events explains everything, or why none does.
-/// `span` says when each event can have happened, at the earliest and latest.
-///
-/// # Errors
-/// The budget's end.
+/// Solves a polygraph. `span` returns the earliest and latest possible time of an event.
 pub(crate) fn decide(
     polygraph: &Polygraph,
     span: impl Fn(Node) -> [u32; 2],
@@ -125,7 +121,7 @@ pub(crate) fn decide(
         if !search.add(&open, meter)? {
             return Ok(Err(search.refutation()));
         }
-        // Where much is forced, another guess is worth more than a search.
+        // If many choices were forced, guessing again is cheaper than solving.
         if guesses > 0 && (search.trail.len() - forced) * FORCED_SHARE > open.len() {
             guesses -= 1;
             continue;
@@ -139,7 +135,7 @@ pub(crate) fn decide(
 }
 
 impl<'p, 'g> Search<'p, 'g> {
-    /// What was found, with the forced choices that the last cycle rests on.
+    /// Builds a refutation from the last cycle and the forced choices it depends on.
     fn refutation(&self) -> Refutation {
         let held: Vec<Literal> = self.trail.iter().map(|(literal, _)| *literal).collect();
         Refutation {
@@ -171,8 +167,8 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     fn bytes(&self) -> u64 {
-        let a_choice = 2 * size_of::<Choice>() + size_of::<Option<Known>>() + 48;
-        let choices = self.choices.len() * a_choice;
+        let per_choice = 2 * size_of::<Choice>() + size_of::<Option<Known>>() + 48;
+        let choices = self.choices.len() * per_choice;
         self.topology.bytes() + self.clauses.bytes() + choices as u64
     }
 
@@ -185,7 +181,7 @@ impl<'p, 'g> Search<'p, 'g> {
         self.levels.len() as u32
     }
 
-    /// Takes up choices, and decides those that known order decides. False if there is no way.
+    /// Registers new choices and assigns the forced ones. Returns false if unsatisfiable.
     fn add(&mut self, open: &[(Choice, bool)], meter: &mut Meter) -> Result<bool, Exhausted> {
         for (choice, side) in open {
             let number = self.choices.len() as u32;
@@ -199,10 +195,10 @@ impl<'p, 'g> Search<'p, 'g> {
             self.phase.push(*side);
             self.is_active.push(false);
             if choice.one == INIT {
-                // Nothing to learn from: all that holds holds together.
+                // The current assignment is consistent, so backtracking cannot conflict.
                 self.back_to(0, meter)?;
             }
-            // Later on, it is not only known order that choices go against.
+            // Above level 0, a cycle may depend on decisions, so pruning would be unsound.
             if self.level() == 0 && !self.prune(number, *choice, meter)? {
                 return Ok(false);
             }
@@ -210,7 +206,7 @@ impl<'p, 'g> Search<'p, 'g> {
         Ok(true)
     }
 
-    /// Lets choices be made that the order as it is does not agree with.
+    /// Queues the violated choices for the solver.
     fn activate(&mut self, open: &[(Choice, bool)]) {
         for (choice, side) in open {
             let Some(number) = self.numbers.get(choice).copied() else {
@@ -226,7 +222,7 @@ impl<'p, 'g> Search<'p, 'g> {
         }
     }
 
-    /// The side that moves the second writer less: before the first, or behind its readers.
+    /// Picks the side that moves the second writer less: before the first, or after its readers.
     fn nearer(&self, choice: Choice, side: bool) -> bool {
         let (first, second) = choice.side(side);
         if first == INIT {
@@ -245,7 +241,7 @@ impl<'p, 'g> Search<'p, 'g> {
         if behind <= before { side } else { !side }
     }
 
-    /// Takes a side at once where the other closes a cycle. False if both do.
+    /// Forces one side if the other closes a cycle. Returns false if both do.
     fn prune(&mut self, number: u32, choice: Choice, meter: &mut Meter) -> Result<bool, Exhausted> {
         if choice.one == INIT {
             return self.force(literal(number, true), Why::Initial, meter);
@@ -274,7 +270,7 @@ impl<'p, 'g> Search<'p, 'g> {
         Ok(true)
     }
 
-    /// Lets a choice be made later.
+    /// Queues an active choice for a later decision.
     fn put_off(&mut self, number: u32) {
         if self.is_active[number as usize] {
             self.open

@@ -1,8 +1,8 @@
-//! Causality where sessions keep no order: a unit's past is what it read from, and their pasts.
+//! Checks causal consistency without session order, so causality is just transitive reads-from.
 //!
-//! Without sessions pasts are no prefixes, so there are no vector clocks; writers are followed 64
-//! at a time through the units that know of them. The order of conflicting writes is guessed and
-//! mended as in [`arbitrate`](crate::sessions::causal::convergence::arbitrate).
+//! Vector clocks need sessions, so this module propagates bit sets of 64 writers at a time instead.
+//! It guesses and refines the write order like
+//! [`arbitrate`](crate::sessions::causal::convergence::arbitrate).
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::sessions::causal::constraint::Constraint;
@@ -10,13 +10,10 @@ use crate::sessions::causal::convergence::{Overwritten, Violation, mend};
 use crate::sessions::causal::history::{History, INIT, UnitId};
 use crate::sessions::causal::order::{self, ranks};
 
-/// Writers followed at once.
-const FOLLOWED: usize = u64::BITS as usize;
+/// Writers per batch.
+const BATCH_SIZE: usize = u64::BITS as usize;
 
-/// What breaks causality in a history whose sessions are [apart](History::apart).
-///
-/// # Errors
-/// The budget's end.
+/// Finds causality violations in a history in which every unit has its own session.
 pub fn violations(history: &History, meter: &mut Meter) -> Result<Vec<Violation>, Exhausted> {
     let causal = match order::sort(history, &[], meter)? {
         Ok(sorted) => sorted,
@@ -29,8 +26,8 @@ pub fn violations(history: &History, meter: &mut Meter) -> Result<Vec<Violation>
     Ok(mended.err().unwrap_or_default())
 }
 
-/// Goes through the units in a causal order. The reads that no order helps; what the others ask for
-/// that the order of `rank` does not have is added to `constraints`.
+/// Checks the candidate order `rank`. Adds the constraints it violates to `constraints` and returns
+/// the reads that no order can explain.
 pub(super) fn sweep(
     history: &History,
     causal: &[UnitId],
@@ -41,21 +38,21 @@ pub(super) fn sweep(
     let mut sweep = Sweep::new(history, causal, rank);
     let writes = |unit: &UnitId| !history.writes(*unit).is_empty();
     let writers: Vec<UnitId> = causal.iter().copied().filter(writes).collect();
-    for followed in writers.chunks(FOLLOWED) {
-        sweep.follow(followed, constraints, meter)?;
+    for batch in writers.chunks(BATCH_SIZE) {
+        sweep.follow(batch, constraints, meter)?;
     }
     Ok(sweep.broken)
 }
 
 struct Sweep<'h> {
     history: &'h History,
-    /// Units, those they read from first.
+    /// The units in a topological order of reads-from.
     causal: &'h [UnitId],
-    /// By unit: its place in the order that is tried.
+    /// Each unit's position in the candidate order.
     rank: &'h [u32],
-    /// By unit: which of the followed writers it and its past are.
+    /// For each unit, the writers of this batch in its past, including itself.
     known: Vec<u64>,
-    /// By key: which of them write it.
+    /// For each key, its writers in this batch.
     writing: Vec<u64>,
     broken: Vec<Violation>,
 }
@@ -72,16 +69,16 @@ impl<'h> Sweep<'h> {
         }
     }
 
-    /// Adds what must hold since units know of these writers.
+    /// Checks all reads against one batch of writers.
     fn follow(
         &mut self,
-        followed: &[UnitId],
+        batch: &[UnitId],
         constraints: &mut Vec<Constraint>,
         meter: &mut Meter,
     ) -> Result<(), Exhausted> {
         let history = self.history;
         self.known.fill(0);
-        for (bit, writer) in followed.iter().enumerate() {
+        for (bit, writer) in batch.iter().enumerate() {
             self.known[*writer as usize] = 1 << bit;
             for write in history.writes(*writer) {
                 self.writing[write.key as usize] |= 1 << bit;
@@ -99,7 +96,7 @@ impl<'h> Sweep<'h> {
             for read in reads {
                 let mut newer = past & self.writing[read.key as usize];
                 while newer != 0 {
-                    let writer = followed[newer.trailing_zeros() as usize];
+                    let writer = batch[newer.trailing_zeros() as usize];
                     newer &= newer - 1;
                     if read.source == INIT {
                         self.broken.push(Violation::Overwritten(Overwritten {
@@ -119,7 +116,7 @@ impl<'h> Sweep<'h> {
                 }
             }
         }
-        for write in followed.iter().flat_map(|writer| history.writes(*writer)) {
+        for write in batch.iter().flat_map(|writer| history.writes(*writer)) {
             self.writing[write.key as usize] = 0;
         }
         Ok(())

@@ -1,22 +1,21 @@
-//! The versions of each key: who found which, and what their zones are.
+//! The versions of each key, with their readers and zones.
 //!
-//! Everyone who touches a version, its writer and its readers, comes before the writer of any
-//! later one. So a version has a *zone* (Gibbons & Korach, *Testing Shared Memories*, SIAM J.
-//! Computing 1997): if somebody must be through with one version before somebody else can have
-//! begun with another, the first is the earlier.
+//! A version's writer and readers all precede the writer of any later version. If some access to
+//! version `a` must finish before some access to version `b` can start, `a` is therefore older. A
+//! version's *zone* records these bounds (Gibbons & Korach, *Testing Shared Memories*, SIAM J.
+//! Computing 1997).
 
 use super::polygraph::{INIT, NOTHING, Polygraph};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_ids;
 
-/// A version: the access that wrote it, or the number of all accesses and the key it is the initial
-/// version of.
+/// The id of the writing access. A key's initial version is the number of accesses plus the key.
 pub(super) type Version = u32;
 
 pub(super) const NOBODY: u32 = u32::MAX;
 
-/// By when the first must be through with a version, and from when on the last can have begun.
+/// The earliest finish and the latest start among a version's accesses.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Zone {
     pub finish: u32,
@@ -30,20 +29,19 @@ const NOWHERE: Zone = Zone {
 
 #[derive(Debug)]
 pub(super) struct Versions {
-    /// By access: the version it found.
+    /// The version that each access read.
     pub found: Vec<Version>,
-    /// By version: how many accesses found it.
+    /// The number of readers of each version.
     pub read_by: Vec<u32>,
-    /// By version: an access that found it and writes.
+    /// For each version, an access that reads and overwrites it.
     pub updates: Vec<u32>,
-    /// By access that writes: the zone of its version.
+    /// The zone of each written version.
     pub zones: Vec<Zone>,
-    /// By key its accesses that write, by the ends of their zones.
     finishing: Rows,
 }
 
 impl Versions {
-    /// The versions, with no zones yet.
+    /// Indexes the versions. Call `measure` to compute their zones.
     pub fn new(polygraph: &Polygraph, meter: &mut Meter) -> Result<Versions, Exhausted> {
         let accesses = polygraph.accesses;
         let all = accesses.all();
@@ -80,13 +78,13 @@ impl Versions {
         })
     }
 
-    /// The accesses that write a key, by the ends of their zones.
+    /// The writes to `key`, sorted by `Zone::finish`.
     #[inline]
     pub fn finishing(&self, key: u32) -> &[u32] {
         self.finishing.of(key)
     }
 
-    /// Measures the zones, from the earliest and the latest time of each event.
+    /// Computes the zones from the earliest and latest time of each event.
     pub fn measure(&mut self, polygraph: &Polygraph, earliest: &[u32], latest: &[u32]) {
         self.zones.fill(NOWHERE);
         let mut touch = |version: Version, event: u32| {

@@ -1,5 +1,4 @@
-//! When each event can have happened: after what it follows, before what follows it, and that goes
-//! on from key to key through the zones of versions.
+//! Narrows each event's time window by propagating bounds along edges and through version zones.
 
 use super::polygraph::Polygraph;
 use super::versions::{NOBODY, Versions};
@@ -7,13 +6,12 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::topology::Topology;
 use crate::history::sorting::sort_ids;
 
-/// Rounds of narrowing at the most.
 const ROUNDS_MAX: usize = 8;
 
-/// Another round is worth its time where the last narrowed one window for so many accesses.
+/// Stop when a round narrows fewer than one window per this many accesses.
 const NARROWED_SHARE: usize = 8;
 
-/// The earliest and the latest time, by event.
+/// The earliest and latest possible time of each event.
 #[derive(Debug, Clone)]
 pub(super) struct Windows {
     pub earliest: Vec<u32>,
@@ -21,8 +19,7 @@ pub(super) struct Windows {
 }
 
 impl Windows {
-    /// Narrows the windows by what is known of the order and by the zones of versions, which are
-    /// measured anew.
+    /// Narrows the windows, recomputing the zones in each round.
     pub fn narrow(
         &mut self,
         polygraph: &Polygraph,
@@ -42,9 +39,8 @@ impl Windows {
         Ok(())
     }
 
-    /// Narrows them by the zones of versions. How many narrowed.
-    ///
-    /// Where a version comes before another, all who touch it come before the writer of that.
+    /// Applies the rule that all accesses to a version precede the write of any later version.
+    /// Returns the number of bounds that changed.
     fn apply(
         &mut self,
         polygraph: &Polygraph,
@@ -54,7 +50,7 @@ impl Windows {
         let all = polygraph.accesses.all();
         let commit = |number: u32| polygraph.events_of(all[number as usize].txn)[1] as usize;
         let mut narrowed = 0;
-        // By access that writes: by when everyone must be through with its version.
+        // The deadline for all accesses to each written version.
         let mut through = vec![u32::MAX; all.len()];
         let mut starting = Vec::new();
         for key in 0..polygraph.accesses.keys() {
@@ -74,8 +70,8 @@ impl Windows {
                     before.take(*other, versions.zones[*other as usize].start);
                 }
                 let earliest = &mut self.earliest[commit(*number)];
-                narrowed += usize::from(*earliest < before.but(*number));
-                *earliest = before.but(*number).max(*earliest);
+                narrowed += usize::from(*earliest < before.excluding(*number));
+                *earliest = before.excluding(*number).max(*earliest);
             }
             let mut after = Best::new(u32::MAX, u32::lt);
             let mut started = starting.iter().rev().peekable();
@@ -85,7 +81,7 @@ impl Windows {
                 while let Some(other) = started.next_if(is_after) {
                     after.take(*other, self.latest[commit(*other)]);
                 }
-                through[*number as usize] = after.but(*number);
+                through[*number as usize] = after.excluding(*number);
             }
         }
         for (number, access) in all.iter().enumerate() {
@@ -102,10 +98,10 @@ impl Windows {
     }
 }
 
-/// The best of some values with its owner, and the best of all other owners.
+/// Tracks the best value, its owner and the runner-up.
 struct Best {
     is_better: fn(&u32, &u32) -> bool,
-    whose: u32,
+    owner: u32,
     first: u32,
     second: u32,
 }
@@ -114,23 +110,23 @@ impl Best {
     fn new(worst: u32, is_better: fn(&u32, &u32) -> bool) -> Best {
         Best {
             is_better,
-            whose: NOBODY,
+            owner: NOBODY,
             first: worst,
             second: worst,
         }
     }
 
-    fn take(&mut self, whose: u32, value: u32) {
+    fn take(&mut self, owner: u32, value: u32) {
         if (self.is_better)(&value, &self.first) {
-            (self.whose, self.second, self.first) = (whose, self.first, value);
+            (self.owner, self.second, self.first) = (owner, self.first, value);
         } else if (self.is_better)(&value, &self.second) {
             self.second = value;
         }
     }
 
-    /// The best that is not this one's.
-    fn but(&self, whose: u32) -> u32 {
-        match whose == self.whose {
+    /// The best value that does not belong to `owner`.
+    fn excluding(&self, owner: u32) -> u32 {
+        match owner == self.owner {
             true => self.second,
             false => self.first,
         }

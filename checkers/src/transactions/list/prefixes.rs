@@ -1,19 +1,18 @@
-//! Lists that reads of one key saw, each the beginning of a [`Branch`] that others go on.
+//! Stores the lists read from one key as prefixes of shared [`Branch`]es.
 //!
-//! A list that comes as digits is compared as text with the text of what is known: that costs a
-//! fraction of making numbers, and only of elements nobody saw before are numbers made.
+//! Lists that arrive as text are compared as text, which is much cheaper than parsing. Only new
+//! elements are parsed.
 
 use crate::history::value::numbers;
 use crate::transactions::branches::{BRANCHES_TRIED_MAX, Branch, BranchRef, Branches, Stored};
 use crate::transactions::codes::{Code, Codes, NIL};
 use crate::transactions::part::Given;
 
-/// A list that is no prefix of another one.
+/// A maximal list, which also represents all its prefixes.
 #[derive(Debug, Default)]
 pub(crate) struct Prefixes {
     elements: Vec<Code>,
-    /// The elements in decimal, a blank between two, where they are natural numbers; empty while
-    /// nobody asked.
+    /// The elements as space-separated decimals, if they are natural numbers. Built lazily.
     digits: Vec<u8>,
 }
 
@@ -23,7 +22,7 @@ impl Branch for Prefixes {
         &self.elements
     }
 
-    /// A prefix fits, and what this one is a prefix of.
+    /// A list fits if it is a prefix or an extension of this branch.
     fn fit(&mut self, elements: &[Code]) -> bool {
         let known = self.elements.len();
         if elements.len() > known && elements.starts_with(&self.elements) {
@@ -52,8 +51,8 @@ impl Branches<Prefixes> {
     fn store_digits(&mut self, digits: &[u8], codes: &mut Codes) -> Option<BranchRef> {
         let tried = self.branches.iter_mut().take(BRANCHES_TRIED_MAX);
         for (number, branch) in (0..).zip(tried) {
-            if !branch.spell() {
-                // Among other values, numbers are told apart as codes only.
+            if !branch.ensure_digits() {
+                // This branch has no text form, so compare codes instead.
                 return self.store_elements(&codes.elements(Given::Digits(digits)));
             }
             if let Some(length) = branch.store_digits(digits, codes) {
@@ -70,14 +69,14 @@ impl Branches<Prefixes> {
 }
 
 impl Prefixes {
-    /// Sees to it that the digits are there; false if not all elements are small numbers.
+    /// Fills `digits` if needed. Returns false if some element is not a small integer.
     #[inline]
-    fn spell(&mut self) -> bool {
-        self.elements.is_empty() || !self.digits.is_empty() || self.spell_elements()
+    fn ensure_digits(&mut self) -> bool {
+        self.elements.is_empty() || !self.digits.is_empty() || self.format_digits()
     }
 
     #[cold]
-    fn spell_elements(&mut self) -> bool {
+    fn format_digits(&mut self) -> bool {
         if self.elements.iter().any(|element| *element >= NIL) {
             return false;
         }
@@ -91,8 +90,7 @@ impl Prefixes {
         true
     }
 
-    /// The length of a list that is a prefix of this one, or that this one is a prefix of and is
-    /// made as long as.
+    /// Stores a prefix or an extension of this branch and returns its length.
     #[inline]
     fn store_digits(&mut self, digits: &[u8], codes: &mut Codes) -> Option<u32> {
         let both = self.digits.len().min(digits.len());
@@ -103,7 +101,7 @@ impl Prefixes {
             self.extend(&digits[both..], codes);
             return Some(if digits.is_empty() { 0 } else { self.length() });
         }
-        // A number may go on where the shorter one ends.
+        // The shorter text must end at a number boundary: "1" is not a list prefix of "12".
         if both == digits.len() {
             let blanks = memchr::memchr_iter(b' ', digits).count() as u32;
             return (self.digits[both] == b' ').then_some(blanks + 1);
@@ -134,7 +132,7 @@ mod tests {
     use crate::Value;
     use crate::transactions::Results;
 
-    /// Lists of which many are prefixes of each other, some only as text: 1 and 12.
+    /// Generates lists that are often prefixes of each other, some only as text (1 and 12).
     fn lists() -> impl Strategy<Value = Vec<(bool, Vec<Value>)>> {
         let element = prop_oneof![
             30 => proptest::sample::select(vec![1, 12, 123, 2, 20]).prop_map(Value::Int),
@@ -162,7 +160,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn lists_come_back_however_they_came(lists in lists()) {
+        fn lists_round_trip_from_text_and_values(lists in lists()) {
             let mut codes = Codes::default();
             let mut mixed = Branches::<Prefixes>::default();
             let mut plain = Branches::<Prefixes>::default();
@@ -177,7 +175,7 @@ mod tests {
                     false => Given::Items(items),
                 };
                 let Some(Stored::Collection(found, None)) = mixed.store(given, &mut codes) else {
-                    return Err(TestCaseError::fail("a list is stored as one"));
+                    return Err(TestCaseError::fail("expected a collection"));
                 };
                 let expected: Vec<Code> = items.iter().map(|item| codes.code(item)).collect();
                 prop_assert_eq!(mixed.elements(found), expected.as_slice());

@@ -1,13 +1,12 @@
-//! A serial order in real time, found by running the transactions.
+//! Looks for a strictly serializable order by simulating the transactions.
 //!
-//! A transaction can run once all it read is there, and nobody else still has to read what it
-//! replaces. If moreover it read what it replaces, or nobody reads what it leaves, it might as well
-//! run at once: if there is an order, there is one that goes on like that. The others wait until
-//! one of them has to have happened. Which comes next is a choice then, and taken back where it
-//! leads nowhere.
+//! A transaction can run if the versions it read are current and the versions it overwrites have no
+//! other readers left. It is safe to run immediately unless it has a blind write that is read
+//! later. Such transactions wait until a completion forces a decision. The search then picks one
+//! and backtracks if that fails.
 //!
-//! An order that explains every read proves strict serializability, at a fraction of what all
-//! dependencies cost. If none is found soon, that says nothing.
+//! Finding an order proves strict serializability far more cheaply than building the dependency
+//! graph. The search gives up early, so failure is inconclusive.
 
 mod store;
 
@@ -18,47 +17,45 @@ use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{NOBODY, Store, Touch};
 
-/// Runs for each transaction that ended after which there is nothing to be expected of more, and as
-/// many again for a beginning that is hard.
+/// Give up after `RUNS_MAX` runs per completed transaction, plus `RUNS_MORE` for a hard start.
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 
-/// Touches, readers and clients looked at to see whether a transaction has to wait: most that do
-/// show at once.
-const LOOKED_AT_MAX: usize = 32;
+/// Maximum number of entries that the heuristics scan per list. Most blockers show up early.
+const SCAN_MAX: usize = 32;
 
-/// A moment at which one of several transactions had to be next.
+/// A backtracking point.
 #[derive(Debug, Clone, Copy)]
 struct Choice {
-    /// How many had run, begun and ended.
+    /// The length of `Run::order` at this point.
     ran: usize,
     begun: usize,
     ended: usize,
-    /// Where those begin that were not tried yet.
+    /// The offset of this point's untried transactions in `Run::candidates`.
     candidates: usize,
 }
 
 struct Run<'h> {
     history: &'h History<Register>,
     store: Store,
-    /// Those that ran, in their order.
+    /// The serial order so far.
     order: Vec<TxnId>,
     has_run: Vec<bool>,
-    /// Those that began and have not run.
+    /// Transactions that were invoked but have not run.
     open: Vec<TxnId>,
     begun: usize,
-    /// Those that committed, by their ends, and how many had to have run by now.
+    /// Committed transactions in completion order. The first `ended` have been handled.
     committed: Vec<TxnId>,
     ended: usize,
     choices: Vec<Choice>,
     candidates: Vec<TxnId>,
-    /// By transaction: how often one that was not run in time waited for it.
+    /// How often each transaction was blamed for a dead end. Higher counts are tried first.
     missed: Vec<u32>,
     runs: usize,
 }
 
-/// How many reads of what others wrote such an order explains, all others being explained too;
-/// `None` if none is found.
+/// Returns the number of reads-from dependencies if an order explains all reads, or `None` if no
+/// such order is found.
 pub(super) fn explained_reads(history: &History<Register>, meter: &mut Meter) -> Option<usize> {
     let mut run = Run::new(history)?;
     let held = run.store.bytes();
@@ -109,20 +106,20 @@ impl<'h> Run<'h> {
             }
             if self.may_run_at_once(txn) {
                 self.run(txn);
-                self.run_what_may();
+                self.run_all_safe();
             } else {
                 self.open.push(txn);
             }
         }
     }
 
-    /// Whether it can run, and there is nothing to choose.
+    /// Whether `txn` can run without a backtracking point.
     fn may_run_at_once(&self, txn: TxnId) -> bool {
         let mut touches = self.store.touches.of(txn).iter();
         !touches.any(|touch| self.store.is_open(touch)) && self.store.can_run(txn)
     }
 
-    fn run_what_may(&mut self) {
+    fn run_all_safe(&mut self) {
         let mut at = 0;
         while at < self.open.len() {
             let txn = self.open[at];
@@ -143,7 +140,8 @@ impl<'h> Run<'h> {
         self.runs += 1;
     }
 
-    /// Chooses who runs next, as a transaction ends that has not run. `None` if there is no order.
+    /// Picks the next transaction when `txn` completes without having run. Returns `None` if all
+    /// candidates are exhausted.
     fn choose(&mut self, txn: TxnId) -> Option<()> {
         let first = self.candidates.len();
         for &other in &self.open {
@@ -171,7 +169,7 @@ impl<'h> Run<'h> {
                 let next = self.candidates.pop()?;
                 self.open.retain(|open| *open != next);
                 self.run(next);
-                self.run_what_may();
+                self.run_all_safe();
                 return Some(());
             }
             self.choices.pop();
@@ -179,7 +177,7 @@ impl<'h> Run<'h> {
         None
     }
 
-    /// Takes back what ran since.
+    /// Undoes everything after `choice`.
     fn go_back_to(&mut self, choice: Choice) {
         while self.order.len() > choice.ran
             && let Some(txn) = self.order.pop()
@@ -194,16 +192,16 @@ impl<'h> Run<'h> {
         (self.begun, self.ended) = (choice.begun, choice.ended);
     }
 
-    /// Whether somebody else must write a key before a reader of what this one leaves there can
-    /// run: then that comes first.
+    /// Whether running `txn` now would be premature: another writer would have to overwrite one of
+    /// its blind writes before all readers of that write can run.
     fn has_to_wait(&self, txn: TxnId) -> bool {
-        let touches = self.store.touches.of(txn).iter().take(LOOKED_AT_MAX);
+        let touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         let mut open = touches.filter(|touch| self.store.is_open(touch));
         open.any(|touch| {
             let writes_it = |other: &TxnId| *other != txn && self.writes(*other, touch.key);
             let last_read = self.store.last_read[touch.left as usize];
             let ends_before = |open: &&TxnId| self.history.txn(**open).end < last_read;
-            let mut ending = self.open.iter().take(LOOKED_AT_MAX).filter(ends_before);
+            let mut ending = self.open.iter().take(SCAN_MAX).filter(ends_before);
             let readers = self.waiting_readers(touch.left);
             let mut others = readers.filter(|reader| *reader != txn);
             ending.any(writes_it) || others.any(|reader| self.awaits(reader, &writes_it))
@@ -211,14 +209,14 @@ impl<'h> Run<'h> {
     }
 
     fn writes(&self, txn: TxnId, key: u32) -> bool {
-        let mut touches = self.store.touches.of(txn).iter().take(LOOKED_AT_MAX);
+        let mut touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         touches.any(|touch| touch.key == key && touch.left != self.store.none)
     }
 
-    /// Whether a transaction needs one of a kind to run first: since it reads what that writes, or
-    /// replaces what that still has to read.
+    /// Whether `txn` waits for a transaction that satisfies `is_one`: either its source, or a
+    /// remaining reader of a version that it overwrites.
     fn awaits(&self, txn: TxnId, is_one: &impl Fn(&TxnId) -> bool) -> bool {
-        let mut touches = self.store.touches.of(txn).iter().take(LOOKED_AT_MAX);
+        let mut touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         touches.any(|touch| {
             let writer = self.store.writers[touch.found as usize];
             let waits = writer != NOBODY && !self.has_run[writer as usize];
@@ -233,17 +231,18 @@ impl<'h> Run<'h> {
         })
     }
 
-    /// Those that read a version and have not run, the last to begin first.
+    /// The readers of `version` that have not run, latest invocation first.
     fn waiting_readers(&self, version: u32) -> impl Iterator<Item = TxnId> {
         let readers = self.store.readers.of(version).iter().rev();
         let waits = |reader: &TxnId| !self.has_run[*reader as usize];
-        readers.take(LOOKED_AT_MAX).copied().filter(waits)
+        readers.take(SCAN_MAX).copied().filter(waits)
     }
 
-    /// Lets those go first from now on that a transaction waits for, which did not run in time.
+    /// Raises the priority of `txn`, which missed its deadline, and of the transactions blocking
+    /// it.
     fn blame(&mut self, txn: TxnId) {
         self.missed[txn as usize] += 1;
-        for at in self.store.touches.range(txn).take(LOOKED_AT_MAX) {
+        for at in self.store.touches.range(txn).take(SCAN_MAX) {
             let Touch { key, found, left } = self.store.touches.all()[at];
             let top = self.store.current[key as usize];
             if found != self.store.none && found != top {

@@ -1,10 +1,8 @@
-//! What is known of the order of the values of one register.
+//! Infers a partial version order for one register.
 //!
-//! Versions are numbered, the initial one is 0. Each reason for one version to come before another
-//! is an edge: the initial version comes first; a transaction that read one value and wrote another
-//! put it after; and what the user vouches for (see
-//! [`Assume`](crate::check::Assume)): that each key keeps the order of every session, or the
-//! order of real time.
+//! The initial version, 0, precedes all others. A version that a transaction read precedes the
+//! version it then wrote. With [`Assume`](crate::check::Assume), each key also follows session
+//! order or real-time order.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::components::{Components, components};
@@ -13,30 +11,30 @@ use crate::graph::{GraphBuilder, Kinds};
 use crate::history::sorting::sort_by_number;
 use crate::transactions::history::NEVER;
 
-/// Why one version precedes another, as kinds of edges.
+/// Edge kinds of the version graph.
 pub(super) const INITIAL: Kinds = 1;
 pub(super) const WFR: Kinds = 1 << 1;
 pub(super) const SESSION: Kinds = 1 << 2;
 pub(super) const REAL_TIME: Kinds = 1 << 3;
 
-/// How a transaction touched a register.
+/// One transaction's accesses to a register.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Touch {
     pub process: i64,
     pub begin: u32,
     pub end: u32,
-    /// Session and real-time order know of it.
+    /// Whether the transaction takes part in session and real-time order.
     pub is_timed: bool,
-    /// The version it found there, or left if it only wrote.
+    /// The version read, or the version written if there was no read.
     pub first: u32,
-    /// The version it left, or found if it only read.
+    /// The version written, or the version read if there was no write.
     pub last: u32,
 }
 
-/// Edges between versions: from, to, why.
+/// Version graph edges as `(from, to, kind)`.
 pub(super) type Orders = Vec<(u32, u32, Kinds)>;
 
-/// Each session's touches in their order. Of touches in order of invocation.
+/// Adds the edges implied by session order. `touches` must be in invocation order.
 pub(super) fn session_order(touches: &[Touch], orders: &mut Orders) {
     let mut by_process: Vec<&Touch> = touches.iter().filter(|touch| touch.is_timed).collect();
     sort_by_number(&mut by_process, |touch| touch.process as u64);
@@ -47,7 +45,7 @@ pub(super) fn session_order(touches: &[Touch], orders: &mut Orders) {
     }
 }
 
-/// Touches that ended before others began. Of touches in order of invocation.
+/// Adds the edges implied by real-time order. `touches` must be in invocation order.
 pub(super) fn real_time_order(touches: &[Touch], orders: &mut Orders) {
     let timed: Vec<&Touch> = touches.iter().filter(|touch| touch.is_timed).collect();
     let interval = |touch: &&Touch| {
@@ -63,7 +61,7 @@ pub(super) fn real_time_order(touches: &[Touch], orders: &mut Orders) {
     });
 }
 
-/// The components of versions that precede each other, by the reasons in `mask`.
+/// The strongly connected components of the version graph, restricted to `mask`.
 pub(super) fn cyclic(
     versions: u32,
     orders: &Orders,

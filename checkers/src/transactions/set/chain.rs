@@ -1,8 +1,7 @@
-//! Sets that reads of one key saw, each a part of a chain of sets that only grow.
+//! Stores the sets read from one key as chains under inclusion.
 //!
-//! A chain keeps its elements in a row in which every set it has is a beginning. Between two sizes
-//! at which it was seen nothing tells which element came first, so there a smaller set may still be
-//! put in front: its elements change places with others, and no beginning that was seen changes.
+//! A chain orders its elements so that every stored set is a prefix. Elements between two stored
+//! sizes can be permuted freely, which makes room for a new set of an intermediate size.
 
 use std::collections::BTreeSet;
 
@@ -12,12 +11,12 @@ use crate::transactions::branches::{Branch, Branches, Stored};
 use crate::transactions::codes::{Code, Codes};
 use crate::transactions::part::Given;
 
-/// Sets of which each is a part of the next.
+/// A sequence of sets, each a subset of the next.
 #[derive(Debug, Default)]
 pub(crate) struct Chain {
     row: Vec<Code>,
     places: FxHashMap<Code, u32>,
-    /// Sizes at which it was seen.
+    /// The sizes of the stored sets.
     pub sizes: BTreeSet<u32>,
 }
 
@@ -27,8 +26,7 @@ impl Branch for Chain {
         &self.row
     }
 
-    /// A set fits where each of the chain is a part of it, or the other way round. Its elements
-    /// must be distinct.
+    /// A set fits if it is a subset or superset of every stored set. It must have no duplicates.
     fn fit(&mut self, set: &[Code]) -> bool {
         let size = set.len() as u32;
         let mut places: Vec<u32> = set.iter().filter_map(|e| self.place(*e)).collect();
@@ -69,8 +67,8 @@ impl Chain {
         self.places.get(&element).copied()
     }
 
-    /// Makes a beginning of the row of the elements at these places; false where a set that was
-    /// seen forbids that.
+    /// Moves the elements at `places` to the front. Returns false if that would change a stored
+    /// set.
     fn put_in_front(&mut self, places: &mut Vec<u32>) -> bool {
         let size = places.len() as u32;
         let smaller = self
@@ -87,7 +85,7 @@ impl Chain {
         if places.len() as u32 > size - smaller {
             return false;
         }
-        // The places from here to `size` take elements from behind, in exchange for their own.
+        // Swap the remaining elements into `smaller..size`.
         places.sort_unstable();
         for (to, from) in (smaller..).zip(places) {
             if *from != to {
@@ -99,7 +97,7 @@ impl Chain {
         true
     }
 
-    /// The size of a set of the chain that contradicts this one: neither is a part of the other.
+    /// Returns the size of a stored set that is neither a subset nor a superset of `set`.
     pub fn contradicted(&self, set: &[Code]) -> Option<u32> {
         let mut places: Vec<u32> = set.iter().filter_map(|e| self.place(*e)).collect();
         places.sort_unstable();
@@ -126,27 +124,25 @@ mod tests {
     use super::*;
     use crate::transactions::Results;
 
-    fn is_part(one: &BTreeSet<Code>, other: &BTreeSet<Code>) -> bool {
+    fn is_comparable(one: &BTreeSet<Code>, other: &BTreeSet<Code>) -> bool {
         one.is_subset(other) || other.is_subset(one)
     }
 
     proptest! {
-        /// A chain takes a set if and only if it is comparable to all it took before, and every
-        /// set stays the beginning of its size.
         #[test]
-        fn a_chain_holds_what_grows(
+        fn chain_accepts_exactly_comparable_sets_and_keeps_them_as_prefixes(
             sets in prop::collection::vec(prop::collection::btree_set(0u32..6, 0..6), 0..12),
         ) {
             let mut chain = Chain::default();
             let mut taken: Vec<BTreeSet<Code>> = Vec::new();
             for set in sets {
                 let elements: Vec<Code> = set.iter().copied().collect();
-                let fits = taken.iter().all(|other| is_part(&set, other));
+                let fits = taken.iter().all(|other| is_comparable(&set, other));
                 let against = chain.contradicted(&elements);
                 prop_assert_eq!(against.is_none(), fits, "{:?} {:?}", chain, set);
                 if let Some(size) = against {
                     let other = chain.row[..size as usize].iter().copied().collect();
-                    prop_assert!(taken.contains(&other) && !is_part(&set, &other));
+                    prop_assert!(taken.contains(&other) && !is_comparable(&set, &other));
                 }
                 prop_assert_eq!(chain.fit(&elements), fits, "{:?} {:?}", chain, set);
                 if fits {
@@ -161,14 +157,14 @@ mod tests {
     }
 
     #[test]
-    fn a_set_comes_back_however_it_came() {
+    fn sets_round_trip_regardless_of_order_and_duplicates() {
         let mut codes = Codes::default();
         let mut sets = Branches::<Chain>::default();
         let mut store = |digits: &[u8]| {
             let Some(Stored::Collection(stored, repeated)) =
                 sets.store(Given::Digits(digits), &mut codes)
             else {
-                panic!("a set is stored as one");
+                panic!("expected a collection");
             };
             (stored, sets.elements(stored).to_vec(), repeated)
         };

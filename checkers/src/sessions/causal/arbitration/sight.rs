@@ -1,34 +1,34 @@
-//! Which writes an operation must have seen, by what a guarantee says.
+//! Visibility: the writes that a guarantee requires an operation to see.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::sessions::causal::history::{History, UnitId};
 use crate::sessions::causal::known;
 use crate::sessions::causal::order::Clocks;
 
-/// The writes of a key that an operation must have seen.
+/// A rule that defines which writes must be visible.
 #[derive(Debug, Clone, Copy)]
 pub enum Sight<'c> {
-    /// Those of its session.
+    /// The session's own writes.
     OwnWrites,
-    /// Those its session had read.
+    /// Writes that the session has read.
     OwnReads,
-    /// Both.
+    /// Writes that the session has made or read.
     Own,
-    /// Those of its session, and of others whatever they did up to what its session had read.
+    /// The session's own writes, and each other session's writes up to the last one it has read.
     Sessions,
-    /// Those that its causal past had read, and those of its session.
+    /// The session's own writes, and writes that were read in the causal past.
     ReadBefore(&'c Clocks),
-    /// Those of its causal past.
+    /// All writes in the causal past.
     Past(&'c Clocks),
 }
 
-/// What one session must have seen so far.
+/// Tracks the visible writes while iterating over a session.
 #[derive(Debug)]
 pub struct Seen<'a> {
     history: &'a History,
     sight: Sight<'a>,
     session: u32,
-    /// How many units of each session are known.
+    /// The number of visible units of each session.
     past: Vec<u32>,
     keys: Keys,
 }
@@ -47,7 +47,7 @@ impl<'a> Seen<'a> {
         }
     }
 
-    /// Goes on with the first unit of a session.
+    /// Resets the state for a new session.
     pub fn begin(&mut self, session: u32) {
         self.session = session;
         self.past.fill(0);
@@ -58,10 +58,7 @@ impl<'a> Seen<'a> {
         }
     }
 
-    /// Learns what the next unit of the session must have seen.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Advances to the session's next unit and adds the writes that become visible.
     pub fn learn(&mut self, unit: UnitId, meter: &mut Meter) -> Result<(), Exhausted> {
         let (history, sight, session) = (self.history, self.sight, self.session);
         if let Some(previous) = history.previous(unit) {
@@ -100,25 +97,24 @@ impl<'a> Seen<'a> {
         Ok(())
     }
 
-    /// The writes of a key that must have been seen: all others are known to be older than these.
+    /// The visible writes to `key`, omitting writes known to be older than one of them.
     pub fn of(&self, key: u32) -> impl Iterator<Item = UnitId> {
         self.keys.seen[key as usize].writes.iter().copied()
     }
 
-    /// The one of all that must have been seen that began last.
+    /// The visible write to `key` that started last.
     pub fn latest(&self, key: u32) -> Option<UnitId> {
         self.keys.seen[key as usize].latest
     }
 
-    /// Says that all these are older than a write which `unit` read or did: from now on that one
-    /// must be seen.
+    /// Records that `newer`, which `unit` read or wrote, supersedes the visible writes to `key`.
     pub fn settle(&mut self, key: u32, newer: UnitId, unit: UnitId) {
         if matches!(self.sight, Sight::OwnWrites) {
             return;
         }
         self.keys.see(self.history, key, newer);
         let seen = &mut self.keys.seen[key as usize];
-        // What the unit itself read of the key beside this is neither older nor newer.
+        // Several versions read by the same unit do not supersede each other.
         if seen.settled_by.replace(unit) != Some(unit) {
             seen.writes.clear();
         }
@@ -126,15 +122,14 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// By key what must have been seen.
 #[derive(Debug)]
 struct Keys {
     seen: Vec<SeenOfKey>,
-    /// The keys of which anything was seen.
+    /// The keys to reset for the next session.
     touched: Vec<u32>,
 }
 
-/// The writes of one key that must have been seen.
+/// The visible writes to one key.
 #[derive(Debug, Clone, Default)]
 struct SeenOfKey {
     writes: Vec<UnitId>,
@@ -143,7 +138,7 @@ struct SeenOfKey {
 }
 
 impl Keys {
-    /// Sees what a unit tells.
+    /// Marks the writes that `unit` made or read as visible, as `sight` requires.
     fn reveal(&mut self, history: &History, sight: Sight<'_>, unit: UnitId, is_own: bool) {
         let (shows_writes, shows_reads) = match sight {
             Sight::OwnWrites | Sight::Sessions | Sight::Past(_) => (true, false),
@@ -163,7 +158,7 @@ impl Keys {
         }
     }
 
-    /// Of writes of one session, told one after another, the last is enough.
+    /// Marks a write as visible. Keeps only the latest of consecutive writes from one session.
     fn see(&mut self, history: &History, key: u32, unit: UnitId) {
         let seen = &mut self.seen[key as usize];
         let began = |unit: UnitId| history.began(unit);

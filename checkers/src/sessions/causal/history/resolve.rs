@@ -1,4 +1,4 @@
-//! From recorded units to a history: which unit every read reads from.
+//! Resolves the source of every recorded read.
 
 use super::{
     Access, Fault, History, INIT, Misread, Outcome, Read, Recorder, Registers, UnitId, Write,
@@ -9,14 +9,14 @@ use crate::sessions::history::Recorded;
 /// No unit writes the version.
 const NOBODY: u32 = u32::MAX;
 
-/// Who writes a version, by the number of the recorded unit.
+/// The writer of a version. `unit` is an index in recording order.
 #[derive(Debug, Clone, Copy)]
 struct Writer {
     unit: u32,
     outcome: Outcome,
     /// Whether the unit writes no other value to the key afterwards.
     is_final: bool,
-    /// Whether another unit, or this one again, writes the same version.
+    /// Whether the version is written more than once.
     is_shared: bool,
 }
 
@@ -27,12 +27,12 @@ const NO_WRITER: Writer = Writer {
     is_shared: false,
 };
 
-/// What a key holds for the unit that is being gone through.
+/// The latest write to a key. Only valid while `unit` is the current unit.
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     unit: u32,
     version: u32,
-    /// Where its write stands among those of the unit.
+    /// Index among the unit's writes.
     at: u32,
 }
 
@@ -80,7 +80,7 @@ impl Recorder {
         &self.accesses[begin as usize..self.units.all[unit].done as usize]
     }
 
-    /// The writer of every version. One that failed counts only where no other wrote it.
+    /// Finds the writer of every version, preferring units that did not abort.
     fn writers(&self) -> Vec<Writer> {
         let mut writers = vec![NO_WRITER; self.versions.len()];
         let mut slots = vec![NO_SLOT; self.keys.len()];
@@ -118,7 +118,7 @@ impl Recorder {
         writers
     }
 
-    /// Which recorded units count: those that committed, and indefinite ones somebody read from.
+    /// Marks the units that took effect: committed units, and indefinite units that were read from.
     fn counted(&self, writers: &[Writer]) -> Vec<bool> {
         let committed = |unit: &Recorded<u32>| unit.outcome == Outcome::Committed;
         let mut counts: Vec<bool> = self.units.all.iter().map(committed).collect();
@@ -185,7 +185,7 @@ impl Recorder {
             };
             match source {
                 Source::Unit(source) => done.reads.add(Read { key, source }),
-                Source::Unclear => done.ambiguous_reads += 1,
+                Source::Ambiguous => done.ambiguous_reads += 1,
                 Source::Wrong(fault) => {
                     let writer = writers[access.version as usize].unit;
                     let is_theirs = matches!(fault, Fault::Aborted | Fault::Intermediate);
@@ -201,13 +201,13 @@ impl Recorder {
         }
     }
 
-    /// Where a read by the recorded unit `at`, which has not written the key before, comes from.
+    /// Finds the source of an external read by the recorded unit `at`.
     fn source(&self, at: u32, version: u32, writers: &[Writer], ids: &[UnitId]) -> Source {
         let writer = writers[version as usize];
         let is_written = writer.unit != NOBODY;
         let counts = is_written && ids[writer.unit as usize] != NOBODY;
         if writer.is_shared {
-            Source::Unclear
+            Source::Ambiguous
         } else if writer.unit == at {
             Source::Wrong(Fault::Future)
         } else if counts && writer.is_final {
@@ -224,10 +224,9 @@ impl Recorder {
     }
 }
 
-/// Where a read comes from.
 enum Source {
     Unit(UnitId),
     /// Several units wrote the value.
-    Unclear,
+    Ambiguous,
     Wrong(Fault),
 }

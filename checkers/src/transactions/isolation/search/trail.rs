@@ -1,9 +1,8 @@
-//! The literals that hold, in order, and what conflicts among them teach.
+//! Conflict-driven clause learning (Marques-Silva & Sakallah 1999).
 //!
-//! Conflict-driven clause learning (Marques-Silva & Sakallah 1999). Where what was learnt would
-//! lead far back, only the last level is left and the literal is kept as one of the earlier level
-//! it belongs to (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018): choices are made in
-//! the order of time, and what comes long after has nothing to do with it.
+//! Instead of a long backjump, the solver undoes one level and assigns the learned literal at its
+//! lower level (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018). Choices are decided in
+//! time order, so a long jump would mostly discard unrelated decisions.
 
 use rustc_hash::FxHashSet;
 
@@ -13,11 +12,11 @@ use crate::graph::topology::GIVEN;
 use crate::transactions::isolation::clauses::{Literal, literal};
 use crate::transactions::isolation::refutation::Why;
 
-/// Levels that are left at the most to go where a learnt literal belongs.
-const LEVELS_LEFT_MAX: u32 = 8;
+/// Maximum backjump distance, in decision levels.
+const BACKJUMP_MAX: u32 = 8;
 
 impl Search<'_, '_> {
-    /// Makes a literal hold in any case. False if that is a contradiction.
+    /// Assigns a literal at level 0. Returns false on a conflict.
     pub(super) fn force(
         &mut self,
         literal: Literal,
@@ -29,14 +28,14 @@ impl Search<'_, '_> {
         Ok(conflict.is_none())
     }
 
-    /// Makes all open choices. False if that cannot be done.
+    /// Assigns all active choices. Returns false if unsatisfiable.
     pub(super) fn solve(&mut self, held: u64, meter: &mut Meter) -> Result<bool, Exhausted> {
         let mut conflict = self.propagate(meter)?;
         loop {
             while let Some(found) = conflict {
                 meter.step(held.max(self.bytes()))?;
                 let level = self.level_of_all(&found.literals);
-                // It is still there after that, so it is met again.
+                // Backtracking to the conflict's own level preserves it, so ignore the result.
                 self.back_to(level, meter)?;
                 if level == 0 {
                     return Ok(false);
@@ -58,8 +57,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Leaves all levels above this one. What belongs to a level that stays is only moved; a
-    /// conflict that is met on the way is one of such literals alone.
+    /// Backtracks to `level`. Literals that belong to a remaining level are reassigned, and any
+    /// conflict among them is returned.
     pub(super) fn back_to(
         &mut self,
         level: u32,
@@ -86,7 +85,7 @@ impl Search<'_, '_> {
         Ok(conflict)
     }
 
-    /// Lets a literal hold, with its edges, as one of a level that may be an earlier one.
+    /// Assigns a literal and inserts its edges. `level` may be below the current level.
     fn assign(
         &mut self,
         literal: Literal,
@@ -125,7 +124,7 @@ impl Search<'_, '_> {
         Ok(conflict)
     }
 
-    /// Follows the clauses.
+    /// Runs unit propagation.
     fn propagate(&mut self, meter: &mut Meter) -> Result<Option<Conflict>, Exhausted> {
         let mut units = Vec::new();
         while self.propagated < self.trail.len() {
@@ -162,7 +161,7 @@ impl Search<'_, '_> {
         Ok(None)
     }
 
-    /// Learns from a conflict of the last level, goes back, and lets what was learnt hold.
+    /// Learns a clause from a conflict at the current level, backtracks and asserts the clause.
     fn learn(
         &mut self,
         conflict: Conflict,
@@ -171,7 +170,7 @@ impl Search<'_, '_> {
         let (clause, is_resolved) = self.resolve(&conflict.literals);
         let asserted = clause[0];
         let level = self.level_of_all(&clause[1..]);
-        let is_near = self.level() - level <= LEVELS_LEFT_MAX;
+        let is_near = self.level() - level <= BACKJUMP_MAX;
         let back = if is_near { level } else { self.level() - 1 };
         let met = self.back_to(back, meter)?;
         if clause.len() == 1 {
@@ -192,14 +191,14 @@ impl Search<'_, '_> {
         self.known[literal as usize / 2].map_or(0, |known| known.level)
     }
 
-    /// The last level of any of these.
+    /// The highest decision level among `literals`.
     fn level_of_all(&self, literals: &[Literal]) -> u32 {
         let levels = literals.iter().map(|literal| self.level_of(*literal));
         levels.max().unwrap_or(0)
     }
 
-    /// The clause of the first unique implication point: its literal first, then one of the highest
-    /// level among the others. Whether other clauses were needed for it.
+    /// Derives the first-UIP clause. The asserting literal comes first, followed by the
+    /// highest-level other literal. Also returns whether any resolution step was needed.
     fn resolve(&mut self, literals: &[Literal]) -> (Vec<Literal>, bool) {
         let mut seen: FxHashSet<u32> = FxHashSet::default();
         let mut clause: Vec<Literal> = vec![0];
@@ -219,7 +218,7 @@ impl Search<'_, '_> {
                     clause.push(held ^ 1);
                 }
             }
-            // The last literal of the conflict that was assigned.
+            // Find the most recently assigned literal of the conflict.
             let held = loop {
                 at -= 1;
                 let held = self.trail[at].0;

@@ -1,5 +1,4 @@
-//! The store that transactions are run on: a version of each register, and who still has to read
-//! it.
+//! The simulated store: each register's current version and its remaining readers.
 
 use crate::graph::rows::Rows;
 use crate::transactions::codes::Code;
@@ -7,8 +6,8 @@ use crate::transactions::history::{History, Mop, MopKind, Outcome, TxnId};
 use crate::transactions::register::Register;
 use crate::transactions::register::axioms::versions_of;
 
-/// What a transaction did with a key: the version it found there, and the one it left. Either may
-/// be none, which is a version of its own that nobody wrote or reads.
+/// The versions of a key that a transaction read (`found`) and wrote (`left`). Either may be the
+/// sentinel `Store::none`.
 #[derive(Debug, Clone, Copy)]
 pub struct Touch {
     pub key: u32,
@@ -16,26 +15,26 @@ pub struct Touch {
     pub left: u32,
 }
 
-/// Who wrote a version that was there at first.
+/// The writer of an initial version.
 pub const NOBODY: TxnId = TxnId::MAX;
 
 pub struct Store {
     pub touches: Rows<Touch>,
     pub none: u32,
-    /// By version: who wrote it, who reads it, how many of them have not run yet, and when the last
-    /// one began.
+    /// Indexed by version, like the next three fields. `unread` counts the readers that have not
+    /// run, and `last_read` is the latest invocation of a reader.
     pub writers: Vec<TxnId>,
     pub readers: Rows,
     pub unread: Vec<u32>,
     pub last_read: Vec<u32>,
-    /// By key: the version there now.
+    /// The current version of each key.
     pub current: Vec<u32>,
-    /// By touch: the version that was there before.
+    /// The version that each touch overwrote, for undoing it.
     before: Vec<u32>,
 }
 
 impl Store {
-    /// As it was before the first transaction. `None` where a read has no explanation, or several.
+    /// Creates the initial state. Returns `None` if a read has no valid source or an ambiguous one.
     pub fn new(history: &History<Register>) -> Option<Store> {
         let (values, version_of) = versions_of(history);
         let mut recorder = Recorder {
@@ -59,7 +58,6 @@ impl Store {
         recorder.finish(history)
     }
 
-    /// Bytes held.
     pub fn bytes(&self) -> u64 {
         let words = 3 * self.writers.len() + self.current.len() + self.before.len();
         self.touches.bytes() + self.readers.bytes() + (words * size_of::<u32>()) as u64
@@ -74,8 +72,8 @@ impl Store {
         })
     }
 
-    /// Whether others read what a transaction leaves in the place of what it did not read: then
-    /// something else may have been there before.
+    /// Whether `touch` is a blind write with remaining readers. Its place in the version order is
+    /// then a choice.
     pub fn is_open(&self, touch: &Touch) -> bool {
         touch.found == self.none && self.unread[touch.left as usize] > 0
     }
@@ -92,7 +90,7 @@ impl Store {
         }
     }
 
-    /// Takes the last transaction back that ran.
+    /// Undoes `txn`, which must be the last transaction that ran.
     pub fn take_back(&mut self, txn: TxnId) {
         for at in self.touches.range(txn) {
             let Touch { key, found, left } = self.touches.all()[at];
@@ -112,9 +110,9 @@ struct Recorder {
     initial: Code,
     writers: Vec<TxnId>,
     touches: Rows<Touch>,
-    /// By key: who touched it last, and where among its touches.
+    /// For each key, the last transaction that accessed it and the index of that touch.
     last: Vec<(TxnId, usize)>,
-    /// Versions that nobody but their writer can have seen.
+    /// Intermediate and aborted versions, which other transactions must not read.
     unreadable: Vec<u32>,
 }
 
