@@ -1,30 +1,25 @@
-//! Times as users type them: `90`, `90s`, `1m 30s`, `250ms`.
+//! Parses and formats durations: `90`, `90s`, `1m 30s`, `250ms`.
 
 use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-/// A bare number is seconds.
-///
-/// # Errors
-/// Neither a number nor a time with units.
+/// Parses a duration. A number without a unit means seconds.
 pub fn parse(text: &str) -> Result<Duration, String> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<f64>() {
         let time = Duration::try_from_secs_f64(seconds);
-        return time.map_err(|error| format!("{error}; expected seconds, as 90, or 250ms, 1m 30s"));
+        return time
+            .map_err(|error| format!("{error}; expected a time such as 90, 250ms or 1m 30s"));
     }
-    // As it is typed first: `1M` is a month.
+    // Try the original case first, because `1M` is a month.
     humantime::parse_duration(text)
         .or_else(|error| humantime::parse_duration(&text.to_lowercase()).map_err(|_| error))
         .map_err(|error| error.to_string())
 }
 
-/// [`parse`] of a text or a number in a file.
-///
-/// # Errors
-/// As there.
+/// Deserializes a string or a number with [`parse`].
 pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
     #[derive(Deserialize)]
     #[serde(
@@ -42,10 +37,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration
     parse(&text).map(Some).map_err(D::Error::custom)
 }
 
-/// A time forward, or with `-` in front back, in nanoseconds.
-///
-/// # Errors
-/// As [`parse`], or it is longer than 292 years.
+/// Parses a duration with an optional sign into nanoseconds. Fails beyond 292 years.
 pub fn parse_signed(text: &str) -> Result<i64, String> {
     let (sign, size) = match text.strip_prefix('-') {
         Some(size) => (-1, size),
@@ -56,14 +48,14 @@ pub fn parse_signed(text: &str) -> Result<i64, String> {
         .map_err(|_| format!("{text} is too long"))
 }
 
-/// Nanoseconds as [`parse_signed`] reads them: `-1h30m`.
+/// Formats nanoseconds in the syntax of [`parse_signed`]: `-1h30m`.
 pub fn signed(ns: i64) -> String {
     let sign = if ns < 0 { "-" } else { "+" };
     let size = humantime::format_duration(Duration::from_nanos(ns.unsigned_abs()));
     format!("{sign}{}", size.to_string().replace(' ', ""))
 }
 
-/// The same in whole milliseconds.
+/// Like [`signed`], but truncated to milliseconds.
 pub fn signed_ms(ns: i64) -> String {
     const NS_PER_MS: i64 = 1_000_000;
     signed(ns / NS_PER_MS * NS_PER_MS)

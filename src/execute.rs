@@ -1,5 +1,4 @@
-//! One run, from a plan to its results: makes the network and the cluster, drives the runner, and
-//! has the recorded history judged.
+//! Executes a plan: creates the network and the cluster, drives the runner, checks the history.
 
 use std::fs::File;
 use std::io::{self, BufReader};
@@ -29,19 +28,18 @@ use crate::store::RunDir;
 use crate::targets;
 use crate::verdict;
 
-/// Makes what shows the progress of one run.
+/// Creates the progress display for one run.
 pub type ProgressOf = fn() -> Box<dyn Progress>;
 
-/// How runs are carried out and where they are kept.
 pub struct Options {
-    /// Where run directories go.
+    /// The parent of all run directories.
     pub store: PathBuf,
     pub limits: Limits,
-    /// Keep the nodes' data even of runs that passed.
+    /// Keep the nodes' data even if the run passes.
     pub keep_data: bool,
-    /// Keep every packet.
+    /// Capture all packets.
     pub capture: bool,
-    /// What carries the packets; what the host can if `None`.
+    /// `None` picks the best fabric that the host supports.
     pub fabric: Option<Choice>,
     pub log: RunLog,
     pub progress: ProgressOf,
@@ -49,14 +47,11 @@ pub struct Options {
     pub started: Instant,
 }
 
-/// Between two looks at the nodes for one that ended by itself.
+/// How often to check for crashed nodes.
 const WATCH_EVERY: Duration = Duration::from_millis(250);
 
-/// Carries a plan out, or simulates it if it is for that. The calling process must be a sandbox's
-/// controller.
-///
-/// # Errors
-/// Why there is no result: the harness could not do its work.
+/// Runs or simulates a plan. The calling process must be a sandbox's controller. An error means
+/// that the harness failed.
 pub fn execute(plan: Plan, options: &Options) -> Result<Results, String> {
     if plan.setting.simulated {
         return Judged::of(plan, options.limits)?.keep(&options.store);
@@ -64,7 +59,7 @@ pub fn execute(plan: Plan, options: &Options) -> Result<Results, String> {
     let started = SystemTime::now();
     let setting = plan.setting.clone();
     let dir = outcome::begin(&options.store, &plan, started)?;
-    // Where files cannot be locked it looks like a run that was killed, until it ends.
+    // Without file locking, the run is listed as killed until it ends.
     let _held = dir.hold();
     options
         .log
@@ -87,7 +82,7 @@ pub fn execute(plan: Plan, options: &Options) -> Result<Results, String> {
     outcome::keep(&dir, results, survey)
 }
 
-/// The network between the nodes, as it is without faults.
+/// Builds the network between the nodes, with its baseline conditions.
 fn network(setting: &Setting, dir: &RunDir, options: &Options) -> Result<Arc<Fabric>, String> {
     let (nodes, seed) = (setting.nodes, setting.seed);
     let fabric = match &options.fabric {
@@ -119,11 +114,11 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<Ran, String> {
         .map_err(|error| format!("cannot write {}: {error}", history.display()))?;
     let cluster = Arc::new(Cluster::new(fabric, target, &dir.nodes(), needs)?);
     runtime.spawn(interrupts(stopper));
-    // On the runtime's own threads, for this one is not in the clients' namespace.
-    let on_it = |error| format!("the run ended abnormally: {error}");
+    // Spawn onto the runtime, because this thread is not in the clients' namespace.
+    let aborted = |error| format!("the run ended abnormally: {error}");
     let follow_leader = plan.setting.origin.is_some();
     let start = bring_up(Arc::clone(&cluster), within, follow_leader, stop.clone());
-    let ready = runtime.block_on(runtime.spawn(start)).map_err(on_it)?;
+    let ready = runtime.block_on(runtime.spawn(start)).map_err(aborted)?;
     let plan = match ready {
         Some(Ok((_, Some(leader)))) => plan.led_by(leader),
         _ => plan,
@@ -136,8 +131,8 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<Ran, String> {
     let scene = Arc::new(Scene::new(plan, parts, recorder, stop).map_err(|e| e.to_string())?);
     let (facts, ready) = match ready {
         Some(Ok((took, _))) => {
-            let run = conduct(Arc::clone(&scene), Arc::clone(&cluster));
-            let facts = runtime.block_on(runtime.spawn(run)).map_err(on_it)?;
+            let run = run_and_watch(Arc::clone(&scene), Arc::clone(&cluster));
+            let facts = runtime.block_on(runtime.spawn(run)).map_err(aborted)?;
             cluster.watch();
             (facts, Some(took))
         }
@@ -168,8 +163,8 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<Ran, String> {
     })
 }
 
-/// Waits until the cluster serves. Returns how long that took, and who leads if that is asked;
-/// `None` if somebody asked to stop before.
+/// Waits until the cluster serves. Returns the time taken and, with `ask_leader`, the leader.
+/// Returns `None` if interrupted.
 async fn bring_up(
     cluster: Arc<Cluster>,
     within: Duration,
@@ -190,8 +185,8 @@ async fn bring_up(
     }
 }
 
-/// Runs, and looks for nodes that end by themselves.
-async fn conduct(scene: Arc<Scene>, cluster: Arc<Cluster>) -> RunFacts {
+/// Runs the plan while watching for crashed nodes.
+async fn run_and_watch(scene: Arc<Scene>, cluster: Arc<Cluster>) -> RunFacts {
     let watch = tokio::spawn(async move {
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
@@ -203,7 +198,7 @@ async fn conduct(scene: Arc<Scene>, cluster: Arc<Cluster>) -> RunFacts {
     facts
 }
 
-/// The first interrupt ends the load early; the second ends everything at once.
+/// The first interrupt ends the load early; the second exits immediately.
 async fn interrupts(stopper: Stopper) {
     let listen = || -> io::Result<_> {
         Ok((
@@ -223,23 +218,19 @@ async fn interrupts(stopper: Stopper) {
             _ = hup.recv() => {}
         }
         if again {
-            errln!("stopped at once, without analysis; `faultbench check` reads the history");
+            errln!("stopped without checking the history; use `faultbench check` to check it");
             std::process::exit(i32::from(verdict::Exit::Harness.code()));
         }
-        errln!(
-            "interrupted: ending the run, then judging what there is; once more to stop at once"
-        );
+        errln!("interrupted: ending the run and checking its history; interrupt again to exit now");
         stopper.request();
-        // One wish can arrive as several signals, as when `timeout` signals a whole group.
-        tokio::time::sleep(SAME_WISH).await;
+        // One interrupt can arrive as several signals, as when `timeout` signals a whole group.
+        tokio::time::sleep(SIGNAL_DEBOUNCE).await;
     }
 }
 
-/// Signals this close together are one wish.
-const SAME_WISH: Duration = Duration::from_millis(300);
+const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
 
-/// A runtime whose threads live in the clients' network namespace, so that whatever they dial
-/// goes through the fabric.
+/// Creates a runtime in the clients' network namespace, so their connections use the fabric.
 fn runtime_in_hub(fabric: &Arc<Fabric>) -> Result<Runtime, String> {
     let fabric = Arc::clone(fabric);
     tokio::runtime::Builder::new_multi_thread()

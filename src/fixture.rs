@@ -1,9 +1,7 @@
-//! The history of a run as a regression test: as few operations as show the same, with what is said
-//! of them.
+//! Turns a run into a regression test: a minimal history with the same verdict.
 //!
-//! A fixture is two files: `NAME.jsonl`, the history, and `NAME.md`, which tells what happened and
-//! how the run was made, and holds the command that judges the history with what it prints. A test
-//! carries that command out.
+//! A fixture is two files. `NAME.jsonl` is the history. `NAME.md` describes the run and contains
+//! the check command with its expected output. A test runs that command.
 
 mod part;
 
@@ -25,36 +23,36 @@ use crate::store::RunDir;
 use crate::verdict::{Findings, judge};
 use part::Parts;
 
-/// How long a history is made smaller at the most; what is left by then is kept.
+/// Time limit for shrinking. The smallest history found by then is kept.
 pub const SHRINK_FOR_MAX: Duration = Duration::from_secs(60);
 
-/// How long the judging of one part may take.
+/// Time limit for checking one candidate history.
 const JUDGE_FOR_MAX: Duration = Duration::from_secs(10);
 
-/// A history that was made small.
+/// A minimized history.
 pub struct Fixture {
-    /// Of `json-lines`.
+    /// In the `json-lines` format.
     pub history: Vec<u8>,
-    /// What is told of it, in Markdown.
+    /// The description, in Markdown.
     pub document: String,
-    /// Calls of the run, and how many of them are left.
+    /// The number of operations before and after shrinking.
     pub calls: usize,
     pub left: usize,
-    /// No call can be left out; else the time was up before that was known.
+    /// Whether the history is known to be minimal. False if shrinking timed out.
     pub is_least: bool,
 }
 
-/// What is to stay as it is while operations are left out.
+/// The parts of a report that shrinking must preserve.
 #[derive(PartialEq)]
-struct Shown {
+struct Signature {
     validity: Validity,
     claims: Vec<Claim>,
     anomalies: BTreeSet<&'static str>,
 }
 
-impl Shown {
-    fn of(report: &Report) -> Shown {
-        Shown {
+impl Signature {
+    fn of(report: &Report) -> Signature {
+        Signature {
             validity: report.validity,
             claims: report.claims.clone(),
             anomalies: report
@@ -66,11 +64,8 @@ impl Shown {
     }
 }
 
-/// Makes a fixture of a run with this setting. `path` is where its history will be; `watch` is told
-/// how many operations are left.
-///
-/// # Errors
-/// The run cannot be read, or broke no promise: there is nothing to keep.
+/// Creates a fixture from a run. `path` is where the caller will save the history. `watch` receives
+/// the number of remaining operations. Fails if the run has no violation.
 pub fn make(
     run: &RunDir,
     setting: &Setting,
@@ -95,11 +90,11 @@ pub fn make(
     let check = |kept: &[u32], request: &Request| check(&parts.history(kept), path, request);
     let all = parts.all();
     let whole = check(&all, &request)?.report;
-    let shown = Shown::of(&whole);
+    let shown = Signature::of(&whole);
     if shown.validity != Validity::Invalid {
         return Err(format!(
-            "{} broke no promise: its history is {}, and nothing is left of it that shows more; \
-             `faultbench convert` keeps a history whole",
+            "{} has no violation to minimize: its history is {}; use `faultbench convert` to save \
+             the whole history",
             run.path().display(),
             shown.validity.name()
         ));
@@ -108,9 +103,10 @@ pub fn make(
     let mut shows = |kept: &[u32]| {
         watch(kept.len());
         let is_in_time = started.elapsed() < SHRINK_FOR_MAX;
-        is_in_time.then(|| check(kept, &tried).is_ok_and(|found| Shown::of(&found.report) == shown))
+        is_in_time
+            .then(|| check(kept, &tried).is_ok_and(|found| Signature::of(&found.report) == shown))
     };
-    // What the findings name is nearly always enough to begin with.
+    // The operations cited by the findings are almost always a sufficient starting point.
     let mut kept = parts.story(&named(&whole));
     if shows(&kept) != Some(true) {
         kept = all.clone();
@@ -131,14 +127,13 @@ pub fn make(
     })
 }
 
-/// The events that findings are about: of each anomaly, those of the first one and what is minimal
-/// of it.
+/// The events cited by the first finding of each anomaly, including its minimal example.
 fn named(report: &Report) -> BTreeSet<u64> {
-    let mut told = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let first = report
         .findings
         .iter()
-        .filter(|finding| told.insert(finding.anomaly));
+        .filter(|finding| seen.insert(finding.anomaly));
     first.flat_map(Finding::events).collect()
 }
 
@@ -150,19 +145,18 @@ fn written(ops: &[Op]) -> Vec<u8> {
     text
 }
 
-/// Reads a history that was written.
 fn read(history: &[u8], path: &str, request: &Request) -> Result<OpReader, String> {
     let input = Box::new(Cursor::new(history.to_vec()));
     formats::open(input, path, request.read).map_err(|error| error.to_string())
 }
 
-/// Judges a history as the file it would be.
+/// Serializes a history and checks it, exactly as if it came from a file.
 fn check(ops: &[Op], path: &str, request: &Request) -> Result<Analysis, String> {
     let input = Box::new(Cursor::new(written(ops)));
     analyse(input, path, request).map_err(|error| error.to_string())
 }
 
-/// The command that judges the history as the run was judged.
+/// The `check` command with the same checker options as the run.
 fn check_command(path: &str, request: &Request) -> String {
     let mut words = vec!["faultbench check".to_owned(), path.to_owned()];
     let mut option = |name: &str, values: Vec<&str>| {
@@ -225,7 +219,7 @@ fn document(
     };
     let printed = text::checked(path, analysis, operations, &verdict, false);
     format!(
-        "`{}`{} {faults}. Left of the run: {left} of {calls} operations.\n\n\
+        "`{}`{} {faults}. Minimized to {left} of {calls} operations.\n\n\
          {made}```console\n$ {}\n? {}\n{}\n```\n",
         setting.target_name(),
         bug.collect::<String>(),

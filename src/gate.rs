@@ -1,14 +1,12 @@
-//! A gate: a matrix of runs with what is expected of each, for CI.
+//! A gate is a matrix of runs with expected results, for CI.
 //!
-//! A [file](file) is expanded to [cases](file::Case), each some options of `faultbench run`, the
-//! seeds to run them with and an [expectation](expect::Expectation). Every run leaves a
-//! [`record`] of facts in a [`journal`], and the expectation judges what the journals have: so a
-//! gate that was stopped is resumed, and one that ran in parts, here or on an [`engine`], is
-//! [merged](merge). What is unexpected fails the gate in either direction: a known anomaly that no
-//! longer shows is news as well.
+//! A gate [file](file) expands to [cases](file::Case). Each case has `faultbench run` options,
+//! seeds and an [expectation](expect::Expectation). Every run appends a [`record`] to a
+//! [`journal`]. The verdict is computed from the journals alone, so a stopped gate can be resumed,
+//! and shards that ran locally or on an [`engine`] can be [merged](merge). Any unexpected result
+//! fails the gate, including a known anomaly that stops occurring.
 //!
-//! faultbench brings two along: [`selftest`], of its own embedded stores, and [`findings`], of real
-//! databases.
+//! Two gates are built in: [`selftest`] for the embedded stores, [`findings`] for real databases.
 
 pub mod anomalies;
 pub mod class;

@@ -1,4 +1,4 @@
-//! Where tracing goes: what the user asked to see to standard error, everything to the run's log.
+//! Sets up logging: the requested level goes to standard error, and debug output to the run's log.
 
 use std::env;
 use std::fs::File;
@@ -12,12 +12,12 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// The log of the run under way, if there is one: lines go nowhere before the first.
+/// The current run's log file. Output is discarded until the first run starts.
 #[derive(Clone, Default)]
 pub struct RunLog(Arc<Mutex<Option<File>>>);
 
 impl RunLog {
-    /// Sends what follows to a new file.
+    /// Redirects further output to a new file.
     pub fn switch_to(&self, path: &Path) -> io::Result<()> {
         let file = File::create(path)?;
         *self.0.lock().expect("no holder of this lock panics") = Some(file);
@@ -46,10 +46,10 @@ impl<'a> MakeWriter<'a> for RunLog {
     }
 }
 
-/// Starts tracing. `RUST_LOG` decides what standard error shows, else `verbose`: 0 warnings,
-/// 1 events of the run, 2 and more everything of faultbench.
+/// Starts logging. `RUST_LOG` filters standard error. If it is unset, `verbose` applies: 0 shows
+/// warnings, 1 adds run events, and 2 or more adds debug output.
 pub fn init(verbose: u8) -> RunLog {
-    // The disks' library tells of every call that it leaves to the kernel or that a power cut ends.
+    // fuser logs every unimplemented call and every call that a power cut aborts.
     let level = match verbose {
         0 => "warn,fuser=off",
         1 => "faultbench=info,warn,fuser=off",
@@ -59,7 +59,7 @@ pub fn init(verbose: u8) -> RunLog {
     let terminal = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(colours())
-        .with_filter(asked_or(level));
+        .with_filter(env_filter_or(level));
     let file = tracing_subscriber::fmt::layer()
         .with_writer(log.clone())
         .with_ansi(false)
@@ -71,22 +71,22 @@ pub fn init(verbose: u8) -> RunLog {
     log
 }
 
-/// Starts tracing in a node's process: everything goes to its standard error, a log file.
+/// Starts logging in a node process, whose standard error is a log file.
 pub fn init_node() {
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(false)
-        .with_filter(asked_or("info"));
+        .with_filter(env_filter_or("info"));
     tracing_subscriber::registry().with(lines).init();
 }
 
-/// What `RUST_LOG` asks for, a level for each module (`warn,faultbench=debug`), else the default.
-fn asked_or(default: &str) -> Targets {
+/// Parses `RUST_LOG` (such as `warn,faultbench=debug`), falling back to `default`.
+fn env_filter_or(default: &str) -> Targets {
     let Ok(asked) = env::var("RUST_LOG") else {
         return targets(default);
     };
     asked.parse().unwrap_or_else(|problem| {
-        errln!("RUST_LOG is not used: {problem}; expected `warn,faultbench=debug`");
+        errln!("ignoring RUST_LOG: {problem}; expected a value like `warn,faultbench=debug`");
         targets(default)
     })
 }
@@ -95,7 +95,7 @@ fn targets(text: &str) -> Targets {
     text.parse().expect("modules and levels")
 }
 
-/// Whether standard error shows colours: on a terminal, unless `NO_COLOR` says no.
+/// Whether standard error is a terminal and `NO_COLOR` is unset.
 fn colours() -> bool {
     anstream::AutoStream::choice(&io::stderr()) != anstream::ColorChoice::Never
 }

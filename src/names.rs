@@ -1,25 +1,24 @@
-//! Names as people type them, and what is said of one that does not exist.
+//! Lenient name matching, and suggestions for unknown names.
 
-/// How alike two names must be, of 1, for one to be taken for the other misspelt.
-const ALIKE: f64 = 0.8;
+/// Minimum Jaro similarity, from 0 to 1, for a "did you mean" suggestion.
+const SIMILARITY_MIN: f64 = 0.8;
 
-/// Whether a name is meant: upper case does not count, nor do blanks around it, nor whether its
-/// words are joined by `-`, `_` or a blank.
+/// Compares names, ignoring case, surrounding spaces, and the choice of `-`, `_` or space.
 pub fn same(typed: &str, name: &str) -> bool {
     typed == name || plain(typed) == plain(name)
 }
 
-/// The name meant, of those known.
+/// Finds the known name that matches `typed`.
 pub fn find<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     known.into_iter().find(|name| same(typed, name))
 }
 
-/// A name as most are written: `list-append`.
+/// Normalizes a name to the form `list-append`.
 fn plain(typed: &str) -> String {
     typed.trim().to_lowercase().replace(['_', ' '], "-")
 }
 
-/// What a name could have meant, or all there is to choose from.
+/// The error for an unknown name. Suggests a close match, or else lists all known names.
 pub fn missing<'a>(what: &str, typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let known: Vec<&str> = known.into_iter().collect();
     let meant = plain(typed);
@@ -31,13 +30,13 @@ pub fn missing<'a>(what: &str, typed: &str, known: impl IntoIterator<Item = &'a 
         .max_by(|a, b| a.0.total_cmp(&b.0));
     let choose = match closest {
         None => "there are none".to_owned(),
-        Some((alike, name)) if alike >= ALIKE => format!("did you mean {name:?}?"),
+        Some((alike, name)) if alike >= SIMILARITY_MIN => format!("did you mean {name:?}?"),
         Some(_) => format!("choose from {}", known.join(", ")),
     };
     format!("there is no {what} {typed:?}; {choose}")
 }
 
-/// The entries of a list in one word, as `partition, kill,`.
+/// Splits a comma-separated list, ignoring spaces and empty entries.
 pub fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',')
         .map(str::trim)
@@ -60,12 +59,12 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelt_name_is_told_from_one_that_is_not_there() {
-        let told = |typed: &str| missing("anomaly", typed, ["lost", "wrong-total"]);
+    fn only_close_matches_are_suggested() {
+        let message = |typed: &str| missing("anomaly", typed, ["lost", "wrong-total"]);
         let misspelt = r#"there is no anomaly "wrong-totl"; did you mean "wrong-total"?"#;
-        assert_eq!(told("wrong-totl"), misspelt);
+        assert_eq!(message("wrong-totl"), misspelt);
         let unknown = r#"there is no anomaly "Quux"; choose from lost, wrong-total"#;
-        assert_eq!(told("Quux"), unknown);
+        assert_eq!(message("Quux"), unknown);
         assert!(missing("bug", "x", []).ends_with("there are none"));
     }
 }

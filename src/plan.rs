@@ -1,4 +1,4 @@
-//! The plan: a run as pure data, drawn from a seed before anything starts.
+//! The plan: a run as pure data, generated from a seed before anything starts.
 //!
 //! The same seed and options give the same plan, byte for byte, on every machine. A plan is a file:
 //! `faultbench plan` prints it, each run stores it, `faultbench replay` runs it again.
@@ -33,7 +33,7 @@ use seed::Seed;
 /// The version of the plan's file format.
 pub const PLAN_VERSION: u32 = 2;
 
-/// Everything about a run that is not drawn.
+/// The inputs from which a plan is generated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Setting {
@@ -42,32 +42,31 @@ pub struct Setting {
     pub target: String,
     /// The planted bug of an embedded store.
     pub bug: Option<String>,
-    /// What is chosen of the target's options, by name.
+    /// Target options, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, String>,
-    /// Where programs of the target are that are not to be looked for on PATH.
+    /// Paths that override the PATH lookup of the target's programs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub binaries: BTreeMap<String, PathBuf>,
-    /// Programs to upgrade to, by those of the target that they take the place of.
+    /// Programs to upgrade to, keyed by the program they replace.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, PathBuf>,
     pub nodes: usize,
-    /// The target's nodes do not say who leads.
+    /// The target does not report a leader.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leaderless: bool,
     pub workload: String,
-    /// The consistency models to judge by; what the workload claims where empty.
+    /// The consistency models to check. If empty, the workload's defaults apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consistency: Vec<String>,
-    /// Those of them that the verdict rests on, where more are judged to compare stores; all where
-    /// `None`.
+    /// The models that decide the verdict when `compare` checks additional ones. `None` means all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promised: Option<Vec<String>>,
-    /// The conditions on every link between nodes, the whole run long.
+    /// Conditions on every link between nodes, for the whole run.
     #[serde(default, skip_serializing_if = "Conditions::are_none")]
     pub network: Conditions,
     pub nemesis: Vec<Request>,
-    /// These faults were drawn from all there are: none was asked for by name.
+    /// The faults are a random mix; none was requested by name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mixed: bool,
     /// Logical processes, spread over the nodes.
@@ -77,20 +76,19 @@ pub struct Setting {
     pub op_timeout_ms: u64,
     /// How long the cluster may take to serve again after the last fault is healed.
     pub recovery_deadline_ms: u64,
-    /// The nodes live inside one process, on simulated time, disks and network.
+    /// The nodes run in one process, with simulated time, disks and network.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
-    /// The arguments of `faultbench run` it was drawn for, but for the seed; none where another
-    /// command did.
+    /// The original `faultbench run` arguments, except the seed. Empty for other commands.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub asked: Vec<String>,
-    /// The run it was made from; none where it was drawn.
+    /// The run that this plan was derived from; `None` for a generated plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
 }
 
 impl Setting {
-    /// The target as it is spoken of: of a target file, its name.
+    /// The target's display name. For a target file, this is the file stem.
     pub fn target_name(&self) -> &str {
         let stem = Path::new(&self.target).file_stem();
         stem.and_then(|stem| stem.to_str()).unwrap_or(&self.target)
@@ -108,8 +106,7 @@ impl Setting {
         Duration::from_millis(self.recovery_deadline_ms)
     }
 
-    /// Whether its calls were drawn to fill a time: not written down one by one, nor what is left
-    /// of a run that was made small.
+    /// Whether the operations were generated to fill the time limit, rather than listed or shrunk.
     pub fn is_drawn(&self) -> bool {
         self.origin.is_none() && self.time_limit_ms < TIME_MS_MAX
     }
@@ -129,15 +126,12 @@ impl Setting {
         })
     }
 
-    /// How many operations fill its time.
+    /// The number of operations needed to fill the time limit.
     fn ops(&self) -> u64 {
         u64::from(self.rate_per_s).saturating_mul(self.time_limit_ms) / 1000
     }
 
-    /// The models of [`Setting::consistency`].
-    ///
-    /// # Errors
-    /// There is none of one of the names.
+    /// Resolves the model names in [`Setting::consistency`].
     pub fn claims(&self) -> Result<Vec<Consistency>, PlanError> {
         let named = |name: &String| {
             Consistency::from_name(name).ok_or_else(|| {
@@ -148,10 +142,6 @@ impl Setting {
         self.consistency.iter().map(named).collect()
     }
 
-    /// The workload this plan names.
-    ///
-    /// # Errors
-    /// There is none of that name.
     pub fn workload(&self) -> Result<Box<dyn Workload>, PlanError> {
         workload_kind(&self.workload).map(|kind| (kind.build)())
     }
@@ -161,14 +151,13 @@ impl Setting {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedOp {
     pub at_us: u64,
-    /// Who makes it; whichever client is free if `None`.
+    /// The client that makes the call; `None` means any free client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<Maker>,
     #[serde(flatten)]
     pub call: Call,
 }
 
-/// A run as data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     pub setting: Setting,
@@ -181,11 +170,10 @@ pub struct Plan {
 pub enum Timing {
     /// At random times, in this rhythm.
     Drawn(Rhythm),
-    /// As somebody wrote.
+    /// At the times given by `--schedule`.
     Written(Script),
 }
 
-/// Why there is no plan.
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
     #[error("there is no workload {name:?}; choose from {known}")]
@@ -200,28 +188,23 @@ pub enum PlanError {
         found: u64,
         expected: String,
     },
-    #[error("an operation is by a client of {node}, the last node is n{nodes}")]
+    #[error("an operation uses a client of {node}, but the last node is n{nodes}")]
     NoSuchNode { node: NodeId, nodes: usize },
-    #[error("a plan of {ops} operations is more than {max}; lower --rate or --time-limit")]
+    #[error("the plan has {ops} operations, but the limit is {max}; lower --rate or --time-limit")]
     TooLong { ops: u64, max: u64 },
 }
 
-/// Nodes of a cluster at the most: addresses and fabric are laid out for these.
+/// The address scheme and the fabric support at most this many nodes.
 pub const NODES_MAX: u64 = 32;
-/// Logical processes at the most.
 pub const CONCURRENCY_MAX: u64 = 10_000;
-/// Operations a second at the most.
 pub const RATE_PER_S_MAX: u64 = 10_000_000;
-/// Any time of a plan at the most: a week.
+/// Upper limit for any duration in a plan: one week.
 pub const TIME_MS_MAX: u64 = 7 * 24 * 3600 * 1000;
-/// Operations of a plan at the most; about 100 bytes each in the file.
+/// Maximum operations per plan. Each takes about 100 bytes in the file.
 pub const OPS_MAX: u64 = 20_000_000;
 
 impl Plan {
-    /// Draws a plan: the operations and faults of a setting.
-    ///
-    /// # Errors
-    /// The setting names something that does not exist or does not fit.
+    /// Validates the setting and generates its operations and faults.
     pub fn draw(setting: Setting, timing: &Timing) -> Result<Plan, PlanError> {
         let mut plan = Plan::outline(setting, timing)?;
         let workload = plan.setting.workload()?;
@@ -229,10 +212,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// The same plan before its operations are drawn, which takes most of the time.
-    ///
-    /// # Errors
-    /// As of [`Plan::draw`].
+    /// Like [`Plan::draw`], but skips the operations, which take most of the time to generate.
     pub fn outline(setting: Setting, timing: &Timing) -> Result<Plan, PlanError> {
         setting.validate()?;
         let seed = Seed(setting.seed);
@@ -257,10 +237,7 @@ impl Plan {
         })
     }
 
-    /// A plan without faults, of calls that are made as soon as there is a client for them.
-    ///
-    /// # Errors
-    /// The setting names something that does not exist or does not fit.
+    /// A plan without faults, in which each call is made as soon as a client is free.
     pub fn of_calls(setting: Setting, calls: Vec<Call>) -> Result<Plan, PlanError> {
         setting.validate()?;
         let at_once = |call| PlannedOp {
@@ -275,10 +252,7 @@ impl Plan {
         })
     }
 
-    /// Checks a plan that comes from outside.
-    ///
-    /// # Errors
-    /// A setting out of range, or a fault on nodes that are not there.
+    /// Checks that a loaded plan's settings are in range and that all its nodes exist.
     fn validate(&self) -> Result<(), PlanError> {
         self.setting.validate()?;
         let nodes = self.setting.nodes;
@@ -290,7 +264,7 @@ impl Plan {
                 .find(|node| node.0 >= nodes)
             {
                 return Err(PlanError::Nemesis(format!(
-                    "fault {} ({}) names {node}, the last node is n{nodes}",
+                    "fault {} ({}) names {node}, but the last node is n{nodes}",
                     planned.id, planned.fault
                 )));
             }

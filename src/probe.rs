@@ -1,5 +1,4 @@
-//! What a target answers to one call of each kind: a run whose load is a workload's examples, read
-//! back from its history.
+//! Probes a target: runs a workload's example calls and reads the responses from the history.
 
 use std::path::Path;
 
@@ -12,20 +11,20 @@ use crate::results::Results;
 use crate::store::RunDir;
 use crate::targets::json;
 
-/// How a target took the calls of one workload.
+/// The result of probing one workload.
 #[derive(Debug, Serialize)]
 pub struct Probed {
     pub workload: String,
     pub exit_code: u8,
-    /// The verdict in one sentence, and all that is held against store and client.
+    /// The verdict in one sentence.
     pub sentence: String,
     pub problems: Vec<String>,
     pub calls: Vec<Exchange>,
-    /// Where it is all kept.
+    /// The run directory.
     pub dir: String,
 }
 
-/// A call and its answer, in the words of the protocol for clients.
+/// A request and its response, in the format of the client protocol.
 #[derive(Debug, PartialEq, Serialize)]
 pub struct Exchange {
     pub node: String,
@@ -36,19 +35,13 @@ pub struct Exchange {
     process: Process,
 }
 
-/// The plan that makes each call of the setting's workload.
-///
-/// # Errors
-/// The setting does not fit.
+/// A plan with one call of each kind in the setting's workload.
 pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
     let examples = setting.workload()?.examples();
     Plan::of_calls(setting, examples)
 }
 
-/// Reads back what was asked and answered, up to the end of the load.
-///
-/// # Errors
-/// The history cannot be read.
+/// Reads the requests and responses up to the end of the load phase.
 pub fn read(results: &Results) -> Result<Probed, String> {
     let run = RunDir::open(Path::new(&results.dir));
     let mut calls = Vec::new();
@@ -73,10 +66,10 @@ pub fn read(results: &Results) -> Result<Probed, String> {
     })
 }
 
-/// What follows the load repeats what was asked before.
+/// Phases from this one on only repeat earlier kinds of calls.
 const HEAL: Option<&str> = Some("heal");
 
-/// Takes an operation down. Of a call that was tried again, the last try counts.
+/// Records an event. If a call was retried, only the last attempt is kept.
 fn note(calls: &mut Vec<Exchange>, op: &Op) {
     if op.process.client().is_none() {
         return;
@@ -105,7 +98,7 @@ fn note(calls: &mut Vec<Exchange>, op: &Op) {
 fn answer(op: &Op, asked: &Json) -> Json {
     let mut answer = json!({ "type": op.kind.name() });
     let value = json::of(&op.value);
-    // Histories repeat the arguments where nothing is returned.
+    // A completion without a result repeats the arguments; omit them.
     if op.kind == OpType::Ok && (value != *asked || value.is_null()) {
         answer["value"] = value;
     }
@@ -131,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_try_of_a_call_is_told() {
+    fn only_the_last_attempt_is_reported() {
         let mut calls = Vec::new();
         for (process, end) in [(0, OpType::Info), (1, OpType::Ok)] {
             note(

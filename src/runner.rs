@@ -1,7 +1,7 @@
 //! The runner: drives clients and faults through the phases of a run, and records what happens.
 //!
-//! Setup → load with faults → heal → recover → final reads. It judges nothing: what it returns are
-//! facts, what it writes is the history.
+//! Setup → load with faults → heal → recover → final reads. The runner writes the history and
+//! returns [`RunFacts`]; checking happens elsewhere.
 
 mod answers;
 pub mod client;
@@ -39,7 +39,7 @@ pub use trouble::Ended;
 pub use worker::Unserved;
 use worker::Worker;
 
-/// Everything a run works with.
+/// State shared by all tasks of a run.
 pub struct Scene {
     pub plan: Plan,
     pub workload: Box<dyn Workload>,
@@ -81,30 +81,29 @@ impl Scene {
         testbed.map_or(Ok(()), |testbed| testbed.heal_all())
     }
 
-    /// A process number nobody had before.
+    /// Allocates an unused process id.
     fn new_process(&self) -> i64 {
         self.next_process.fetch_add(1, Ordering::Relaxed)
     }
 }
 
-/// What a run is attached to.
+/// The components that a run is built from.
 pub struct Parts {
     pub system: Arc<dyn System>,
-    /// What faults are done to; a benchmark has nothing of the kind.
+    /// Where faults are injected; `None` in benchmarks.
     pub testbed: Option<Arc<dyn Testbed>>,
     pub progress: Box<dyn Progress>,
 }
 
-/// Told what goes on while it goes on.
+/// Receives progress updates during a run.
 pub trait Progress: Send + Sync {
     fn phase(&self, phase: Phase);
-    /// The load so far.
     fn load(&self, load: LoadSoFar);
-    /// A fault began, ended, or could not be put in place.
+    /// A fault started, ended, or was skipped.
     fn fault(&self, text: &str);
 }
 
-/// How far the load is.
+/// Progress of the load phase.
 #[derive(Debug, Clone, Copy)]
 pub struct LoadSoFar {
     pub elapsed: Duration,
@@ -113,50 +112,49 @@ pub struct LoadSoFar {
     pub succeeded: usize,
 }
 
-/// What the runner saw beside the history.
+/// The runner's observations that are not part of the history.
 #[derive(Debug, Clone, Default)]
 pub struct RunFacts {
-    /// How a client was itself to blame: the run ended there.
+    /// The client error that aborted the run, if any.
     pub client_broken: Option<String>,
-    /// Calls that their client ended instead of answering.
+    /// Calls during which the client exited without responding.
     pub clients_ended: Vec<Ended>,
-    /// How many clients of a node went on failing where a fresh one was served.
+    /// Per node, the number of clients that kept failing while a new client was served.
     pub clients_stuck: Vec<(NodeId, u64)>,
-    /// What never served before any fault: nothing else was done.
+    /// Why startup or setup failed. If set, the later phases did not run.
     pub setup_failed: Option<String>,
     /// When the first operation was made.
     pub first_op: Option<std::time::Instant>,
     pub load: Duration,
-    /// The longest time of the load in which the runner itself got no processor.
+    /// The longest time during the load for which the runner got no CPU.
     pub standstill: Duration,
-    /// Calls of the load: those that were to be made, and those that were.
+    /// The number of calls planned for the load, and the number actually made.
     pub planned: usize,
     pub issued: usize,
-    /// The load was ended before its time.
+    /// The load was stopped early.
     pub interrupted: bool,
     pub faults: Vec<FaultRecord>,
-    /// Why the faults could not all be lifted.
+    /// Why healing the faults failed.
     pub heal_failure: Option<String>,
-    /// How long each node took to serve again after the faults were lifted, or why it did not.
+    /// How long each node took to serve again after healing, or why it did not.
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,
-    /// Why the nodes named different leaders in the end.
+    /// Why the nodes did not converge after healing, for example on a leader.
     pub unsettled: Option<String>,
-    /// Final reads that never succeeded, as `read through n3`, and why.
+    /// Final reads that never succeeded, such as `read through n3`, each with the reason.
     pub final_reads_missing: Vec<(String, Unserved)>,
 }
 
 /// How long each setup call and each final read may take, retries included.
 const MUST_SUCCEED_WITHIN: Duration = Duration::from_secs(15);
 
-/// How long the load waits for a first answer at every node. Without one it begins all the same:
-/// then it is for the run to tell whether the node serves.
-const HEARD_WITHIN: Duration = Duration::from_secs(15);
+/// How long to wait for a first response from every node. After that the load starts anyway, and
+/// the run itself shows whether the node serves.
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How often progress is told during the load.
 const PROGRESS_EVERY: Duration = Duration::from_millis(200);
 
-/// Runs the plan to its end, or until asked to stop; then heals, waits for health and reads. Ends
-/// at once when a client turns out to be broken.
+/// Runs the plan until it ends or a stop is requested. Then heals the faults, waits for recovery,
+/// and makes the final reads. Aborts immediately if a client is broken.
 pub async fn run(scene: &Arc<Scene>) -> RunFacts {
     let mut facts = RunFacts::default();
     let broken = tokio::select! {
@@ -214,13 +212,13 @@ async fn set_up(scene: &Arc<Scene>) -> Result<(), String> {
             format!("`{f}` did not succeed within {MUST_SUCCEED_WITHIN:?}: {why}")
         })?;
     }
-    hear_clients(scene).await;
+    warm_up_clients(scene).await;
     Ok(())
 }
 
-/// Has clients that are programs of the user's make a call at every node before there are faults:
-/// then a client that cannot work is told from a node that does not serve.
-async fn hear_clients(scene: &Arc<Scene>) {
+/// Makes one call to every node through external client programs, before any fault. This
+/// distinguishes a broken client from an unavailable node.
+async fn warm_up_clients(scene: &Arc<Scene>) {
     let mut clients = JoinSet::new();
     for node in NodeId::all(scene.system.nodes()) {
         if scene.system.complaints(node).is_none() {
@@ -232,7 +230,7 @@ async fn hear_clients(scene: &Arc<Scene>) {
             let heard = |unserved: &Unserved| {
                 matches!(unserved, Unserved::Declined(_) | Unserved::Unavailable(_))
             };
-            let deadline = Instant::now() + HEARD_WITHIN;
+            let deadline = Instant::now() + FIRST_RESPONSE_TIMEOUT;
             let probe = scene.workload.probe();
             worker.call_until(&probe, deadline, heard).await
         });
@@ -252,29 +250,29 @@ async fn load(scene: &Arc<Scene>, facts: &mut RunFacts) {
         workers.spawn(async move { worker.work(&queue, lane).await });
     }
     let for_faults = Arc::clone(scene);
-    // A set of one, since its task ends with it.
+    // A `JoinSet` aborts the task when dropped.
     let mut faults = JoinSet::new();
     faults.spawn(async move { faults::carry_out(&for_faults, start).await });
     let mut ticks = tokio::time::interval(PROGRESS_EVERY);
-    let mut told = start;
+    let mut reported = start;
     loop {
         tokio::select! {
             biased;
             done = workers.join_next() => if done.is_none() { break },
             due = ticks.tick() => {
-                // Who reads the progress may keep it waiting, which holds up nobody else.
-                facts.standstill = facts.standstill.max(due.max(told).elapsed());
+                // Time spent blocked on progress output is not a stall: the workers keep running.
+                facts.standstill = facts.standstill.max(due.max(reported).elapsed());
                 scene.progress.load(LoadSoFar {
                     elapsed: start.elapsed(),
                     limit,
                     issued: queue.issued(),
                     succeeded: queue.succeeded(),
                 });
-                told = Instant::now();
+                reported = Instant::now();
             }
         }
     }
-    // Faults last as long as was planned, even if the calls ran out before.
+    // Faults last as planned, even if the calls run out first.
     facts.faults = faults.join_all().await.concat();
     facts.interrupted = scene.stop.is_requested();
     facts.load = start.elapsed();
@@ -282,7 +280,7 @@ async fn load(scene: &Arc<Scene>, facts: &mut RunFacts) {
     facts.issued = queue.issued();
 }
 
-/// Asks every node, by itself, until it serves.
+/// Probes each node until it serves.
 async fn recover(scene: &Arc<Scene>) -> Vec<(NodeId, Result<Duration, Unserved>)> {
     let start = Instant::now();
     let deadline = start + scene.plan.setting.recovery_deadline();
@@ -291,7 +289,7 @@ async fn recover(scene: &Arc<Scene>) -> Vec<(NodeId, Result<Duration, Unserved>)
         let scene = Arc::clone(scene);
         probes.spawn(async move {
             let mut prober = Worker::new(node, &scene);
-            // A node that declines serves.
+            // A declined call still shows that the node is serving.
             let declined = |unserved: &Unserved| matches!(unserved, Unserved::Declined(_));
             let probe = scene.workload.probe();
             let served = prober.call_until(&probe, deadline, declined).await;

@@ -1,8 +1,8 @@
-//! A store over HTTP, for browsers: the list of its runs, their files, and no others.
+//! Serves the runs in a store directory over HTTP.
 //!
-//! Logs and names are what nodes wrote, so nothing of a run but its page is sent as a page, and a
-//! server for this machine alone answers only to its names: a page from elsewhere that has its own
-//! name lead here gets nothing.
+//! Nodes control log contents and file names, so the report page is the only file of a run that is
+//! served as HTML. To prevent DNS rebinding, a server on a loopback address accepts only loopback
+//! names in the `Host` header.
 
 mod archive;
 mod files;
@@ -32,30 +32,25 @@ use self::live::Live;
 use crate::report::index::{self, Place};
 use crate::store::listing;
 
-/// What is sent.
 type Body = UnsyncBoxBody<Bytes, io::Error>;
 type Answer = Response<Body>;
 
 const HTML: &str = "text/html; charset=utf-8";
-/// For what is no page of ours: a browser shows it and runs nothing of it.
-const HARMLESS: &str = "default-src 'none'; sandbox";
+/// Lets the browser display an untrusted file without executing any of it.
+const SANDBOX_POLICY: &str = "default-src 'none'; sandbox";
 
-/// How long a client may take to send the head of a request; its connection is closed then.
+/// The connection is closed if a request's headers take longer than this to arrive.
 pub const REQUEST_WITHIN: Duration = Duration::from_secs(30);
 
-/// A store that is served.
 struct Served {
-    /// Without links.
+    /// A canonical path, without symlinks.
     store: PathBuf,
-    /// Only this machine is to see it.
+    /// Whether the server listens on a loopback address.
     is_local: bool,
     live: Live,
 }
 
-/// Serves a store until the listener fails.
-///
-/// # Errors
-/// There is no such store, or no connection can be accepted any more.
+/// Serves a store directory until the listener fails.
 pub async fn serve(store: &Path, listener: TcpListener) -> io::Result<()> {
     let served = Arc::new(Served {
         store: store.canonicalize()?,
@@ -74,7 +69,7 @@ pub async fn serve(store: &Path, listener: TcpListener) -> io::Result<()> {
             connection
                 .timer(TokioTimer::new())
                 .header_read_timeout(REQUEST_WITHIN);
-            // A browser that goes away is no news.
+            // Browsers disconnect routinely; ignore the error.
             let _ = connection
                 .serve_connection(TokioIo::new(stream), answer)
                 .await;
@@ -85,7 +80,7 @@ pub async fn serve(store: &Path, listener: TcpListener) -> io::Result<()> {
 impl Served {
     async fn answer(self: Arc<Served>, request: &Request<Incoming>) -> Answer {
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
-            let mut answer = told(StatusCode::METHOD_NOT_ALLOWED, "the store is only read");
+            let mut answer = plain_text(StatusCode::METHOD_NOT_ALLOWED, "the server is read-only");
             answer
                 .headers_mut()
                 .insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
@@ -96,23 +91,22 @@ impl Served {
             .get(HOST)
             .and_then(|host| host.to_str().ok());
         if self.is_local && !host.is_some_and(is_this_machine) {
-            return told(
+            return plain_text(
                 StatusCode::FORBIDDEN,
-                "this server is for this machine alone",
+                "this server only accepts requests for localhost",
             );
         }
         let path = request.uri().path().to_owned();
-        // Reading a store takes as long as its disk does.
+        // Reading the store blocks on disk I/O.
         let found = tokio::task::spawn_blocking(move || self.find(&path)).await;
         let failed = |error: &dyn std::fmt::Display| {
-            told(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string())
+            plain_text(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string())
         };
         match found {
             Ok(Ok(answer)) => answer,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => told(
-                StatusCode::NOT_FOUND,
-                "there is nothing of that name in the store",
-            ),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
+                plain_text(StatusCode::NOT_FOUND, "no such file in the store")
+            }
             Ok(Err(error)) => failed(&error),
             Err(error) => failed(&error),
         }
@@ -128,8 +122,8 @@ impl Served {
         }
         match files::find(&self.store, path)? {
             Found::Folder(_) if !path.ends_with('/') => {
-                let mut answer = told(StatusCode::MOVED_PERMANENTLY, "it is a folder");
-                // With one slash in front, or the first name would be taken for another server's.
+                let mut answer = plain_text(StatusCode::MOVED_PERMANENTLY, "this is a directory");
+                // Exactly one leading slash: `//name` would redirect to another host.
                 let to = format!("/{}/", path.trim_matches('/'));
                 let to = HeaderValue::from_str(&to).map_err(io::Error::other)?;
                 answer.headers_mut().insert(LOCATION, to);
@@ -137,14 +131,14 @@ impl Served {
             }
             Found::Folder(folder) => Ok(page(files::list(&folder, path)?)),
             Found::Page(file) => Ok(with(HTML, files::content(&file)?)),
-            Found::File(file) => Ok(harmless(files::media_type(&file), files::content(&file)?)),
-            Found::Archive(run) => Ok(harmless("application/gzip", archive::of(run))),
+            Found::File(file) => Ok(sandboxed(files::media_type(&file), files::content(&file)?)),
+            Found::Archive(run) => Ok(sandboxed("application/gzip", archive::of(run))),
             Found::Unwritten(run) => Ok(page(self.live.page(&run)?)),
         }
     }
 }
 
-/// Whether a request was meant for this machine by one of its own names.
+/// Whether a `Host` header is `localhost` or a loopback address.
 fn is_this_machine(host: &str) -> bool {
     let is_address = host
         .parse::<SocketAddr>()
@@ -164,9 +158,9 @@ fn with(media_type: &'static str, body: Body) -> Answer {
     answer
 }
 
-fn harmless(media_type: &'static str, body: Body) -> Answer {
+fn sandboxed(media_type: &'static str, body: Body) -> Answer {
     let mut answer = with(media_type, body);
-    let policy = HeaderValue::from_static(HARMLESS);
+    let policy = HeaderValue::from_static(SANDBOX_POLICY);
     answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     answer
 }
@@ -180,8 +174,8 @@ fn page(text: String) -> Answer {
     with(HTML, whole(text))
 }
 
-fn told(status: StatusCode, text: &str) -> Answer {
-    let mut answer = harmless("text/plain; charset=utf-8", whole(format!("{text}\n")));
+fn plain_text(status: StatusCode, text: &str) -> Answer {
+    let mut answer = sandboxed("text/plain; charset=utf-8", whole(format!("{text}\n")));
     *answer.status_mut() = status;
     answer
 }

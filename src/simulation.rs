@@ -1,11 +1,10 @@
 //! Runs of the embedded stores inside one process, on simulated time, network, disks and clocks.
 //!
-//! The stores are the very ones that run as processes, and so are the plan, the runner and its
-//! clients, the faults and the analysis: all they see of a cluster is a `System` and a `Testbed`,
-//! and here those are simulated. Nothing else happens in such a run, so the same plan is always the
-//! same run, to the last message; its [trace](Simulated::trace) tells.
+//! The stores, plan, runner, clients, faults and checkers are the same code as in a real run. Only
+//! the `System` and `Testbed` behind them are simulated. A plan therefore always produces the same
+//! run, down to each message, which the [trace](Simulated::trace) verifies.
 //!
-//! What a fault cannot be here is skipped, with its reason as evidence.
+//! A fault that the simulation cannot inject is skipped, and the reason is recorded as evidence.
 
 mod cluster;
 pub mod judged;
@@ -26,8 +25,7 @@ use crate::runner::stop::stop_pair;
 use crate::runner::{self, Parts, RunFacts, Scene};
 use cluster::Cluster;
 
-/// Families of faults that simulated nodes, which have no processes, files or programs of their
-/// own, cannot have.
+/// Fault families that need real processes, files or programs, and so cannot be simulated.
 pub const CANNOT: &[&str] = &[
     "config-drift",
     "corrupt-file",
@@ -38,65 +36,53 @@ pub const CANNOT: &[&str] = &[
     "upgrade",
 ];
 
-/// What came of a simulated run.
+/// The result of a simulated run.
 pub struct Simulated {
     pub facts: RunFacts,
-    /// How nodes ended that could not go on.
+    /// Descriptions of node crashes.
     pub crashes: Vec<String>,
     /// How long the cluster took to come up, in simulated time; `None` if it did not.
     pub ready: Option<Duration>,
     /// The history, in the format that runs are recorded in.
     pub history: Vec<u8>,
-    /// A digest of the history and of every message between nodes and clients, with its way and its
-    /// time: equal runs have equal ones.
+    /// A digest of the history and of every message with its route and time. Identical runs have
+    /// the same digest.
     pub trace: u64,
 }
 
-/// The store that a target's nodes are when it can be simulated.
-///
-/// # Errors
-/// It cannot: its nodes are programs.
+/// Looks up a target's embedded store. Fails for external targets, which cannot be simulated.
 pub fn store_of(target: &str) -> Result<&'static StoreKind, String> {
     store_named(target).ok_or_else(|| {
         let known: Vec<_> = faultbench_stores::STORES.iter().map(|s| s.name).collect();
         format!(
-            "the nodes of target {target} are programs, which run on no simulated time; those that \
-             can be simulated are {}",
+            "target {target} runs external programs and cannot be simulated; use `faultbench \
+             run`, or choose from {}",
             known.join(", ")
         )
     })
 }
 
-/// Whether a plan can be simulated.
-///
-/// # Errors
-/// It asks for what cannot be: what that is.
+/// Checks that a plan's target and faults can be simulated.
 pub fn check(plan: &Plan) -> Result<(), String> {
     store_of(&plan.setting.target)?;
     let mut families = plan.faults.iter().map(|planned| planned.fault.family());
     match families.find(|family| CANNOT.contains(family)) {
         Some(family) => Err(format!(
-            "fault {family} cannot be simulated: nodes have no processes, files or programs of \
-             their own; `faultbench run` has it"
+            "fault {family} cannot be simulated, because it needs real processes or files; use \
+             `faultbench run`"
         )),
         None => Ok(()),
     }
 }
 
-/// Simulates a plan to its end.
-///
-/// # Errors
-/// See [`check`]; or the options of the target or of the network are wrong.
+/// Simulates a plan. Fails if [`check`] does, or if target or network options are invalid.
 pub fn simulate(plan: Plan) -> Result<Simulated, String> {
     check(&plan)?;
     simulate_store(store_of(&plan.setting.target)?, plan)
 }
 
-/// As [`simulate`], with this store in the place of the plan's target, which only says what is
-/// promised and what can be chosen.
-///
-/// # Errors
-/// As there.
+/// Like [`simulate`], with a custom store. The plan's target supplies only the guarantees and
+/// options.
 pub fn simulate_store(store: &StoreKind, plan: Plan) -> Result<Simulated, String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -118,7 +104,7 @@ async fn run(store: &StoreKind, plan: Plan) -> Result<Simulated, String> {
         Some(leader) => plan.led_by(leader),
         None => plan,
     };
-    // Nobody stops a simulation: it ends in no time.
+    // A simulation finishes too quickly to need interrupting.
     let (_stopper, stop) = stop_pair();
     let parts = Parts {
         system: Arc::clone(&cluster) as _,

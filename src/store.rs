@@ -16,33 +16,32 @@ use faultbench_checkers::formats::{self, Format, OpReader, ReadOptions};
 
 use crate::plan::Setting;
 
-/// A run's directory.
 #[derive(Debug, Clone)]
 pub struct RunDir {
     path: PathBuf,
 }
 
-/// The file of the smallest plan found that still shows what the run did.
+/// The file name of the minimized plan.
 pub const SMALLEST: &str = "smallest.json";
 
-/// Runs of one seed that begin within one second, at the most.
+/// Maximum number of runs with the same seed that can start within one second.
 const SAME_NAME_MAX: u32 = 1000;
 
 impl RunDir {
-    /// Makes a new directory below `store` and points `latest` to it.
+    /// Creates a new directory below `store` and points `latest` to it.
     pub fn create(store: &Path, setting: &Setting, now: SystemTime) -> io::Result<RunDir> {
         let family = store.join(format!("{}-{}", setting.target_name(), setting.workload));
         let time: String = humantime::format_rfc3339_seconds(now)
             .to_string()
             .replace(['-', ':'], "");
         let path = create_unique(&family, &format!("{time}-{}", setting.seed))?;
-        // Absolute: nodes are given paths inside it and run in directories of their own.
+        // The path must be absolute, because nodes use it from their own working directories.
         let path = fs::canonicalize(path)?;
         point_latest(store, &path)?;
         Ok(RunDir { path })
     }
 
-    /// The directory of an earlier run: `path` itself, or one of its files.
+    /// Opens an existing run, given its directory or a file in it.
     pub fn open(path: &Path) -> RunDir {
         let path = if path.is_file() {
             path.parent().unwrap_or(Path::new(".")).to_owned()
@@ -52,7 +51,7 @@ impl RunDir {
         RunDir { path }
     }
 
-    /// A run by its directory, or by its place in a store, such as `latest`.
+    /// Finds a run by its path, or by a path relative to `store`, such as `latest`.
     pub fn named(name: &Path, store: &Path) -> RunDir {
         let in_store = store.join(name);
         let path = match name.exists() || !in_store.exists() {
@@ -78,19 +77,13 @@ impl RunDir {
         self.path.join("results.json")
     }
 
-    /// Everything that was recorded.
-    ///
-    /// # Errors
-    /// It cannot be read, with its path.
+    /// Reads the whole history into memory.
     pub fn read_history(&self) -> Result<Vec<Op>, String> {
         let ops: Result<Vec<Op>, _> = self.history_reader()?.collect();
         ops.map_err(|error| error.to_string())
     }
 
-    /// The same, an operation at a time.
-    ///
-    /// # Errors
-    /// It cannot be opened, with its path.
+    /// Opens the history for streaming.
     pub fn history_reader(&self) -> Result<OpReader, String> {
         let path = self.history();
         let source = path.display().to_string();
@@ -104,17 +97,15 @@ impl RunDir {
         reader.map_err(|error| error.to_string())
     }
 
-    /// The smallest plan found that still shows what the run did.
+    /// The minimized plan written by `shrink`.
     pub fn smallest(&self) -> PathBuf {
         self.path.join(SMALLEST)
     }
 
-    /// What people look at.
     pub fn page(&self) -> PathBuf {
         self.path.join("report.html")
     }
 
-    /// What went over the network, as pcapng.
     pub fn packets(&self) -> PathBuf {
         self.path.join("packets.pcapng")
     }
@@ -127,7 +118,7 @@ impl RunDir {
         self.path.join("nodes")
     }
 
-    /// Lets others see that the run goes on, for as long as the file is open.
+    /// Marks the run as active for as long as the returned file stays open.
     pub fn hold(&self) -> io::Result<File> {
         let plan = File::open(self.plan())?;
         plan.lock()?;
@@ -144,7 +135,7 @@ impl RunDir {
     pub fn remove_data(&self) -> io::Result<()> {
         for node in fs::read_dir(self.nodes())? {
             let node = node?.path();
-            // Where a node had a disk of its own, its files are there.
+            // A node with a virtual disk keeps its files in `disk`.
             for data in ["data", "disk"].map(|name| node.join(name)) {
                 if data.exists() {
                     fs::remove_dir_all(data)?;
@@ -154,37 +145,36 @@ impl RunDir {
         Ok(())
     }
 
-    /// Copies the whole run to another place.
     pub fn copy(&self, to: &Path) -> io::Result<()> {
-        copy_folder(&self.path, to)
+        copy_dir(&self.path, to)
     }
 
-    /// Removes the whole run, and `latest` of `store` if it points here.
+    /// Removes the run, and the store's `latest` link if it points to this run.
     pub fn remove(&self, store: &Path) -> io::Result<()> {
         let latest = store.join("latest");
         if fs::canonicalize(&latest).is_ok_and(|run| run == self.path) {
             match fs::remove_file(latest) {
-                // Another run has just put its own in place, and was removed.
+                // A concurrent run replaced the link and has already been removed.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed?,
             }
         }
         fs::remove_dir_all(&self.path)?;
-        // The family's folder goes with its last run, and is left where there are others.
+        // Remove the parent directory too, if it is empty.
         let _ = self.path.parent().map(fs::remove_dir);
         Ok(())
     }
 }
 
-/// Copies files, folders and links. Sockets and pipes of nodes that are gone lead nowhere.
-fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+/// Copies files, directories and symlinks. Skips the sockets and pipes that nodes left behind.
+fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (path, copy) = (entry.path(), to.join(entry.file_name()));
         let kind = entry.file_type()?;
         if kind.is_dir() {
-            copy_folder(&path, &copy)?;
+            copy_dir(&path, &copy)?;
         } else if kind.is_symlink() {
             std::os::unix::fs::symlink(fs::read_link(&path)?, &copy)?;
         } else if kind.is_file() {
@@ -194,7 +184,7 @@ fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Two runs of one seed can begin within a second: the later gets a number.
+/// Creates a run directory, adding a numeric suffix if the name is taken.
 fn create_unique(family: &Path, name: &str) -> io::Result<PathBuf> {
     let mut n = 1;
     loop {
@@ -202,26 +192,25 @@ fn create_unique(family: &Path, name: &str) -> io::Result<PathBuf> {
             1 => family.join(name),
             _ => family.join(format!("{name}-{n}")),
         };
-        // Both each time: a run that is removed takes the family's folder with it if it was the
-        // last.
+        // Recreate the parent on each attempt, because a concurrent `remove` may delete it.
         let made = fs::create_dir_all(family).and_then(|()| fs::create_dir(&path));
         match made {
-            Err(error) if n < SAME_NAME_MAX && is_others_doing(&error) => n += 1,
+            Err(error) if n < SAME_NAME_MAX && is_race(&error) => n += 1,
             made => return made.map(|()| path),
         }
     }
 }
 
-fn is_others_doing(error: &io::Error) -> bool {
+fn is_race(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::AlreadyExists | io::ErrorKind::NotFound
     )
 }
 
-/// Replaces the link in one step, so that whoever follows it always finds a run.
+/// Replaces the link atomically, so that it always points to a run.
 fn point_latest(store: &Path, run: &Path) -> io::Result<()> {
-    // Made inside the run: nobody else makes one of that name there.
+    // Create the temporary link inside the run directory, where its name cannot collide.
     let fresh = run.join("latest");
     #[cfg(unix)]
     std::os::unix::fs::symlink(run, &fresh)?;
@@ -236,7 +225,7 @@ mod tests {
     use crate::plan::tests::setting;
 
     #[test]
-    fn runs_of_one_second_get_directories_of_their_own() {
+    fn runs_in_the_same_second_get_separate_directories() {
         let store = tempfile::tempdir().unwrap();
         let setting = setting();
         let now = SystemTime::UNIX_EPOCH;

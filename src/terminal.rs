@@ -1,7 +1,7 @@
-//! Printing to whoever may have stopped listening.
+//! Print macros that ignore write errors, and strip colors if the output is not a terminal.
 //!
-//! `println!` and `eprintln!` panic when a reader went away, as in `faultbench run | head`. A run
-//! goes on without one: its results are in the store. Colours are left out where nobody sees them.
+//! `println!` and `eprintln!` panic on a closed pipe, as in `faultbench run | head`. A run should
+//! continue in that case, because its results are saved to disk.
 
 /// Writes a line to standard error.
 macro_rules! errln {

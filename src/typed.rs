@@ -1,4 +1,4 @@
-//! Values of files as people type them: a number in quotes, or one entry where a list could be.
+//! Lenient deserializers that accept quoted numbers, and strings in place of lists.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -32,19 +32,13 @@ impl TryFrom<Number> for Whole {
     }
 }
 
-/// A [`Whole`] number of any size.
-///
-/// # Errors
-/// It is none, or too large.
+/// Deserializes a [`Whole`] into any integer type that can hold it.
 pub fn whole<'de, D: Deserializer<'de>, N: TryFrom<u64>>(from: D) -> Result<N, D::Error> {
     let Whole(number) = Whole::deserialize(from)?;
     N::try_from(number).map_err(|_| D::Error::custom(format!("{number} is too large")))
 }
 
-/// Names in a list, or in one text with commas between them.
-///
-/// # Errors
-/// It is neither.
+/// Deserializes a list of names or a comma-separated string.
 pub fn list<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
     Ok(match OneOrMore::deserialize(from)? {
         OneOrMore::Text(text) => names::list(&text).map(str::to_owned).collect(),
@@ -53,7 +47,7 @@ pub fn list<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error>
 }
 
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "expected a text, or a list of them")]
+#[serde(untagged, expecting = "expected a string or a list of strings")]
 enum OneOrMore {
     Text(String),
     List(Vec<String>),

@@ -1,8 +1,9 @@
-//! The verdict: four questions about a run, each of which must be answered well for it to pass.
+//! The verdict has four parts, and a run must pass all of them:
 //!
-//! Safety: did the store keep its promise? Liveness: did it serve, and again after the faults?
-//! Harness: did faultbench itself work? Coverage: did what was planned happen at all? It fails
-//! closed: a kind of fault that was not seen does not count as survived.
+//! - Safety: did the store keep its guarantees?
+//! - Liveness: did the store serve at the start, and again after the faults?
+//! - Harness: did faultbench itself work?
+//! - Coverage: did enough of the plan happen? An unobserved kind of fault fails this part.
 
 pub mod clients;
 pub mod coverage;
@@ -16,7 +17,7 @@ use serde::Serialize;
 use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
 
-/// How the process ends.
+/// The process exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
     Valid = 0,
@@ -31,27 +32,34 @@ pub enum Exit {
 impl Exit {
     /// Every code with its meaning, for help and documentation.
     pub const TABLE: [(Exit, &'static str); 7] = [
-        (Exit::Valid, "valid: every part of the verdict is good"),
-        (Exit::Safety, "a safety violation"),
+        (Exit::Valid, "valid: all checks passed"),
+        (Exit::Safety, "violation: the store broke a guarantee"),
         (Exit::Unknown, "unknown: the checker could not decide"),
         (Exit::Liveness, "the store did not serve or did not recover"),
-        (Exit::Coverage, "too little happened to conclude anything"),
-        (Exit::Usage, "wrong usage or unreadable input"),
+        (Exit::Coverage, "too little happened to draw a conclusion"),
+        (Exit::Usage, "usage error or unreadable input"),
         (Exit::Harness, "the harness itself failed"),
     ];
+
+    /// Formats [`Exit::TABLE`] for `--help`, without a trailing newline.
+    pub fn help() -> String {
+        let rows = Exit::TABLE.map(|(exit, meaning)| format!("  {:<3}  {meaning}", exit.code()));
+        format!("Exit codes:\n{}", rows.join("\n"))
+    }
 
     pub fn code(self) -> u8 {
         self as u8
     }
 
-    /// The exit with this code; `None` if no process of faultbench ends so.
+    /// Returns `None` for a code that faultbench does not use.
     pub fn from_code(code: u8) -> Option<Exit> {
         let mut named = Exit::TABLE.iter().map(|(exit, _)| *exit);
         named.find(|exit| exit.code() == code)
     }
 
-    /// The worse of two: a violation is proven whatever else went wrong; a broken harness explains
-    /// the rest; a dead store explains thin coverage, and that an undecided check.
+    /// The more severe of two exits. A violation stands whatever else went wrong. Otherwise causes
+    /// outrank effects: a broken harness can cause an unavailable store, which can cause low
+    /// coverage, which can cause an undecided check.
     pub fn worse(self, other: Exit) -> Exit {
         if self.rank() <= other.rank() {
             self
@@ -60,7 +68,7 @@ impl Exit {
         }
     }
 
-    /// Its place among all, the worst first.
+    /// Severity rank; 0 is the worst.
     pub fn rank(self) -> Option<usize> {
         const WORST_FIRST: [Exit; 7] = [
             Exit::Safety,
@@ -75,7 +83,7 @@ impl Exit {
     }
 }
 
-/// One part of a verdict: good if nothing is held against it.
+/// One part of a verdict. It passes if it has no problems.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Part {
     pub problems: Vec<String>,
@@ -87,7 +95,6 @@ impl Part {
     }
 }
 
-/// The four parts together.
 #[derive(Debug, Clone, Serialize)]
 pub struct Verdict {
     pub safety: Validity,
@@ -97,23 +104,22 @@ pub struct Verdict {
     pub exit_code: u8,
 }
 
-/// What is known when a run, or the reading of a history, is over.
+/// The inputs to a verdict.
 #[derive(Debug, Default)]
 pub struct Findings<'a> {
     /// `None` if there was nothing to check.
     pub report: Option<&'a Report>,
     pub ok_ops: u64,
-    /// `None` for a history recorded elsewhere: then only safety and coverage by operations are
-    /// judged.
+    /// `None` for an imported history, which is checked only for safety and operation coverage.
     pub facts: Option<&'a RunFacts>,
     pub statistics: Option<&'a Statistics>,
-    /// The run's; `None` for a history recorded elsewhere.
+    /// `None` for an imported history.
     pub setting: Option<&'a Setting>,
     pub crashes: &'a [String],
     pub harness: &'a [String],
 }
 
-/// Judges.
+/// Computes the verdict.
 pub fn judge(findings: &Findings<'_>) -> Verdict {
     let safety = findings
         .report
@@ -149,11 +155,11 @@ pub fn judge(findings: &Findings<'_>) -> Verdict {
 
 impl Verdict {
     pub fn exit(&self) -> Exit {
-        Exit::from_code(self.exit_code).expect("a verdict's code is that of an exit")
+        Exit::from_code(self.exit_code).expect("a verdict has a known exit code")
     }
 }
 
-/// Of several models that were judged to compare stores, only those count that this one promises.
+/// `compare` checks extra models, but only the models that the store promises affect safety.
 fn safety(report: &Report, setting: Option<&Setting>) -> Validity {
     let promised = setting.and_then(|setting| setting.promised.as_ref());
     let Some(promised) = promised.filter(|_| !report.claims.is_empty()) else {
@@ -188,8 +194,8 @@ fn liveness(findings: &Findings<'_>) -> Vec<String> {
     problems.chain(unsettled).collect()
 }
 
-/// What was not served in the end, and whether that is to be held against the clients: they may end
-/// with their node, but nothing happened to it.
+/// Failed recovery probes and final reads, each with whether the client is to blame. A client is to
+/// blame if it exited although there were no faults or crashes.
 fn unserved<'a>(findings: &Findings<'a>) -> impl Iterator<Item = (bool, String)> + use<'a> {
     let facts = findings.facts.into_iter();
     let silent = facts.clone().flat_map(|facts| &facts.recovery);
@@ -243,7 +249,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// A fault that was observed in these nanoseconds.
+    /// A fault observed from `begin` to `end`, in nanoseconds.
     pub fn fault_between(begin: i64, end: i64) -> FaultRecord {
         FaultRecord {
             begin_ns: Some(begin),
@@ -282,7 +288,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn only_four_good_parts_pass() {
+    fn all_four_parts_must_pass() {
         let good = good_facts();
         assert_eq!(exit_of(Validity::Valid, 1, &good, &[]), Exit::Valid);
         assert_eq!(exit_of(Validity::Invalid, 1, &good, &[]), Exit::Safety);
@@ -293,7 +299,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_was_only_judged_to_compare_stores_breaks_no_promise() {
+    fn only_promised_models_affect_safety() {
         let mut report = report(Validity::Invalid);
         report.claims = vec![
             Claim::new(Model::Linearizable, Validity::Invalid),
@@ -340,7 +346,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_client_that_ends_although_nothing_happened_is_no_fault_of_the_store() {
+    fn client_exit_without_faults_is_a_harness_failure() {
         let mut facts = good_facts();
         facts.recovery.push(silent());
         facts.faults.clear();
@@ -366,7 +372,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn of_a_mix_one_fault_that_was_observed_is_enough() {
+    fn one_observed_fault_covers_a_random_mix() {
         let report = report(Validity::Valid);
         let covered = |faults: Vec<FaultRecord>| {
             let facts = RunFacts {

@@ -16,11 +16,12 @@ use crate::report::compare::{page, table};
 use crate::report::progress;
 use crate::verdict::Exit;
 
-/// Put several stores under the same clients and faults, and show what each keeps and what it costs
+/// Run several stores under the same workload and faults, and compare consistency and cost
 ///
-/// Each is judged by every consistency model there is an answer about, whatever it promises. The
-/// table has the strongest that it kept, how stale its reads were, and how much was served how
-/// fast: without faults, under faults, and by nodes that a partition keeps from hearing a majority.
+/// Each store is checked against the consistency models available for the workload, regardless of
+/// what it promises. The table shows the strongest model that held, the staleness of reads,
+/// availability and latency. Availability and latency are shown without faults, under faults, and
+/// for nodes partitioned from the majority.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -29,21 +30,21 @@ Examples:
   faultbench compare raft ./mystore.toml --network wan --json
   faultbench compare raft causal --nemesis partition --html compared.html
 
-Exit codes: 0 all could be compared, 4 it was stopped before, 254 wrong usage, 255 the harness
-failed. What a store does not keep is no failure here.")]
+Exit codes: 0 all stores were compared, 4 interrupted, 254 usage error, 255 the harness failed.
+A consistency violation does not affect the exit code.")]
 pub struct CompareArgs {
-    /// The stores: names of `faultbench list targets`, or paths of target files
+    /// The stores to compare: names from `faultbench list targets`, or paths of target files
     #[arg(required = true, value_name = "NAME|FILE", conflicts_with = "target")]
     targets: Vec<String>,
 
     #[command(flatten)]
     options: PlanOptions,
 
-    /// What everything random is drawn from [default: a new one]
+    /// Seed for all random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
 
-    /// Write a page with a picture to this file
+    /// Write an HTML page with a chart to this file
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 
@@ -85,7 +86,6 @@ pub fn main(args: &CompareArgs) -> Ended {
     Ok(exit)
 }
 
-/// What all stores are put through.
 fn title(plan: &Plan, seed: u64) -> String {
     let setting = &plan.setting;
     let faults: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();

@@ -1,4 +1,4 @@
-//! `faultbench completions`: a script for the shell.
+//! `faultbench completions`: prints a shell completion script.
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;

@@ -16,10 +16,10 @@ use super::input::open;
 use super::{Ended, Failure};
 use crate::verdict::Exit;
 
-/// Write a history in another format
+/// Convert a history to another format
 ///
-/// Operations are read and written one at a time, so that histories of any length take little
-/// memory. Nothing is lost in silence: what a format has no words for is an error.
+/// Operations are streamed, so memory use stays low for histories of any length. Conversion fails
+/// if the output format cannot represent an operation.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -28,34 +28,32 @@ Examples:
   faultbench convert cobra-logs/ --to plume > history.txt
   zcat history.edn.gz | faultbench convert - --to json-lines | jq -c 'select(.f == \"cas\")'")]
 pub struct ConvertArgs {
-    /// A history file, a run directory, a directory of cobra's logs, or - for standard input
+    /// A history file, a run directory, a directory of Cobra logs, or - for standard input
     input: PathBuf,
 
-    /// Where to write; .gz at the end packs it, - is standard output
+    /// The output file, or - for standard output; a name ending in .gz is compressed
     #[arg(default_value = "-")]
     output: PathBuf,
 
-    /// The format to write; found out from the ending of OUTPUT if not given
+    /// Output format [default: inferred from the extension of OUTPUT]
     #[arg(long, value_parser = PossibleValuesParser::new(written().map(|format| format.name)))]
     to: Option<String>,
 
-    /// The format to read; found out from the first bytes if not given
+    /// Input format [default: detected from the content]
     #[arg(long, value_parser = PossibleValuesParser::new(FORMATS.iter().map(|f| f.name)))]
     format: Option<String>,
 
-    /// Leave out lines that cannot be read, and say how many
+    /// Skip lines that cannot be parsed, and report their number
     #[arg(long)]
     skip_bad_lines: bool,
 
-    /// Leave out a last line that was cut off, as in the log of a run that was killed
+    /// Ignore a truncated last line, as left by a run that was killed
     #[arg(long)]
     drop_torn_line: bool,
 }
 
-/// Bytes gathered before they are handed on.
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// The formats that can be written.
 fn written() -> impl Iterator<Item = &'static Format> {
     FORMATS
         .into_iter()
@@ -76,18 +74,19 @@ pub fn main(args: &ConvertArgs) -> Ended {
     if args.output == Path::new("-") {
         let mut out = BufWriter::with_capacity(BUFFER_BYTES, io::stdout().lock());
         match copy(&mut reader, format, &mut out) {
-            // A reader that went away (`| head`) has what it wanted.
+            // A closed pipe (`| head`) is not an error.
             Err(Stopped::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => {}
             copied => copied.map_err(|stopped| stopped.at(&args.output))?,
         }
     } else {
         args.copy_to_file(&mut reader, format)?;
     }
-    tell_what_is_missing(&reader);
+    warn_about_skipped_lines(&reader);
     if format.sessions_only && !reader.format().sessions_only {
         let name = format.name;
         errln!(
-            "faultbench: {name} has no times: real time is lost, and with it what it would break"
+            "faultbench: {name} has no timestamps, so real-time violations cannot be detected in \
+             the output"
         );
     }
     Ok(Exit::Valid)
@@ -112,8 +111,8 @@ impl ConvertArgs {
         })
     }
 
-    /// Writes beside the file and puts it in place at the end: no half of a history is ever taken
-    /// for a whole one, and a file may be converted onto itself.
+    /// Writes to a temporary file and renames it. A partial history is thus never mistaken for a
+    /// complete one, and a file can be converted in place.
     fn copy_to_file(&self, reader: &mut OpReader, format: &'static Format) -> Result<(), Failure> {
         let mut partial = self.output.clone().into_os_string();
         partial.push(".partial");
@@ -134,7 +133,7 @@ impl ConvertArgs {
                 .map_err(Stopped::Write)
         };
         write().map_err(|stopped| {
-            // What is left of it helps nobody; the first error is the one to tell.
+            // Clean up if possible, but report the original error.
             let _ = fs::remove_file(&partial);
             stopped.at(&self.output)
         })
@@ -143,7 +142,7 @@ impl ConvertArgs {
 
 /// Why a conversion ended early.
 enum Stopped {
-    /// The history, or what the format cannot say of it.
+    /// The input is invalid, or the output format cannot represent it.
     History(String),
     Write(io::Error),
 }
@@ -154,7 +153,7 @@ impl Stopped {
             Stopped::History(message) => Failure::usage(message),
             Stopped::Write(error) => {
                 let output = output.display();
-                Failure::usage(format!("{output}: cannot write it: {error}"))
+                Failure::usage(format!("{output}: cannot write: {error}"))
             }
         }
     }
@@ -169,16 +168,16 @@ fn copy(
     let mut writer = format.writer().expect("only written formats are offered");
     let mut op = Op::default();
     let mut text = Vec::new();
-    let is_told = reader.format().sessions_only && !format.sessions_only;
-    if is_told {
-        // What is written after it has a place in a file, which must not be taken for a time.
+    let needs_marker = reader.format().sessions_only && !format.sessions_only;
+    if needs_marker {
+        // Mark the output, so that readers do not treat file order as real-time order.
         writer
             .write(&sessions_only(), &mut text)
             .map_err(|error| history(&error))?;
         out.write_all(&text).map_err(Stopped::Write)?;
     }
     while reader.next_into(&mut op).map_err(|error| history(&error))? {
-        op.index += u64::from(is_told);
+        op.index += u64::from(needs_marker);
         text.clear();
         writer
             .write(&op, &mut text)
@@ -188,18 +187,18 @@ fn copy(
     out.flush().map_err(Stopped::Write)
 }
 
-/// What the reading options left out, told as it would be by `check`.
-fn tell_what_is_missing(reader: &OpReader) {
+/// Warns about skipped or truncated lines, as `check` does.
+fn warn_about_skipped_lines(reader: &OpReader) {
     if let Some(torn) = reader.torn_line() {
-        errln!("faultbench: the last line was left out: {torn}");
+        errln!("faultbench: skipped the last line: {torn}");
     }
     if reader.is_end_doubtful() {
-        errln!("faultbench: the last line has no line end, so its value may be cut");
+        errln!("faultbench: the last line does not end with a newline and may be truncated");
     }
     let skipped = reader.skipped();
     if skipped.count > 0 {
         let count = skipped.count;
-        errln!("faultbench: {count} lines could not be read and were left out");
+        errln!("faultbench: skipped {count} lines that could not be parsed");
         for error in &skipped.first {
             errln!("  {error}");
         }

@@ -1,13 +1,13 @@
-//! `faultbench doctor`: what this machine can do, and the way round what it cannot.
+//! `faultbench doctor`: reports which features this machine supports.
 
 use clap::Args;
 
 use super::Ended;
 use crate::verdict::Exit;
 
-/// Tell what this machine can do for a run, what it cannot, and the way round
+/// Check which features this machine supports, and suggest workarounds for missing ones
 ///
-/// Nothing on the machine is changed. Exits with 0 if runs are possible, else with 255.
+/// Changes nothing on the machine. Exits with 0 if runs are possible, and with 255 otherwise.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -18,7 +18,7 @@ pub struct DoctorArgs {
     #[arg(long)]
     json: bool,
 
-    /// Where runs are to be kept
+    /// Directory where runs will be saved
     #[cfg(target_os = "linux")]
     #[arg(
         long,
@@ -58,7 +58,7 @@ pub fn main(args: &DoctorArgs) -> Ended {
     super::print(if args.json {
         b"{\"can_run\":false}\n"
     } else {
-        b"Runs need Linux. Here faultbench checks recorded histories.\n"
+        b"Runs need Linux. On this system, faultbench can check recorded histories.\n"
     });
     Ok(Exit::Harness)
 }

@@ -1,9 +1,8 @@
-//! `faultbench check --as elle-cli`: the options, the output and the exit codes of elle-cli, so
-//! that scripts which call that tool can call this one.
+//! `faultbench check --as elle-cli`: a drop-in replacement for elle-cli in scripts.
 //!
-//! A line `FILE \t true` for each history, or `false` or `unknown`; 1 if one is false or the
-//! options are wrong, 255 if one cannot be read, else 0. Options about how Elle searches and plots
-//! are taken and have no meaning here.
+//! Prints `FILE \t true` (or `false` or `unknown`) for each history. Exits with 1 if a history is
+//! invalid or the options are wrong, 255 if a history cannot be read, and 0 otherwise. Elle's
+//! search and plot options are accepted and ignored.
 //!
 //! Source: `src/elle_cli/cli.clj` (github.com/ligurio/elle-cli).
 
@@ -24,7 +23,7 @@ use super::input::open;
 use crate::analysis::{AnalysisError, Examples, Limits, Request, analyse};
 use crate::verdict::Exit;
 
-/// The models of elle-cli, and ours.
+/// Maps elle-cli's model names to ours.
 const MODELS: [(&str, &str); 11] = [
     ("rw-register", "rw-register"),
     ("list-append", "list-append"),
@@ -46,64 +45,64 @@ struct ElleCli {
     /// History files, in EDN or JSON
     files: Vec<PathBuf>,
 
-    /// What the operations mean
+    /// The data model of the operations
     #[arg(short, long, value_parser = PossibleValuesParser::new(MODELS.map(|(name, _)| name)))]
     model: Option<String>,
 
-    /// The format of the files; found out from their content
+    /// File format; always detected from the content
     #[arg(short, long, value_parser = ["edn", "json"])]
     format: Option<String>,
 
-    /// What is printed
+    /// Output format
     #[arg(short = 'v', long, value_enum, default_value = "text")]
     output: Output,
 
-    /// As --output json
+    /// Same as --output json
     #[arg(long)]
     verbose: bool,
 
-    /// The consistency models that transactions are expected to keep
+    /// The consistency models to check transactions against
     #[arg(short, long, value_delimiter = ',', default_value = "strict-serializable",
           value_parser = consistency)]
     consistency_models: Vec<Consistency>,
 
-    /// Whether accounts of a bank may be overdrawn
+    /// Allow bank accounts to be overdrawn
     #[arg(short = 'n', long)]
     allow_negative_balances: bool,
 
-    /// The money in a bank
+    /// The total balance of all bank accounts
     #[arg(short = 'o', long)]
     total_amount: Option<i64>,
 
-    /// No meaning here: every anomaly is looked for
+    /// Ignored: all anomalies are checked
     #[arg(short, long)]
     anomalies: Option<String>,
 
-    /// No meaning here
+    /// Ignored
     #[arg(short = 's', long)]
     cycle_search_timeout: Option<String>,
 
-    /// No meaning here
+    /// Ignored
     #[arg(short, long)]
     directory: Option<String>,
 
-    /// No meaning here
+    /// Ignored
     #[arg(short, long)]
     plot_format: Option<String>,
 
-    /// No meaning here
+    /// Ignored
     #[arg(short = 't', long)]
     plot_timeout: Option<String>,
 
-    /// No meaning here
+    /// Ignored
     #[arg(short = 'b', long)]
     max_plot_bytes: Option<String>,
 
-    /// No meaning here: groups are found out
+    /// Ignored: groups are detected automatically
     #[arg(short, long)]
     group_size: Option<String>,
 
-    /// No meaning here
+    /// Ignored
     #[arg(long)]
     max_transfer: Option<String>,
 }
@@ -119,7 +118,7 @@ fn consistency(name: &str) -> Result<Consistency, String> {
     Consistency::from_name(name).ok_or_else(|| format!("there is no consistency model {name}"))
 }
 
-/// The arguments for elle-cli, if these are such: `faultbench check --as elle-cli …`.
+/// Extracts the elle-cli arguments if the command is `faultbench check --as elle-cli …`.
 pub fn asked(args: &[OsString]) -> Option<Vec<OsString>> {
     let [program, check, rest @ ..] = args else {
         return None;
@@ -175,7 +174,7 @@ pub fn main(args: Vec<OsString>) -> Exit {
 }
 
 impl ElleCli {
-    /// What is asked for; `None` without a model.
+    /// Returns `None` if no model was given.
     fn request(&self) -> Option<Request> {
         let asked = self.model.as_deref()?;
         let (_, ours) = MODELS.iter().find(|(name, _)| *name == asked)?;

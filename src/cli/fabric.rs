@@ -1,22 +1,22 @@
-//! The choice of what carries packets between nodes, and with it of what keeps a run together.
+//! Chooses the fabric that carries packets between nodes, and the matching kind of sandbox.
 
 use clap::ValueEnum;
 
 #[cfg(target_os = "linux")]
 pub use linux::{cannot, enter_sandbox};
 
-/// As `--fabric` takes it.
+/// A value of `--fabric`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Wanted {
-    /// A switch between network namespaces, for every kind of fault
+    /// A user-space switch between network namespaces; supports all faults
     User,
-    /// The kernel's own network between them, for its latency and throughput
+    /// Kernel networking between namespaces; lower latency and higher throughput
     Kernel,
-    /// Proxies between loopback addresses, for hosts that refuse namespaces
+    /// Proxies between loopback addresses, for hosts that do not allow namespaces
     Loopback,
 }
 
-/// What is planned here is run elsewhere.
+/// Excludes no faults, because a plan generated on this system will run on another.
 #[cfg(not(target_os = "linux"))]
 pub fn cannot(_: Option<Wanted>) -> Vec<&'static str> {
     Vec::new()
@@ -32,11 +32,8 @@ mod linux {
     use crate::host::fabric::{Backend, Choice};
     use crate::host::sandbox::{self, KeptBy};
 
-    /// Enters the sandbox: before anything starts a thread, for only a single-threaded process can.
-    /// Returns what is to carry the packets; it is up to the host if `None`.
-    ///
-    /// # Errors
-    /// The host could not be asked, or refuses.
+    /// Enters the sandbox and returns the fabric, or `None` for the host's default. Must be called
+    /// while the process is still single-threaded.
     pub fn enter_sandbox(wanted: Option<Wanted>) -> Result<Option<Choice>, Failure> {
         let (kept_by, fabric) = choose(wanted)?;
         let options = sandbox::Options {
@@ -47,10 +44,6 @@ mod linux {
         Ok(fabric)
     }
 
-    /// What a run is to be carried out with; the fabric is up to the host if `None`.
-    ///
-    /// # Errors
-    /// The host could not be asked.
     fn choose(wanted: Option<Wanted>) -> Result<(KeptBy, Option<Choice>), Failure> {
         let loopback = |choice| Ok((KeptBy::Mark, Some(choice)));
         match wanted {
@@ -60,13 +53,13 @@ mod linux {
                 Ok((KeptBy::Namespaces, Some(kernel)))
             }
             Some(Wanted::Loopback) => loopback(Choice::wanted(Backend::Loopback)),
-            // A sandbox that was entered half cannot be left again, so it is tried beforehand.
+            // A failed attempt to enter the sandbox cannot be undone, so probe first.
             None => match abilities::missing_for_namespaces().map_err(Failure::harness)? {
                 None => Ok((KeptBy::Namespaces, None)),
                 Some(why) => {
                     errln!(
-                        "nodes have loopback addresses and fewer kinds of faults (--fabric \
-                         loopback), since this host refuses namespaces: {why}"
+                        "using --fabric loopback, which supports fewer faults, because this host \
+                         refuses namespaces: {why}"
                     );
                     let backend = Backend::Loopback;
                     loopback(Choice { backend, why })
@@ -75,7 +68,7 @@ mod linux {
         }
     }
 
-    /// Families of faults that runs on this host cannot have, or not on that fabric.
+    /// Returns the fault families that this host or the chosen fabric does not support.
     pub fn cannot(wanted: Option<Wanted>) -> Vec<&'static str> {
         let found = abilities::probe(Path::new("."));
         let has = |name| found.as_ref().is_ok_and(|found| found.has(name));
@@ -131,7 +124,7 @@ mod tests {
                     }
                 }
             }
-            assert!(of_links > 50, "{wanted:?} had {of_links} faults of links");
+            assert!(of_links > 50, "{wanted:?} had {of_links} link faults");
         }
     }
 }

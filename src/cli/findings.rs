@@ -1,4 +1,4 @@
-//! `faultbench findings`: what real databases are seen to do, measured.
+//! `faultbench findings`: reproduces known results for real databases.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,10 +14,10 @@ use crate::gate::seeds::{SeedList, Seeds};
 use crate::report::{findings as text, gate};
 use crate::verdict::Exit;
 
-/// Measure what real databases are seen to do, each with the command that shows it
+/// Reproduce known results for real databases, and print the command for each
 ///
-/// Some lose what they acknowledged, some keep their promise; docs/findings.md has what was seen.
-/// A database must be installed, or given as a program.
+/// Some databases lose acknowledged writes; others keep their guarantees. docs/findings.md lists
+/// the results. Each database must be installed, or its program passed with --versions.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -27,23 +27,23 @@ Examples:
   faultbench findings --only etcd --versions etcd=./etcd-3.4.23,./etcd-3.5.1
   faultbench findings --only 'postgres register' --page docs/findings.md
 
-With several versions of a program, it says which of them changed an answer.
+With --versions, the summary shows which versions changed a result.
 
-Exit codes: 0 all went as expected, which a known violation is; else as of `gate`.")]
+Exit codes: 0 if all results were expected, including known violations; otherwise as for `gate`.")]
 pub struct FindingsArgs {
-    /// Only the one of this name, or those whose name has this in it, such as a target
+    /// Run only the case with this name, or else the cases whose name contains this text
     #[arg(long, value_name = "TEXT")]
     only: Option<String>,
 
-    /// The seeds of each: one, or a range such as 1-20
+    /// Seeds for each case: a number, or a range such as 1-20
     #[arg(long, default_value = "1-3", value_name = "SEEDS")]
     seeds: SeedList,
 
-    /// Run each with several versions of a program
+    /// Run each case with several versions of a program
     #[arg(long, value_name = "PROGRAM=PATH,PATH,…")]
     versions: Option<Versions>,
 
-    /// Write what was measured to this page, and to the data of the same name beside it
+    /// Write the results to this Markdown file, and to a .json file of the same name
     #[arg(long, value_name = "FILE")]
     page: Option<PathBuf>,
 
@@ -81,7 +81,7 @@ impl FindingsArgs {
         }
         if cases.is_empty() {
             return Err(Failure::usage(
-                "there are no such findings; `faultbench findings --list` names them all",
+                "no findings match; see `faultbench findings --list`",
             ));
         }
         for case in &mut cases {
@@ -91,7 +91,7 @@ impl FindingsArgs {
     }
 }
 
-/// Takes in what was measured, and writes the page anew.
+/// Merges the new measurements into the data file and regenerates the page.
 fn write(page: &Path, measured: Vec<Measured>, all: &[Case]) -> Result<(), Failure> {
     let data = page.with_extension("json");
     let cannot = |path: &Path, error| Failure::harness(format!("{}: {error}", path.display()));
@@ -109,7 +109,7 @@ mod tests {
     use crate::cli::matrix;
 
     #[test]
-    fn every_case_is_one_that_run_takes() {
+    fn every_case_has_valid_run_options() {
         for case in findings::all() {
             if let Err(failure) = matrix::check(&case) {
                 panic!("{}: {}", case.name, failure.message);

@@ -13,7 +13,7 @@ use crate::report::reading::Shrinking;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// Keep what a run showed as a small history with its verdict
+/// Save a violation as a minimal history with its verdict
 #[derive(Args)]
 pub struct FixtureArgs {
     #[command(subcommand)]
@@ -25,11 +25,11 @@ enum FixtureCommand {
     Add(AddArgs),
 }
 
-/// Make a regression test of a run that broke its promise
+/// Create a regression test from a run with a safety violation
 ///
-/// Leaves operations out as long as the verdict and its anomalies stay the same, and writes
-/// NAME.jsonl, the history, and NAME.md: what happened, the command that made the run, and the
-/// command that judges the history, with what it prints.
+/// Removes operations for as long as the verdict and its anomalies stay the same. Writes the
+/// remaining history to NAME.jsonl. NAME.md describes the violation and contains the original run
+/// command, the check command and its output.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -37,14 +37,14 @@ Examples:
   faultbench fixture add latest
   faultbench fixture add store/raft-bank/20260101T120000Z-7 --name torn --into tests/histories
 
-Exit codes: 0 written, 254 there is no such run, it broke no promise, or there is a fixture of that
-name.")]
+Exit codes: 0 on success; 254 if the run does not exist, the run has no violation, or the fixture
+already exists.")]
 pub struct AddArgs {
     /// A run's directory, or `latest`
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// What to call it [default: the target with its bug, or its workload]
+    /// Name of the fixture [default: TARGET-BUG, or TARGET-WORKLOAD]
     #[arg(long)]
     name: Option<String>,
 
@@ -89,7 +89,7 @@ fn add(args: &AddArgs) -> Ended {
     write(&history, &made.history)?;
     write(&document, made.document.as_bytes())?;
     if !made.is_least {
-        errln!("after {SHRINK_FOR_MAX:?} more could perhaps be left out");
+        errln!("stopped shrinking after {SHRINK_FOR_MAX:?}; the history may not be minimal");
     }
     let (left, calls) = (made.left, made.calls);
     let text = format!(

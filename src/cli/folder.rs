@@ -1,4 +1,4 @@
-//! Many histories at once: a line each as soon as it is judged, and a table of all.
+//! Checks many histories at once.
 
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -9,7 +9,7 @@ use crate::analysis::{Analysis, AnalysisError, Request, analyse};
 use crate::report::folder::{self, Row};
 use crate::verdict::Exit;
 
-/// Judges them on all cores, one history on each, and prints what became of them.
+/// Checks one history per core. Prints a line as each check finishes, then a summary table.
 pub fn judge_all(histories: &[PathBuf], mut request: Request) -> Exit {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     request.threads_max = 1;

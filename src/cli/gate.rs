@@ -1,4 +1,4 @@
-//! `faultbench gate`: many runs, each with what is expected of it.
+//! `faultbench gate`: runs a test matrix and compares the results with expectations.
 
 mod merge;
 mod on;
@@ -13,10 +13,10 @@ use super::{Ended, Failure};
 use crate::gate::file::{self, Gate};
 use crate::report::gate as text;
 
-/// Carry out a matrix of runs and fail on anything unexpected, in either direction
+/// Run a test matrix and fail on any unexpected result
 ///
-/// The file says which options of `run` to combine, with which seeds, and what is expected: a valid
-/// run, or a known anomaly that must still show. Runs that went as expected are not kept.
+/// The gate file lists combinations of `run` options, their seeds, and the expected result: either
+/// a valid run, or a known anomaly that must still occur. Runs that go as expected are deleted.
 #[derive(Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -36,19 +36,18 @@ A gate file:
   time-limit = \"10s\"
 
   [[case]]
-  workload = [\"bank\", \"register\"]    # a list: each of them in turn
+  workload = [\"bank\", \"register\"]    # a list creates one case per value
   nemesis = \"partition,kill\"
-  seeds = \"1-5\"                      # \"1-\" has no end
-  minimum = { ok = 500, faults = 1 } # of each run, or it does not count
+  seeds = \"1-5\"                      # \"1-\" is open-ended
+  minimum = { ok = 500, faults = 1 } # a run with less is not covered
 
   [[case]]
   workload = \"bank\"
   bug = \"split-transfer\"
   expect = \"wrong-total\"
 
-Exit codes: that of the worst surprise: 1 a violation nobody expected, 2 unknown, 3 did not serve or
-recover, 4 too little happened, an expected anomaly did not show, or the gate was stopped; 254 the
-file cannot be used, 255 the harness failed; 0 if there was no surprise."
+Exits with 0 if all results were expected. Otherwise the worst unexpected result sets the exit code,
+as for `run`. Code 4 can also mean that an expected anomaly did not occur or the gate was stopped."
 )]
 pub struct GateArgs {
     #[command(subcommand)]
@@ -90,7 +89,7 @@ pub fn main(args: &GateArgs) -> Ended {
     }
 }
 
-/// Reads the file, and sees that every case is one `run` would take.
+/// Reads the gate file and validates the `run` options of every case.
 fn read(path: &Path) -> Result<(Gate, String), Failure> {
     let wrong = |problem: String| Failure::usage(format!("{}: {problem}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;

@@ -1,4 +1,4 @@
-//! `faultbench index`: the runs of a store, on one page.
+//! `faultbench index`: lists all saved runs on one page.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -10,7 +10,7 @@ use crate::report::index::{self, Place};
 use crate::store::listing;
 use crate::verdict::Exit;
 
-/// Write a page of all runs of a store, with links to theirs, to be hosted or kept by CI
+/// Write a static HTML index of all saved runs, with links to their report pages
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -20,39 +20,39 @@ pub struct IndexArgs {
     #[command(flatten)]
     store: StoreDir,
 
-    /// The page
+    /// The file to write
     #[arg(long, value_name = "FILE")]
     html: PathBuf,
 }
 
 pub fn main(args: &IndexArgs) -> Ended {
-    let told = |path: &Path, error: &dyn std::fmt::Display| {
+    let failed = |path: &Path, error: &dyn std::fmt::Display| {
         Failure::usage(format!("{}: {error}", path.display()))
     };
     let store = args
         .store
         .canonicalize()
-        .map_err(|error| told(&args.store, &error))?;
-    let runs = listing::runs(&store).map_err(|error| told(&store, &error))?;
+        .map_err(|error| failed(&args.store, &error))?;
+    let runs = listing::runs(&store).map_err(|error| failed(&store, &error))?;
     let folder = match args.html.parent() {
         Some(folder) if folder != Path::new("") => folder,
         _ => Path::new("."),
     };
     let folder = folder
         .canonicalize()
-        .map_err(|error| told(folder, &error))?;
+        .map_err(|error| failed(folder, &error))?;
     let place = Place {
-        store: &way(&folder, &store),
+        store: &relative_url(&folder, &store),
         is_served: false,
     };
     std::fs::write(&args.html, index::page(&runs, &place))
-        .map_err(|error| told(&args.html, &error))?;
+        .map_err(|error| failed(&args.html, &error))?;
     outln!("{} in {}", index::title(&runs), args.html.display());
     Ok(Exit::Valid)
 }
 
-/// The way from one folder to another as an address has it: empty, or with a slash at its end.
-fn way(from: &Path, to: &Path) -> String {
+/// The relative URL from one directory to another. It is empty or ends with a slash.
+fn relative_url(from: &Path, to: &Path) -> String {
     let (from, to): (Vec<Component>, Vec<Component>) =
         (from.components().collect(), to.components().collect());
     let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
@@ -69,9 +69,9 @@ mod tests {
 
     #[test]
     fn links_lead_from_the_page_to_the_store() {
-        let way = |from, to| way(Path::new(from), Path::new(to));
-        assert_eq!(way("/a/store", "/a/store"), "");
-        assert_eq!(way("/a", "/a/store"), "store/");
-        assert_eq!(way("/a/public/x", "/a/store"), "../../store/");
+        let relative_url = |from, to| relative_url(Path::new(from), Path::new(to));
+        assert_eq!(relative_url("/a/store", "/a/store"), "");
+        assert_eq!(relative_url("/a", "/a/store"), "store/");
+        assert_eq!(relative_url("/a/public/x", "/a/store"), "../../store/");
     }
 }

@@ -1,4 +1,4 @@
-//! Where recorded histories are read from.
+//! Finds and opens recorded histories.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
@@ -11,18 +11,17 @@ use crate::analysis::room::Guarded;
 use crate::report::reading::Reading;
 use crate::store::RunDir;
 
-/// What a history is read from.
 type Input = Box<dyn BufRead>;
 
-/// What the directory of a run of Jepsen keeps its history in, best first.
-const JEPSENS: [&str; 4] = ["history.edn", "history.edn.gz", "history.txt", "jepsen.log"];
-/// What else lies there, and is no history that can be read.
+/// History files in a Jepsen run directory, in order of preference.
+const JEPSEN_HISTORIES: [&str; 4] = ["history.edn", "history.edn.gz", "history.txt", "jepsen.log"];
+/// Other files in a Jepsen run directory, which cannot be read as histories.
 const OTHERS: [&str; 3] = ["results.edn", "test.jepsen", "test.fressian"];
-/// How the names of files end that may be histories.
-const ENDINGS: [&str; 9] = [
+/// Extensions of files that may be histories.
+const EXTENSIONS: [&str; 9] = [
     "edn", "json", "jsonl", "txt", "log", "bincode", "plume", "gz", "zst",
 ];
-/// Directories below each other that are looked through.
+/// Maximum directory depth to search.
 const DEPTH_MAX: usize = 8;
 
 /// Opens a history file, the history in the directory of a run, or standard input.
@@ -38,7 +37,7 @@ pub fn open(path: &Path, progress: Option<&Reading>) -> Result<Input, AnalysisEr
     }
     let clients = etcd_clients(path);
     if !clients.is_empty() {
-        return one_after_another(clients.iter().map(|file| open_file(file, progress)));
+        return concatenate(clients.iter().map(|file| open_file(file, progress)));
     }
     let logs = cobra_logs(path);
     if logs.is_empty() {
@@ -48,8 +47,8 @@ pub fn open(path: &Path, progress: Option<&Reading>) -> Result<Input, AnalysisEr
     Ok(cobra::sessions(logs?))
 }
 
-/// The histories that a path stands for: itself, or of a directory that is no run's all that lie
-/// below it, in the order of their names.
+/// Expands a directory into all histories below it, sorted by name. A file or a single run's
+/// directory expands to itself.
 pub fn histories(path: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     if path.is_dir() && !is_run(path) {
@@ -63,14 +62,14 @@ pub fn histories(path: &Path) -> Vec<PathBuf> {
 
 fn gather(dir: &Path, depth: usize, found: &mut Vec<PathBuf>) {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    // Links such as `latest` lead to what is found anyway.
+    // Symlinks such as `latest` would produce duplicates.
     let entries = entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
     let mut entries: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
     entries.sort();
     for entry in entries {
         let ends = entry
             .extension()
-            .is_some_and(|ending| ENDINGS.iter().any(|e| ending == *e));
+            .is_some_and(|ending| EXTENSIONS.iter().any(|e| ending == *e));
         let is_other = OTHERS.iter().any(|other| entry.ends_with(other));
         if entry.is_file() && ends && !is_other || entry.is_dir() && is_run(&entry) {
             found.push(entry);
@@ -80,15 +79,14 @@ fn gather(dir: &Path, depth: usize, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// Whether a directory is that of one run.
 fn is_run(dir: &Path) -> bool {
     history_of_run(dir).is_some() || !etcd_clients(dir).is_empty() || !cobra_logs(dir).is_empty()
 }
 
-/// The best history in the directory of a run, ours or Jepsen's.
+/// The preferred history file in a faultbench or Jepsen run directory.
 fn history_of_run(dir: &Path) -> Option<PathBuf> {
     let ours = RunDir::open(dir).history();
-    let jepsens = JEPSENS.iter().map(|name| dir.join(name));
+    let jepsens = JEPSEN_HISTORIES.iter().map(|name| dir.join(name));
     std::iter::once(ours)
         .chain(jepsens)
         .find(|history| history.exists())
@@ -98,12 +96,13 @@ fn no_history(dir: &Path) -> AnalysisError {
     let other = OTHERS.iter().find(|name| dir.join(name).exists());
     let why = match other {
         Some(other) => format!(
-            "there is no history in it, only {other}: Jepsen writes history.edn when a run ends, \
+            "the directory has no history, only {other}: Jepsen writes history.edn when a run \
+             ends, \
              and again with `lein run analyze`"
         ),
         None => format!(
-            "there is no history in it, neither history.jsonl nor {}",
-            JEPSENS.join(", ")
+            "the directory has no history; expected one of history.jsonl, {}",
+            JEPSEN_HISTORIES.join(", ")
         ),
     };
     AnalysisError::Open {
@@ -112,7 +111,7 @@ fn no_history(dir: &Path) -> AnalysisError {
     }
 }
 
-/// What the clients of a run of etcd's robustness tests left: all requests, then all watches.
+/// The client files of an etcd robustness test: all requests, then all watches.
 fn etcd_clients(dir: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut clients: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
@@ -122,19 +121,18 @@ fn etcd_clients(dir: &Path) -> Vec<PathBuf> {
     files.filter(|file| file.is_file()).collect()
 }
 
-/// The same lines as one input.
-fn one_after_another(
+fn concatenate(
     files: impl Iterator<Item = Result<Input, AnalysisError>>,
 ) -> Result<Input, AnalysisError> {
     let empty: Input = Box::new(io::empty());
     files.into_iter().try_fold(empty, |before, file| {
-        // A file may end without the end of its last line.
+        // A file may lack its final newline.
         let joined: Input = Box::new(before.chain(&b"\n"[..]).chain(file?));
         Ok(joined)
     })
 }
 
-/// The logs of cobra in a directory, in the order of their names: others are text.
+/// Cobra's binary logs in a directory, sorted by name. Text logs are ignored.
 fn cobra_logs(dir: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut logs: Vec<PathBuf> = entries

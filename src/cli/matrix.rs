@@ -1,5 +1,4 @@
-//! What `gate`, `selftest` and `findings` share: a matrix of runs is carried out, told of, and
-//! written down.
+//! Runs and reports a test matrix. Shared by `gate`, `selftest` and `findings`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,32 +22,31 @@ use crate::plan::Plan;
 use crate::report::progress;
 use crate::verdict::Exit;
 
-/// How a matrix is carried out and told of.
+/// Options for running and reporting a matrix.
 #[derive(Args)]
 pub struct MatrixOptions {
-    /// Carry out only a part of the runs: the second of four is 2/4
+    /// Run only one shard of the runs; 2/4 is the second of four shards
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
 
-    /// Leave the verdict to `faultbench gate merge`: the exit code is 0 once all runs were carried
-    /// out
+    /// Exit with 0 once all runs have finished, leaving the verdict to `faultbench gate merge`
     #[arg(long)]
     unjudged: bool,
 
-    /// Go on with one that was stopped
+    /// Continue after an interruption, skipping runs that have already finished
     #[arg(long)]
     pub resume: bool,
 
-    /// Print the runs there would be, and carry none out
+    /// List the cases and seeds without running them
     #[arg(long)]
     list: bool,
 
-    /// Start no run after this time. Time that is left after the last run goes to shrinking the
-    /// plans of new surprises, and to more seeds of cases without an end
+    /// Start no new run after this time. Spare time is spent on shrinking the plans of new
+    /// unexpected violations, and on more seeds for open-ended cases
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     pub time_limit: Option<Duration>,
 
-    /// Keep also the runs that went as expected
+    /// Also keep the runs that went as expected
     #[arg(long)]
     keep: bool,
 
@@ -59,7 +57,7 @@ pub struct MatrixOptions {
     pub output: OutputOptions,
 }
 
-/// What is written for CI systems.
+/// Report files for CI systems.
 #[derive(Args)]
 pub struct Files {
     /// Write JUnit XML to this file
@@ -71,34 +69,28 @@ pub struct Files {
     markdown: Option<PathBuf>,
 }
 
-/// How a matrix speaks.
+/// A command's formatters for progress and summary.
 pub struct Words {
-    /// Of what ended, if it says anything of that.
+    /// Formats a finished run or case. `None` prints nothing.
     pub ended: fn(&conduct::Ended<'_>) -> Option<String>,
     pub summary: fn(&Summary) -> String,
 }
 
-/// Tells of what ended, on standard error.
+/// Prints progress to standard error.
 pub struct Teller<'a> {
     words: &'a Words,
-    /// Runs there will be, if there is an end.
+    /// The number of runs, or `None` if a case is open-ended.
     total: Option<usize>,
     number: usize,
     quiet: bool,
 }
 
-/// Sees that a case is one `run` would take, and returns what is known of its first run.
-///
-/// # Errors
-/// What is wrong with its options.
+/// Validates a case's `run` options and returns the outline of its first plan.
 pub fn check(case: &Case) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.outline(case.seeds.first())
 }
 
-/// The plan `run` would have for the case where mixes of faults `cannot` have some.
-///
-/// # Errors
-/// What is wrong with its options.
+/// Generates a case's plan. Random fault mixes exclude the families in `cannot`.
 pub fn plan(case: &Case, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.plan(seed, cannot)
 }
@@ -130,13 +122,12 @@ fn list(cases: &[Case]) {
 }
 
 impl MatrixOptions {
-    /// Carries the cases out, or as many of them as are asked for. `name` is that of the journal.
+    /// Runs the selected cases. `name` identifies the journal.
     pub fn carry_out(&self, name: &str, cases: &[Case], words: &Words) -> Ended {
         let summary = self.conduct(name, cases, words)?;
         Ok(summary.map_or(Exit::Valid, |summary| self.exit(&summary)))
     }
 
-    /// How it ends with what came of the cases.
     pub fn exit(&self, summary: &Summary) -> Exit {
         match summary.exit() {
             Exit::Harness => Exit::Harness,
@@ -145,7 +136,7 @@ impl MatrixOptions {
         }
     }
 
-    /// Carries the cases out and returns all that came of them; `None` if they were only listed.
+    /// Runs the selected cases and returns their summary, or `None` with `--list`.
     pub fn conduct(
         &self,
         name: &str,
@@ -194,13 +185,13 @@ impl MatrixOptions {
             json: false,
             quiet: self.output.quiet,
         };
-        // The run is as unexpected without.
+        // A failure to shrink does not change the run's result.
         if let Err(failure) = how.find(run) {
             errln!("faultbench: {}", failure.message);
         }
     }
 
-    /// What a worker that carries out a part of the same matrix is told, but for its store.
+    /// The arguments for a worker that runs a shard of this matrix, except `--store`.
     pub fn worker_args(&self) -> Vec<String> {
         let limit = self.time_limit.map(humantime::format_duration);
         let limit = limit.map(|limit| format!("--time-limit={limit}"));
@@ -212,7 +203,7 @@ impl MatrixOptions {
         args.chain(self.output.args()).collect()
     }
 
-    /// Writes down how it ended, and prints it.
+    /// Writes the report files and prints the summary.
     pub fn tell(&self, summary: &Summary, words: &Words) -> Result<(), Failure> {
         self.files.write(summary)?;
         tell(summary, words, self.output.json);
@@ -220,24 +211,21 @@ impl MatrixOptions {
     }
 }
 
-/// Prints how it ended.
+/// Prints the summary.
 pub fn tell(summary: &Summary, words: &Words, json: bool) {
     super::print_either(summary, json, words.summary);
 }
 
-/// What is wrong with the journals of a gate.
+/// Wraps an error from reading or writing a gate's journals.
 pub fn broken(folder: &Folder, error: impl std::fmt::Display) -> Failure {
     Failure::harness(format!(
-        "the journals in {}: {error}",
+        "cannot use the journals in {}: {error}",
         folder.path().display()
     ))
 }
 
 impl Files {
-    /// Writes those that were asked for.
-    ///
-    /// # Errors
-    /// One cannot be written.
+    /// Writes the requested files.
     pub fn write(&self, summary: &Summary) -> Result<(), Failure> {
         let write = |path: &Option<PathBuf>, text: &dyn Fn() -> Result<String, String>| {
             let Some(path) = path else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! `faultbench node`: a node of an embedded store. Runs start it; people seldom do.
+//! `faultbench node`: a node of an embedded store, normally started by a run.
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -10,14 +10,14 @@ use crate::verdict::Exit;
 /// Run one node of an embedded store in the foreground
 #[derive(Args)]
 pub struct NodeArgs {
-    /// Which store
+    /// The store to run
     #[arg(value_parser = PossibleValuesParser::new(STORES.iter().map(|store| store.name)))]
     store: String,
 
-    /// Its configuration as JSON
+    /// The node's configuration, as JSON
     config: String,
 
-    /// Wait to be let into the cluster instead of founding one with the other nodes
+    /// Wait to be added to an existing cluster instead of forming a new one
     #[arg(long)]
     join: bool,
 }
@@ -28,7 +28,7 @@ pub fn main(args: &NodeArgs) -> Ended {
         .ok_or_else(|| Failure::usage(format!("there is no store {:?}", args.store)))?;
     let node = store
         .run(&args.config, args.join)
-        .map_err(|error| Failure::usage(format!("the node's configuration: {error}")))?;
+        .map_err(|error| Failure::usage(format!("invalid node configuration: {error}")))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

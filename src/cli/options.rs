@@ -35,12 +35,12 @@ pub struct PlanOptions {
     #[command(flatten)]
     asked: Asked,
 
-    /// What clients do, and what the store promises them [default: bank, or register to compare]
+    /// The operations that clients perform [default: bank; register for `compare`]
     #[arg(long, short,
           value_parser = PossibleValuesParser::new(WORKLOADS.iter().map(|w| w.name)))]
     workload: Option<String>,
 
-    /// The system under test: a name of `faultbench list targets`, or the path of a target file
+    /// The system under test: a name from `faultbench list targets`, or the path of a target file
     #[arg(long, short, default_value = "raft", value_name = "NAME|FILE",
           value_parser = targets::typed)]
     target: String,
@@ -48,22 +48,22 @@ pub struct PlanOptions {
     #[command(flatten)]
     run: TargetOptions,
 
-    /// The consistency models to judge by, each alone, instead of what the workload claims
+    /// Check against each of these consistency models instead of the workload's default
     #[arg(long, value_delimiter = ',', value_name = "MODEL", value_parser = typed::consistency_name)]
     consistency: Vec<String>,
 
-    /// Faults, comma-separated: partition, kill, pause, each alone or with whom it is to strike,
-    /// such as kill:leader, pause:n1+n3 or partition:n1>n2; `faultbench list` names them all, and
-    /// `all` is another random mix for each seed
-    #[arg(long, value_delimiter = ',', value_name = "FAULT[:WHOM]")]
+    /// Faults to inject, comma-separated, such as partition,kill,pause. A fault can name its nodes:
+    /// kill:leader, pause:n1+n3, partition:n1>n2. `all` picks a random mix for each seed. See
+    /// `faultbench list` for all faults
+    #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<Nemesis>,
 
-    /// Faults at chosen times, such as "partition:halves 5s every 10s; kill on leader at 12s"
+    /// Inject faults at fixed times, such as "partition:halves 5s every 10s; kill on leader at 12s"
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["nemesis", "overlap"])]
     schedule: Option<Script>,
 
-    /// What lies between the nodes, the whole run long: lan, wan, cross-region or flaky-wifi, or
-    /// conditions such as delay=20ms±5ms,loss=1%
+    /// Network conditions between nodes for the whole run: lan, wan, cross-region, flaky-wifi, or a
+    /// list such as delay=20ms±5ms,loss=1%
     #[arg(
         long,
         default_value = "none",
@@ -79,39 +79,36 @@ pub struct PlanOptions {
     #[command(flatten)]
     timing: TimingOptions,
 
-    /// How long the target takes to notice a fault, where it is not for its description to say.
+    /// Overrides the target's failure detection time.
     #[arg(skip)]
     notices: Option<Duration>,
 
-    /// Clients that work at once: a number, or a multiple of the nodes such as 2n
+    /// Number of concurrent clients, such as 10, or 2n for two per node
     #[arg(long, short, default_value = "2n", value_parser = parse_concurrency, value_name = "N")]
     concurrency: Concurrency,
 
-    /// Operations a second, all clients together [default: what suits the workload, mostly 400]
+    /// Operations per second across all clients [default: set by the workload, usually 400]
     #[arg(long, short, value_name = "HZ")]
     rate: Option<u32>,
 }
 
-/// Makes a plan, or as much of it as is needed.
+/// Generates a full plan or only its outline.
 type Draw = fn(Setting, &Timing) -> Result<Plan, PlanError>;
 
-/// What to run: options that a plan is drawn by, or a plan there is.
+/// Either options to generate a plan from, or an existing plan file.
 #[derive(Args, Clone)]
 pub struct PlanSource {
     #[command(flatten)]
     pub options: PlanOptions,
 
-    /// Carry out this plan, such as one that `shrink` found, instead of drawing one; what its
-    /// network does at random goes by --seed
+    /// Run this plan file, such as the output of `shrink`, instead of generating a plan. --seed
+    /// still controls random network behavior
     #[arg(long = "plan", value_name = "FILE")]
     file: Option<PathBuf>,
 }
 
 impl PlanSource {
-    /// As they are typed after `faultbench run`.
-    ///
-    /// # Errors
-    /// What is wrong with them.
+    /// Parses the arguments that follow `faultbench run`.
     pub fn parse<S: AsRef<OsStr>>(args: &[S]) -> Result<PlanSource, Failure> {
         let command = PlanSource::augment_args(clap::Command::new("run").no_binary_name(true));
         let args = args.iter().map(|arg| arg.as_ref().to_owned()).collect();
@@ -125,12 +122,12 @@ impl PlanSource {
         })
     }
 
-    /// The plan for one seed, without the families that a mix `cannot` have.
+    /// The plan for one seed. Random fault mixes exclude the families in `cannot`.
     pub fn plan(&self, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
         self.drawn(seed, cannot, Plan::draw)
     }
 
-    /// What is known of the plan without drawing its operations.
+    /// Like `plan`, but skips generating the operations.
     pub fn outline(&self, seed: u64) -> Result<Plan, Failure> {
         self.drawn(seed, &[], Plan::outline)
     }
@@ -140,25 +137,25 @@ impl PlanSource {
             return self.options.drawn(seed, cannot, draw);
         };
         if let Some(other) = self.options.asked.0.first() {
-            let problem = format!("--plan already fixes all settings: leave out {other}");
+            let problem = format!("--plan already fixes all settings; remove {other}");
             return Err(Failure::usage(problem));
         }
         let mut plan = Plan::load(file).map_err(Failure::usage)?;
         plan.setting.seed = seed;
-        // It would not be drawn again by what was asked for then.
+        // The original options would not reproduce this plan.
         plan.setting.asked.clear();
         Ok(plan)
     }
 }
 
-/// How a target is run, whatever clients do.
+/// Target options that are independent of the workload.
 #[derive(Args, Clone)]
 pub struct TargetOptions {
-    /// Choose one of the target's options; `faultbench list options` names them
+    /// Set a target option; see `faultbench list options`
     #[arg(long = "with", value_parser = parse_pair::<String>, value_name = "OPTION=VALUE")]
     options: Vec<(String, String)>,
 
-    /// What reads of the target promise: short for `--with reads=…`
+    /// The target's read mode; short for `--with reads=KIND`
     #[arg(long, value_name = "KIND")]
     reads: Option<String>,
 
@@ -166,36 +163,36 @@ pub struct TargetOptions {
     #[arg(long = "binary", value_parser = parse_program, value_name = "PROGRAM=PATH")]
     binaries: Vec<(String, PathBuf)>,
 
-    /// The program that nemesis `upgrade` has nodes run instead of this one
+    /// The binary that replaces PROGRAM when the `upgrade` nemesis restarts a node
     #[arg(long = "upgrade-to", value_parser = parse_program, value_name = "PROGRAM=PATH")]
     upgrades: Vec<(String, PathBuf)>,
 
-    /// A bug to plant in an embedded store; `faultbench list` names them
+    /// Plant a bug in an embedded store; see `faultbench list bugs`
     #[arg(long, value_parser = targets::typed_bug)]
     bug: Option<String>,
 
-    /// Nodes of the cluster [default: what the target is run with]
+    /// Number of nodes [default: set by the target]
     #[arg(long, short, value_name = "N")]
     nodes: Option<usize>,
 
-    /// How long a client waits for an answer before it calls the operation indefinite
+    /// How long a client waits for a response before it records the outcome as unknown
     #[arg(long, default_value = "1s", value_name = "TIME",
           value_parser = crate::duration::parse)]
     op_timeout: Duration,
 
-    /// How long the cluster may take to serve, at its start and again once the faults are lifted
-    /// [default: what the target asks for, else 20s]
+    /// How long the cluster may take to start serving, both at startup and after the faults are
+    /// healed [default: set by the target, or 20s]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     recovery_deadline: Option<Duration>,
 }
 
-/// How long most clusters may take to serve.
+/// Applies if neither the user nor the target sets a deadline.
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 /// An entry of `--nemesis`.
 #[derive(Clone)]
 enum Nemesis {
-    /// A mix drawn from the seed.
+    /// A random mix generated from the seed.
     All,
     Asked(Request),
 }
@@ -226,18 +223,18 @@ fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
     digits
         .parse()
         .map(make)
-        .map_err(|_| "expected a number such as 10, or a multiple of the nodes such as 2n".into())
+        .map_err(|_| "expected a number such as 10, or a number per node such as 2n".into())
 }
 
 /// `name=value`.
 fn parse_pair<T: From<String>>(text: &str) -> Result<(String, T), String> {
     match text.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned().into())),
-        None => Err("expected two words joined by `=`".into()),
+        None => Err("expected NAME=VALUE".into()),
     }
 }
 
-/// `program=path`. Nodes start it from directories of their own, so it is the whole path.
+/// Parses `program=path`. The path is made absolute because each node has its own directory.
 fn parse_program(text: &str) -> Result<(String, PathBuf), String> {
     let (program, path) = parse_pair::<PathBuf>(text)?;
     let path = std::path::absolute(path).map_err(|error| error.to_string())?;
@@ -245,8 +242,7 @@ fn parse_program(text: &str) -> Result<(String, PathBuf), String> {
 }
 
 impl TargetOptions {
-    /// The setting of a run of this target by one client, without faults, that has `TIME_MS_MAX` to
-    /// make the calls of its plan.
+    /// The base setting for this target: one client, no faults, a time limit of `TIME_MS_MAX`.
     pub fn setting(&self, target: &str, workload: &str, seed: u64) -> Result<Setting, Failure> {
         let description = targets::describe(target).map_err(Failure::usage)?;
         let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
@@ -281,14 +277,14 @@ impl TargetOptions {
     }
 }
 
-/// The consistency models a workload claims by itself.
+/// A workload's default consistency models.
 fn claimed(workload: &str) -> Vec<String> {
     let claim = workload_named(workload).map(|kind| (kind.build)().claim());
     let models = claim.map(|claim| claim.consistency).unwrap_or_default();
     models.iter().map(ToString::to_string).collect()
 }
 
-/// Of a target file the whole path, since a plan may be run from elsewhere.
+/// Makes a target file's path absolute, so that the plan can be run from any directory.
 fn absolute(target: &str) -> Result<String, Failure> {
     if targets::is_built_in(target) {
         return Ok(target.to_owned());
@@ -302,19 +298,19 @@ impl PlanOptions {
         self.workload.as_deref().unwrap_or("bank")
     }
 
-    /// A mix of many kinds has its faults side by side, or each would seldom come.
+    /// Whether `all` was given. Its faults overlap, because each would be rare if they took turns.
     fn is_swarm(&self) -> bool {
         self.nemesis
             .iter()
             .any(|entry| matches!(entry, Nemesis::All))
     }
 
-    /// No fault was asked for by name.
+    /// Whether `all` is the only nemesis given.
     fn is_mixed(&self) -> bool {
         self.is_swarm() && self.nemesis.len() == 1
     }
 
-    /// Families of faults to leave out of a mix that is carried out on this host, on that fabric.
+    /// Fault families to exclude from a random mix because the host or fabric lacks them.
     pub fn cannot(&self, on: Option<Wanted>) -> Vec<&'static str> {
         match self.is_swarm() {
             true => fabric::cannot(on),
@@ -330,12 +326,13 @@ impl PlanOptions {
         entries.collect()
     }
 
-    /// A run that nothing is promised of could only be valid.
+    /// Rejects a run with no consistency model to check, because it would always pass.
     fn check_promised(&self, setting: &Setting, description: &Description) -> Result<(), Failure> {
         let nothing = description.promised(self.workload()) == Some(&[]);
         match nothing && setting.consistency.is_empty() {
             true => Err(Failure::usage(format!(
-                "target {} promises nothing of workload {}: say what to judge it by, such as \
+                "target {} promises no consistency model for workload {}; choose a model to \
+                 check, such as \
                  `--consistency read-your-writes`",
                 description.name,
                 self.workload()
@@ -344,7 +341,7 @@ impl PlanOptions {
         }
     }
 
-    /// Draws the plan for one seed, without the families that a mix `cannot` have.
+    /// Generates the plan for one seed. Random fault mixes exclude the families in `cannot`.
     pub fn plan(&self, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
         self.drawn(seed, cannot, Plan::draw)
     }
@@ -397,12 +394,11 @@ impl PlanOptions {
     }
 }
 
-/// Times beyond what a plan may hold are refused with the plan.
+/// Saturates on overflow. Plan validation rejects such a value later.
 fn millis(time: Duration) -> u64 {
     time.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
-/// A seed nobody chose.
 pub fn fresh_seed() -> u64 {
     rand::random::<u32>().into()
 }

@@ -8,7 +8,7 @@ use super::options::{PlanOptions, fresh_seed};
 use super::{Ended, Failure};
 use crate::verdict::Exit;
 
-/// Print the plan of a run, operations and faults with their times, as JSON
+/// Print a run's plan as JSON: its operations and faults, with their times
 ///
 /// The same options and seed give the same plan, byte for byte. `faultbench replay FILE` runs it.
 #[derive(Args)]
@@ -20,7 +20,7 @@ pub struct PlanArgs {
     #[command(flatten)]
     options: PlanOptions,
 
-    /// What everything random is drawn from [default: a new one]
+    /// Seed for all random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! `faultbench probe`: shows how a target answers, before it is tested.
+//! `faultbench probe`: a smoke test for a target.
 
 use std::time::Instant;
 
@@ -16,10 +16,10 @@ use crate::report;
 use crate::targets;
 use crate::verdict::Exit;
 
-/// Make one call of each kind, without faults, and show what is answered
+/// Send one operation of each kind, without faults, and show the responses
 ///
-/// For each workload of the target this starts a fresh cluster, has a client make the workload's
-/// calls one after another, and stops. It is the first thing to do with a target file of one's own.
+/// For each workload the target supports, starts a fresh cluster and sends the operations in order
+/// from one client. Run this first when you write your own target file.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -27,14 +27,14 @@ Examples:
   faultbench probe ./mystore.toml --workload register --op-timeout 5s
   faultbench probe etcd --json
 
-Exit codes: 0 all calls were answered as they should be, 3 the store did not serve, 255 the client
-does not work, 1 the answers contradict each other, 4 no call succeeded, 254 wrong usage.")]
+Exit codes: 0 all responses were correct, 1 responses contradict each other, 3 the store did not
+serve, 4 no operation succeeded, 254 usage error, 255 the client does not work.")]
 pub struct ProbeArgs {
-    /// The system under test: a name of `faultbench list targets`, or the path of a target file
+    /// The system under test: a name from `faultbench list targets`, or the path of a target file
     #[arg(value_name = "NAME|FILE")]
     target: String,
 
-    /// Try this workload only [default: all that the target has]
+    /// Probe only this workload [default: all that the target supports]
     #[arg(long, short,
           value_parser = PossibleValuesParser::new(WORKLOADS.iter().map(|w| w.name)))]
     workload: Option<String>,
@@ -63,7 +63,7 @@ pub fn main(args: &ProbeArgs) -> Ended {
         }
         all.push(probed);
         worst = worst.worse(results.verdict.exit());
-        // What does not start for one workload does not for the next.
+        // A cluster that failed to start would also fail for the next workload.
         if results.interrupted || results.times_ms.ready.is_none() {
             break;
         }

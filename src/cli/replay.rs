@@ -10,10 +10,10 @@ use super::{Ended, Failure, sim};
 use crate::plan::Plan;
 use crate::store::RunDir;
 
-/// Run the plan of an earlier run again: the same operations and faults at the same times
+/// Repeat an earlier run with the same operations and faults at the same times
 ///
-/// What happens between processes is not planned and differs from run to run; --times says how
-/// often the outcome comes again.
+/// Process scheduling is not part of the plan, so results can differ between runs. Use --times to
+/// see how often a result reproduces.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -25,7 +25,7 @@ pub struct ReplayArgs {
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// Run it this many times
+    /// Run the plan this many times
     #[arg(long, default_value_t = 1, value_name = "N")]
     times: usize,
 

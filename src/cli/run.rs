@@ -1,4 +1,4 @@
-//! `faultbench run`: the main job.
+//! `faultbench run`: tests a real cluster under faults.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -20,11 +20,11 @@ use crate::report::{progress, text};
 use crate::targets;
 use crate::verdict::Exit;
 
-/// Start a cluster, drive clients and faults against it, and judge what it did
+/// Start a cluster, run a workload while injecting faults, and check the history
 ///
-/// Every node is a real process with its own network namespace. Nothing outlives the run.
+/// Every node is a real process in its own network namespace. No process outlives the run.
 #[derive(Args)]
-#[command(after_help = "\
+#[command(after_help = format!("\
 Examples:
   faultbench run --workload bank --nemesis partition
   faultbench run --workload set --nemesis partition:leader,kill:all --overlap
@@ -32,17 +32,16 @@ Examples:
   faultbench run --workload register --nemesis partition --consistency pram,causal
   faultbench run --workload set --nemesis all --seeds 1..1000 --until-fails --shrink
 
-Exit codes: 0 valid, 1 safety violation, 2 unknown, 3 did not serve or recover, 4 too little
-happened to conclude anything, 254 wrong usage, 255 the harness failed.")]
+{}", Exit::help()))]
 pub struct RunArgs {
     #[command(flatten)]
     source: PlanSource,
 
-    /// What everything random is drawn from [default: a new one]
+    /// Seed for all random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
 
-    /// Run this many times, with the seeds that follow; the exit code is that of the worst
+    /// Run this many times with consecutive seeds; the worst run sets the exit code
     #[arg(long, default_value_t = 1, value_name = "N")]
     runs: u64,
 
@@ -57,27 +56,27 @@ pub struct RunArgs {
     output: OutputOptions,
 }
 
-/// When a series of runs ends, but for its last run.
+/// Conditions that end a series of runs early.
 #[derive(Args, Default)]
 pub struct Series {
-    /// End with the first run that breaks its promise, or does not serve or recover
+    /// Stop at the first run with a safety violation or a liveness failure
     #[arg(long)]
     until_fails: bool,
 
-    /// End with the first run that breaks its promise, and find the smallest plan that does, as
-    /// `faultbench shrink` would, within 3 minutes or the time given
+    /// Stop at the first safety violation and minimize its plan, as `faultbench shrink` does, for
+    /// at most TIME (3m if omitted)
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse,
           num_args = 0..=1, require_equals = true, default_missing_value = "3m")]
     shrink: Option<Duration>,
 }
 
-/// How a run is carried out and told of.
+/// Options for executing and reporting a run.
 #[derive(Args)]
 pub struct OutputOptions {
     #[command(flatten)]
     pub store: StoreDir,
 
-    /// How long the analysis may take; then the answer is unknown
+    /// Time limit for checking the history; if it is exceeded, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
           value_parser = crate::duration::parse)]
     budget: Duration,
@@ -86,12 +85,11 @@ pub struct OutputOptions {
     #[arg(long)]
     keep_data: bool,
 
-    /// Write every packet that nodes and clients sent or received to packets.pcapng in the run's
-    /// directory
+    /// Capture all packets of nodes and clients to packets.pcapng in the run directory
     #[arg(long)]
     pcap: bool,
 
-    /// What carries packets between nodes [default: user, or loopback where the host refuses
+    /// How packets travel between nodes [default: user, or loopback if the host does not allow
     /// namespaces]
     #[arg(long, value_enum, value_name = "KIND")]
     pub fabric: Option<Wanted>,
@@ -100,11 +98,11 @@ pub struct OutputOptions {
     #[arg(long)]
     pub json: bool,
 
-    /// Say nothing while it runs
+    /// Do not print progress
     #[arg(long, short)]
     pub quiet: bool,
 
-    /// Show more of what happens, and all figures: -v, -vv
+    /// Print more log messages and all statistics (-v, -vv)
     #[arg(long, short, action = clap::ArgAction::Count)]
     verbose: u8,
 }
@@ -119,13 +117,13 @@ pub fn main(args: &RunArgs) -> Ended {
         }
     };
     let cannot = args.source.options.cannot(args.output.fabric);
-    // Each is drawn when its turn comes: a thousand would fill the memory.
+    // Generate plans lazily: a thousand at once would exhaust memory.
     let plans = seeds.iter().map(|seed| args.source.plan(*seed, &cannot));
     args.series.carry_out(plans, &args.output, started)
 }
 
 impl OutputOptions {
-    /// What another faultbench is told to carry runs out in the same way, but for the store.
+    /// These options as arguments for a worker process, except `--store`.
     pub fn args(&self) -> Vec<String> {
         let fabric = self.fabric.and_then(|fabric| fabric.to_possible_value());
         let fabric = fabric.map(|value| format!("--fabric={}", value.get_name()));
@@ -163,7 +161,7 @@ impl OutputOptions {
     }
 }
 
-/// A program that is not there is better told before anything starts.
+/// Reports a missing program before anything starts.
 pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
     for plan in plans {
         let target = targets::build(&plan.setting).map_err(Failure::usage)?;
@@ -173,7 +171,7 @@ pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
 }
 
 impl Series {
-    /// Whether a run that ended so is the last.
+    /// Whether the series stops after a run with this result.
     pub fn ends_with(&self, exit: Exit) -> bool {
         match exit {
             Exit::Safety => self.until_fails || self.shrink.is_some(),
@@ -182,18 +180,18 @@ impl Series {
         }
     }
 
-    /// Makes the plan of a run that broke its promise small, if that was asked for.
+    /// With `--shrink`, minimizes the plan of the run in the directory `broken`.
     pub fn shrink(&self, broken: Option<&str>, how: impl FnOnce(Duration) -> How) {
         let Some((within, run)) = self.shrink.zip(broken) else {
             return;
         };
-        // The run broke its promise all the same.
+        // A failure to shrink does not change the verdict.
         if let Err(failure) = how(within).shrink(Path::new(run)) {
             errln!("faultbench: {}", failure.message);
         }
     }
 
-    /// Enters the sandbox and carries the plans out, one after another.
+    /// Enters the sandbox and runs the plans in order.
     pub fn carry_out(
         &self,
         mut plans: impl ExactSizeIterator<Item = Result<Plan, Failure>>,

@@ -11,10 +11,11 @@ use crate::gate::seeds::SeedList;
 use crate::gate::selftest;
 use crate::report::selftest as text;
 
-/// Prove on this machine that faultbench catches what it claims to
+/// Verify that faultbench catches known bugs on this machine
 ///
-/// Runs the embedded stores with each bug they can be told to have, which must be caught, and
-/// without, with each workload they serve, which must pass under partitions, kills and pauses.
+/// Runs the embedded stores with each planted bug; every bug must be caught. Then runs the stores
+/// without bugs, with each workload they support, under partitions, kills and pauses; these runs
+/// must pass.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -24,22 +25,22 @@ Examples:
   faultbench selftest --list
   faultbench selftest --json | jq '.cases[] | select(.missing)'
 
-What becomes of each: caught, or missed; passed, or a false alarm; undecided if too little happened.
-`faultbench list bugs` has the command of each bug.
+A bug is either caught or missed. A correct store either passes or raises a false alarm. A case is
+undecided if too little happened. `faultbench list bugs` shows the command for each bug.
 
-Exit codes: 0 all caught and no false alarm, 1 a false alarm, or a bug that showed another anomaly
-than it should, 4 a bug was missed, too little happened, or it was stopped; else as of `run`.")]
+Exit codes: 0 all bugs caught and no false alarms; 1 a false alarm, or a bug caused an unexpected
+anomaly; 4 a bug was missed, too little happened, or it was interrupted; otherwise as for `run`.")]
 pub struct SelftestArgs {
-    /// Only this store
+    /// Test only this store
     #[arg(long, short, value_name = "NAME",
           value_parser = PossibleValuesParser::new(STORES.iter().map(|store| store.name)))]
     target: Option<String>,
 
-    /// Only this bug, and no right stores
+    /// Test only this bug, and skip the runs without bugs
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
 
-    /// The seeds of each run: one, or a range such as 1-20
+    /// Seeds for each case: a number, or a range such as 1-20
     #[arg(long, default_value = "1", value_name = "SEEDS")]
     seeds: SeedList,
 
@@ -70,7 +71,7 @@ impl SelftestArgs {
             let of = self.target.as_ref().map(|target| format!(" of {target}"));
             let of = of.unwrap_or_default();
             return Err(Failure::usage(format!(
-                "there is no bug {bug:?}{of}; `faultbench list bugs` names them"
+                "there is no bug {bug:?}{of}; see `faultbench list bugs`"
             )));
         }
         for case in &mut cases {
@@ -86,7 +87,7 @@ mod tests {
     use crate::cli::matrix;
 
     #[test]
-    fn every_case_is_one_that_run_takes() {
+    fn every_case_has_valid_run_options() {
         for case in selftest::bugs().into_iter().chain(selftest::right()) {
             if let Err(failure) = matrix::check(&case) {
                 panic!("{}: {}", case.name, failure.message);

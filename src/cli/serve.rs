@@ -1,4 +1,4 @@
-//! `faultbench serve`: the runs of a store, in a browser.
+//! `faultbench serve`: a web interface for saved runs.
 
 use std::net::SocketAddr;
 
@@ -10,20 +10,20 @@ use super::{Ended, Failure};
 use crate::serve::serve;
 use crate::verdict::Exit;
 
-/// Show all runs of a store in a browser: search, compare, and watch those that go on
+/// Browse, search and compare runs in a web browser, including runs in progress
 ///
-/// Only what is in the store is served, to this machine alone unless --listen says otherwise.
+/// Serves only files in the --store directory. By default, only this machine can connect.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   faultbench serve
   faultbench serve --store ci/store --listen 127.0.0.1:9000
-  faultbench serve --listen 0.0.0.0:8080    # for everybody who reaches this machine")]
+  faultbench serve --listen 0.0.0.0:8080    # open to anyone who can reach this machine")]
 pub struct ServeArgs {
     #[command(flatten)]
     store: StoreDir,
 
-    /// Address and port to listen on; port 0 is any that is free
+    /// Address and port to listen on; port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "ADDRESS")]
     listen: SocketAddr,
 }
@@ -32,7 +32,7 @@ pub fn main(args: &ServeArgs) -> Ended {
     if !args.store.is_dir() {
         let store = args.store.display();
         return Err(Failure::usage(format!(
-            "there is no store at {store}: `faultbench run` makes one, --store says where it is"
+            "there is no store at {store}: create one with `faultbench run`, or pass --store"
         )));
     }
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::harness)?;

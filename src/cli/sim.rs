@@ -21,45 +21,44 @@ use crate::simulation::judged::Judged;
 use crate::simulation::{self, pool};
 use crate::verdict::Exit;
 
-/// Failing runs of one series that are kept. The others are the same again whenever they are asked
-/// for.
+/// Maximum number of failing runs to save per series. Others can be reproduced from their seeds.
 const KEPT_MAX: usize = 10;
 
-/// Simulate runs of an embedded store: many a second, and each the same whenever it is run
+/// Run an embedded store in a fast, deterministic simulation
 ///
-/// The nodes, their network, disks and clocks are all inside this process, on simulated time. The
-/// options, the checkers and the page are those of `faultbench run`. Runs that fail are kept.
+/// Nodes, network, disks and clocks all run inside this process, on simulated time. The options,
+/// checkers and report page are the same as for `faultbench run`. Failing runs are saved.
 #[derive(Args)]
-#[command(after_help = "\
+#[command(after_help = format!("\
 Examples:
   faultbench sim --workload set --nemesis partition,kill --seeds 1..1000
   faultbench sim --workload register --nemesis all --bug stale-reads --seeds 1..1000 --shrink
   faultbench sim --workload bank --nemesis power:all --seed 7
 
-Exit codes: as of run.")]
+{}", Exit::help()))]
 pub struct SimArgs {
     #[command(flatten)]
     source: PlanSource,
 
-    /// What everything random is drawn from [default: a new one]
+    /// Seed for all random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
 
-    /// Simulate a run with each of these seeds, such as 1..1000; the exit code is that of the worst
+    /// Run once with each of these seeds, such as 1..1000; the worst run sets the exit code
     #[arg(long, value_name = "SEEDS", conflicts_with = "seed")]
     seeds: Option<SeedList>,
 
     #[command(flatten)]
     until: Series,
 
-    /// Simulate every run twice, and fail if any was another the second time
+    /// Simulate every run twice, and fail if the two simulations differ
     #[arg(long)]
     twice: bool,
 
     #[command(flatten)]
     store: StoreDir,
 
-    /// How long the analysis of a run may take; then the answer is unknown
+    /// Time limit for checking each history; if it is exceeded, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
           value_parser = crate::duration::parse)]
     budget: Duration,
@@ -78,7 +77,7 @@ pub fn main(args: &SimArgs) -> Ended {
         wall: args.budget,
         ..Limits::default()
     };
-    // What is wrong with the options is better told before anything starts.
+    // Report invalid options before anything starts.
     simulation::check(&args.plan(*seeds.first().unwrap_or(&0))?).map_err(Failure::usage)?;
     let mut seen = Seen {
         args,
@@ -88,7 +87,7 @@ pub fn main(args: &SimArgs) -> Ended {
         broken: None,
         ended: Ok(Vec::new()),
     };
-    let simulated = |seed| certain(&args.plan(seed)?, limits, args.twice);
+    let simulated = |seed| simulate_checked(&args.plan(seed)?, limits, args.twice);
     pool::in_order(&seeds, simulated, |judged| seen.take(judged));
     seen.bar.finish_and_clear();
     let tally = seen.ended?;
@@ -106,7 +105,7 @@ pub fn main(args: &SimArgs) -> Ended {
 
 /// Simulates a plan again.
 pub fn replay(plan: &Plan, store: &Path, json: bool) -> Ended {
-    let judged = certain(plan, Limits::default(), true)?;
+    let judged = simulate_checked(plan, Limits::default(), true)?;
     let results = judged.keep(store).map_err(Failure::harness)?;
     super::print_either(&results, json, |results| fitted(&text::summary(results)));
     Ok(results.verdict.exit())
@@ -116,16 +115,15 @@ fn fails(exit: Exit) -> bool {
     matches!(exit, Exit::Safety | Exit::Liveness)
 }
 
-/// Simulates and judges a plan. One that fails has to be the same run twice: otherwise nobody could
-/// find out why.
-fn certain(plan: &Plan, limits: Limits, twice: bool) -> Result<Judged, Failure> {
+/// Simulates and checks a plan. A failing run is repeated to confirm that it is reproducible.
+fn simulate_checked(plan: &Plan, limits: Limits, twice: bool) -> Result<Judged, Failure> {
     let judged = Judged::of(plan.clone(), limits).map_err(Failure::usage)?;
     if twice || fails(judged.results.verdict.exit()) {
         let again = simulation::simulate(plan.clone()).map_err(Failure::usage)?;
         if again.trace != judged.trace {
             return Err(Failure::harness(format!(
-                "seed {} was another run when it was simulated again: the store goes by something \
-                 that is not simulated, such as the order of a HashMap or the time of the host",
+                "seed {} gave a different run when simulated again: the store depends on \
+                 something outside the simulation, such as HashMap order or the host's clock",
                 plan.setting.seed
             )));
         }
@@ -139,19 +137,19 @@ impl SimArgs {
     }
 }
 
-/// What was seen of the runs so far.
+/// Results of the series so far.
 struct Seen<'a> {
     args: &'a SimArgs,
     is_one: bool,
     bar: ProgressBar,
     kept: usize,
-    /// The first run that broke its promise.
+    /// The directory of the first run with a safety violation.
     broken: Option<String>,
     ended: Result<Vec<Exit>, Failure>,
 }
 
 impl Seen<'_> {
-    /// Keeps and tells of the next run what is worth it.
+    /// Counts a run, saves and prints it if needed, and decides whether to continue.
     fn take(&mut self, judged: Result<Judged, Failure>) -> ControlFlow<()> {
         self.bar.inc(1);
         match (judged.and_then(|judged| self.tell(judged)), &mut self.ended) {
@@ -202,15 +200,15 @@ mod tests {
     use crate::gate::file::Case;
     use crate::gate::selftest;
 
-    /// By which of these seeds a bug must have shown.
+    /// Every bug must be caught within this many seeds.
     const SEEDS_MAX: u64 = 20;
 
     fn simulated(case: &Case, seed: u64) -> Judged {
         let plan = matrix::plan(case, seed, simulation::CANNOT).unwrap();
-        certain(&plan, Limits::default(), false).unwrap()
+        simulate_checked(&plan, Limits::default(), false).unwrap()
     }
 
-    /// Names what of the case was not as expected.
+    /// Returns the names of the cases for which `is_met` is false.
     fn missed(cases: &[Case], is_met: impl Fn(&Case) -> bool + Sync) -> Vec<String> {
         let numbers: Vec<u64> = (0..cases.len() as u64).collect();
         let mut missed = Vec::new();
@@ -243,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn the_smallest_plan_of_a_simulated_run_breaks_the_promise_again() {
+    fn shrunk_simulation_reproduces_the_violation() {
         let store = tempfile::tempdir().unwrap();
         let smallest = |bug| {
             let case = selftest::bug("raft", bug).unwrap();
@@ -257,20 +255,22 @@ mod tests {
             how.find(Path::new(&run.dir)).unwrap();
             let smallest = Plan::load(&Path::new(&run.dir).join("smallest.json")).unwrap();
             assert!(smallest.ops.len() <= 5, "{smallest:?}");
-            let results = certain(&smallest, Limits::default(), true).unwrap().results;
+            let results = simulate_checked(&smallest, Limits::default(), true)
+                .unwrap()
+                .results;
             assert_eq!(results.verdict.exit(), Exit::Safety, "{}", results.sentence);
             results
         };
-        // Its accounts are opened before the load begins, and the load at the same moment.
+        // Covers setup: the accounts are opened first, and the load starts at the same instant.
         smallest("split-transfer");
         let results = smallest("lost-on-restart");
-        // Nobody asked for the fault by name, and it is told all the same.
+        // The fault is reported even though it was not requested by name.
         let told = results.sentence.contains("1 observed fault (kill)");
         assert!(told, "{}", results.sentence);
     }
 
     #[test]
-    fn right_stores_keep_their_promises_in_a_simulation() {
+    fn correct_stores_pass_in_simulation() {
         let keeps = |case: &Case| simulated(case, 1).results.verdict.exit() == Exit::Valid;
         assert_eq!(missed(&selftest::right(), keeps), [""; 0]);
     }

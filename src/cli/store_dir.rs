@@ -1,4 +1,4 @@
-//! `--store`, which all that look at runs have.
+//! The `--store` option, shared by all commands that read or write runs.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use clap::Args;
 /// The directory of a store.
 #[derive(Args)]
 pub struct StoreDir {
-    /// Where runs are kept
+    /// Directory where runs are saved
     #[arg(
         long = "store",
         default_value = "store",

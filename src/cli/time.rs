@@ -1,10 +1,10 @@
-//! `faultbench time`: the wall clock as a process of a node reads it.
+//! `faultbench time`: reports the wall clock as seen from inside a node.
 
 use super::Ended;
 use crate::host::clock::lead_ns;
 use crate::verdict::Exit;
 
-/// Prints by how many nanoseconds the wall clock is ahead of the monotonic one.
+/// Prints the wall clock minus the monotonic clock, in nanoseconds.
 pub fn main() -> Ended {
     super::print(format!("{}\n", lead_ns()).as_bytes());
     Ok(Exit::Valid)

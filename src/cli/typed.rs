@@ -1,5 +1,4 @@
-//! Arguments as people type them: names with upper case or other hyphens, lists with blanks or a
-//! comma too many.
+//! Normalizes arguments: case and separators in names, and stray spaces or commas in lists.
 
 use std::ffi::OsString;
 
@@ -8,8 +7,7 @@ use faultbench_checkers::consistency::{MODELS, Model, ModelKind};
 
 use crate::names;
 
-/// The same arguments as the options of the command name them. What is no name of an option that
-/// has some is left as it is.
+/// Rewrites option values to their canonical spelling. Unrecognized values are left unchanged.
 pub fn tidied(command: &Command, args: Vec<OsString>) -> Vec<OsString> {
     let mut command = command;
     // The option whose value comes next.
@@ -42,10 +40,7 @@ pub fn tidied(command: &Command, args: Vec<OsString>) -> Vec<OsString> {
     args.into_iter().map(tidy).collect()
 }
 
-/// A consistency model by any of its names.
-///
-/// # Errors
-/// There is none of that name.
+/// Looks up a consistency model by name or alias.
 pub fn consistency(typed: &str) -> Result<Model, String> {
     let names = |row: &'static ModelKind| row.aliases.iter().copied().chain([row.name]);
     let mut models = MODELS.iter();
@@ -56,15 +51,12 @@ pub fn consistency(typed: &str) -> Result<Model, String> {
     })
 }
 
-/// The same model's own name.
-///
-/// # Errors
-/// As of [`consistency`].
+/// Like [`consistency`], but returns the model's canonical name.
 pub fn consistency_name(typed: &str) -> Result<String, String> {
     consistency(typed).map(|model| model.name().to_owned())
 }
 
-/// An option that takes a value.
+/// Finds an option by its long name.
 fn long<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let mut args = command.get_arguments();
     args.find(|arg| arg.get_long() == Some(name))
@@ -92,7 +84,7 @@ mod tests {
     use crate::cli::Cli;
 
     #[test]
-    fn names_and_lists_are_tidied_and_all_else_is_left() {
+    fn only_names_and_lists_are_normalized() {
         let command = Cli::command();
         let tidy = |args: &str| {
             let words = args.split('|').map(OsString::from).collect();

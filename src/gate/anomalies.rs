@@ -1,11 +1,10 @@
-//! The anomalies a run can show, so that a gate does not wait for one that nobody finds.
+//! All anomaly names, so that a gate file cannot expect an anomaly that no checker reports.
 
 use faultbench_checkers::consistency::ANOMALIES;
 
 use crate::names;
 
-/// What invariants and session guarantees are broken by, beside the anomalies of consistency
-/// models.
+/// Violations of invariants and session guarantees, which `ANOMALIES` does not list.
 const OF_INVARIANTS: &[&str] = &[
     // Sets and queues.
     "lost",
@@ -40,16 +39,13 @@ const OF_INVARIANTS: &[&str] = &[
     "intermediate-read",
 ];
 
-/// All of them, by their names in reports.
+/// All anomaly names, as they appear in reports.
 pub fn known() -> impl Iterator<Item = &'static str> {
     let of_models = ANOMALIES.iter().map(|row| row.name);
     OF_INVARIANTS.iter().copied().chain(of_models)
 }
 
-/// The anomaly of a name as typed.
-///
-/// # Errors
-/// There is none, with what could have been meant.
+/// Returns an anomaly's canonical name. The error suggests alternatives.
 pub fn named(typed: &str) -> Result<String, String> {
     let found = names::find(typed, known()).map(str::to_owned);
     found.ok_or_else(|| names::missing("anomaly", typed, known()))

@@ -1,4 +1,4 @@
-//! Surprises that are likely one thing: told once, however often they were met.
+//! Groups unexpected results that probably share a cause, so that each group is reported once.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,11 @@ use serde::Serialize;
 use super::summary::RunOutcome;
 use crate::verdict::Exit;
 
-/// Further seeds that are named of a class.
+/// Maximum number of additional seeds to list per class.
 const SEEDS_SHOWN: usize = 5;
 
-/// What the surprise of a run is likely about: the most telling anomaly, or the problem without
-/// its figures. `None` if there was none.
+/// The grouping key of a run: its first anomaly, or else its problem text without digits. `None` if
+/// the run went as expected.
 pub fn kind(run: &RunOutcome) -> Option<String> {
     let surprise = run.surprise.as_ref()?;
     let anomaly = run.record.anomalies.first();
@@ -20,22 +20,22 @@ pub fn kind(run: &RunOutcome) -> Option<String> {
     Some(anomaly.cloned().unwrap_or_else(without_figures))
 }
 
-/// Runs of a case with the same surprise.
+/// Runs of one case with the same unexpected result.
 #[derive(Debug, Serialize)]
 pub struct Class<'a> {
     kind: String,
-    /// The one with the smallest seed.
+    /// The run with the smallest seed.
     pub first: &'a RunOutcome,
     /// In the order of the runs.
     pub seeds: Vec<u64>,
-    /// When the earliest of them began; empty where its record does not say.
+    /// Start time of the earliest run; empty if it was not recorded.
     pub since: &'a str,
-    /// With which versions of faultbench and the target they were met.
+    /// The versions of faultbench and the target in these runs.
     pub versions: BTreeSet<String>,
 }
 
 impl Class<'_> {
-    /// With which other seeds it was met, since when, and with what; `None` if with no other.
+    /// Describes the other seeds, the first occurrence and the versions. `None` for a single run.
     pub fn others(&self) -> Option<String> {
         let first = self.first.record.seed;
         let mut others: Vec<u64> = self.seeds.clone();
@@ -66,7 +66,7 @@ impl Class<'_> {
     }
 }
 
-/// The surprises of a case's runs, in the order they were first met.
+/// Groups a case's unexpected results, in order of first occurrence.
 pub fn classes(runs: &[RunOutcome]) -> Vec<Class<'_>> {
     let mut classes: Vec<Class> = Vec::new();
     for run in runs {
@@ -104,7 +104,7 @@ mod tests {
     use crate::gate::record::tests::record;
 
     #[test]
-    fn surprises_of_one_kind_are_one_class_with_its_smallest_seed() {
+    fn similar_results_are_grouped_under_the_smallest_seed() {
         let run = |seed, exit: Exit, anomalies: &[&str], problem: &str| {
             let mut record = record(exit, anomalies);
             record.seed = seed;

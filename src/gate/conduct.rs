@@ -1,4 +1,4 @@
-//! Carries a gate's runs out, one after another.
+//! Executes a gate's runs in sequence.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -13,63 +13,61 @@ use super::summary::{CaseOutcome, RunOutcome, Summary};
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// How long it may take to find the smallest plan that shows a new surprise.
+/// Time limit for shrinking the plan of one new violation.
 const SHRINKING_MAX: Duration = Duration::from_secs(180);
 
-/// Runs without an end are kept only so often for the same surprise.
+/// An open-ended case keeps at most this many runs with the same unexpected result.
 const KEPT_OF_A_KIND_MAX: usize = 3;
 
-/// A run that was carried out.
+/// A finished run.
 pub struct Ran {
     pub record: Record,
-    /// The user asked to stop: what was recorded is not what was planned.
+    /// The user stopped the run, so the record is incomplete.
     pub interrupted: bool,
 }
 
-/// Something of a gate that ended.
+/// A progress event.
 pub enum Ended<'a> {
-    /// A run; `again` if its record was taken from a journal.
+    /// A run finished. `again` means that its record came from a journal.
     Run { run: &'a RunOutcome, again: bool },
-    /// All runs of a case.
+    /// All runs of a case finished.
     Case(&'a CaseOutcome),
 }
 
-/// What happens between runs.
+/// One execution of a gate.
 pub struct Conduct<'a> {
-    /// Carries one run out.
+    /// Runs a case with one seed.
     pub run: &'a mut dyn FnMut(&Case, u64) -> Ran,
-    /// Finds the smallest plan that shows what a run showed, within the time given.
+    /// Minimizes a run's plan within the given time.
     pub shrink: &'a mut dyn FnMut(&Path, Duration),
-    /// Is told what ended.
+    /// Receives progress events.
     pub watch: &'a mut dyn FnMut(Ended<'_>),
     pub journal: Journal,
-    /// What is known of runs that ended before.
+    /// Records of the runs that have already finished.
     pub records: Records,
-    /// No run begins after this.
+    /// No run starts after this deadline.
     pub until: Option<Instant>,
     /// Where runs are kept.
     pub store: &'a Path,
-    /// Keep also those that went as expected.
+    /// Also keep the runs that went as expected.
     pub keep: bool,
 }
 
-/// What was met so far.
+/// The unexpected results so far.
 #[derive(Default)]
 struct Met {
-    /// How many runs had each kind of surprise, by case.
+    /// Number of runs per (case, kind of result).
     kinds: HashMap<(String, String), usize>,
-    /// The first runs that broke their promise in a way of their own, not made small yet.
+    /// Directories of runs with a new kind of violation, waiting to be shrunk.
     new: Vec<String>,
 }
 
 impl Conduct<'_> {
-    /// Carries all runs of `cases` out, or those until the time is over or the user stops it.
+    /// Runs `cases` until all are done, time runs out, or the user interrupts.
     ///
-    /// What must be run comes first. If there is a limit and time is left then, the first run of
-    /// each surprise is made small, and cases without an end go on, a seed of each in turn.
-    ///
-    /// # Errors
-    /// The journal cannot be written, or a run cannot be removed.
+    /// Cases with a finite seed list run first. If there is a deadline and time remains, the first
+    /// run with each new violation is then shrunk. Finally, open-ended cases take turns, one seed
+    /// each.
     pub fn carry_out(mut self, cases: &[Case]) -> Result<Summary, String> {
         let mut met = Met::default();
         if self.limited(cases, &mut met)? {
@@ -79,7 +77,7 @@ impl Conduct<'_> {
         Ok(Summary::of(cases, &self.records))
     }
 
-    /// Runs the cases that have an end. Returns whether to go on.
+    /// Runs the cases with a finite seed list. Returns whether to continue.
     fn limited(&mut self, cases: &[Case], met: &mut Met) -> Result<bool, String> {
         for case in cases.iter().filter(|case| case.seeds.count().is_some()) {
             let mut goes_on = true;
@@ -112,8 +110,8 @@ impl Conduct<'_> {
                 let Some(run) = self.run(case, seed, met)? else {
                     return Ok(());
                 };
-                let often = class::kind(&run).map(|kind| met.kinds[&(case.name.clone(), kind)]);
-                if !self.keep && often.is_none_or(|often| often > KEPT_OF_A_KIND_MAX) {
+                let count = class::kind(&run).map(|kind| met.kinds[&(case.name.clone(), kind)]);
+                if !self.keep && count.is_none_or(|count| count > KEPT_OF_A_KIND_MAX) {
                     self.remove(&run)?;
                 }
                 self.shrink_new(met);
@@ -122,8 +120,8 @@ impl Conduct<'_> {
         Ok(())
     }
 
-    /// Carries out the run of one seed, or takes its outcome from the journal. `None` if the gate
-    /// was stopped before.
+    /// Runs one seed, or reuses its outcome from the journal. `None` if time ran out or the user
+    /// stopped the gate.
     fn run(&mut self, case: &Case, seed: u64, met: &mut Met) -> Result<Option<RunOutcome>, String> {
         let earlier = self.records.get(case, seed);
         let earlier = earlier.filter(|record| record.harness.is_empty());
@@ -148,11 +146,11 @@ impl Conduct<'_> {
             }
         };
         if let Some(kind) = class::kind(&run) {
-            let often = met.kinds.entry((case.name.clone(), kind)).or_default();
-            *often += 1;
+            let count = met.kinds.entry((case.name.clone(), kind)).or_default();
+            *count += 1;
             let broke = run.record.exit() == Exit::Safety;
             met.new
-                .extend(run.record.dir.clone().filter(|_| *often == 1 && broke));
+                .extend(run.record.dir.clone().filter(|_| *count == 1 && broke));
         }
         (self.watch)(Ended::Run { run: &run, again });
         Ok(Some(run))
@@ -172,8 +170,8 @@ impl Conduct<'_> {
         }
     }
 
-    /// What went as expected needs no evidence. Runs that lack the anomaly their case should show
-    /// are kept with it.
+    /// Deletes the runs that went as expected. If an expected anomaly occurred too rarely, the runs
+    /// without it are kept as evidence.
     fn remove_expected(&self, case: &CaseOutcome) -> Result<(), String> {
         let missing = case.missing.is_some();
         let is_suspect = |run: &&RunOutcome| missing && run.record.exit() != Exit::Safety;

@@ -1,7 +1,7 @@
-//! Engines that run the parts of a gate on other machines.
+//! Engines: cluster schedulers that run a gate's shards on other machines.
 //!
-//! Placing, queueing and beginning again what a lost machine left is their business. A gate is an
-//! array of tasks to them, each a part of it as `--shard` has it, and all of it is judged here.
+//! The engine handles placement, queueing, and retries after a machine is lost. It sees a gate as
+//! an array of tasks, one per `--shard`. The submitting machine computes the verdict.
 
 pub mod kubernetes;
 pub mod slurm;
@@ -12,65 +12,49 @@ use std::process::{Command, Output, Stdio};
 use super::journal::Folder;
 use super::resources::Resources;
 
-/// A gate for other machines.
+/// A gate to submit to an engine.
 pub struct Job {
     /// The name of the gate.
     pub name: String,
-    /// The gate file, as it was given and as it reads.
+    /// The gate file's path and contents.
     pub file: String,
     pub text: String,
-    /// The program here, and what a worker is told beside the gate file and its part.
+    /// The local faultbench binary, and worker arguments other than the gate file and shard.
     pub program: String,
     pub args: Vec<String>,
-    /// Where runs are kept here.
+    /// The local `--store` directory.
     pub store: String,
     pub folder: Folder,
     pub resources: Resources,
-    /// When it is handed over, in seconds since 1970: two of the same gate are two jobs.
+    /// Submission time in Unix seconds, which distinguishes jobs of the same gate.
     pub began_s: u64,
 }
 
-/// What runs a [`Job`].
+/// A scheduler that runs a [`Job`].
 pub trait Engine {
-    /// Its name, as it is typed.
+    /// The engine's name in `--on`.
     fn name(&self) -> &'static str;
 
-    /// The job as the engine reads it.
-    ///
-    /// # Errors
-    /// What it needs and was not told.
+    /// Renders the job in the engine's format. Fails if a required setting is missing.
     fn describe(&self, job: &Job) -> Result<String, String>;
 
-    /// Hands the job over. Returns its name there.
-    ///
-    /// # Errors
-    /// The engine cannot be reached, or refuses it.
+    /// Submits the job and returns its id.
     fn submit(&self, described: &str) -> Result<String, String>;
 
-    /// Whether nothing of the job runs or waits any more.
-    ///
-    /// # Errors
-    /// The engine does not say.
+    /// Whether the job has no running or queued tasks.
     fn is_over(&self, id: &str) -> Result<bool, String>;
 
-    /// Brings journals of workers that share no directory with this machine.
-    ///
-    /// # Errors
-    /// They cannot be had, or written.
+    /// Downloads the journals of workers that share no directory with this machine.
     fn fetch(&self, id: &str, folder: &Folder) -> Result<(), String>;
 
-    /// What the workers of a part printed, those after a lost one included. Parts are counted
-    /// from 1.
-    ///
-    /// # Errors
-    /// It cannot be had.
+    /// The output of a shard's workers, including retries. Shards are numbered from 1.
     fn log(&self, id: &str, folder: &Folder, part: usize) -> Result<String, String>;
 
-    /// How a user ends the job.
+    /// The command that cancels the job.
     fn cancel(&self, id: &str) -> String;
 }
 
-/// Runs a program of an engine and returns what it prints.
+/// Runs an engine's command-line tool and returns its standard output.
 fn ask(program: &str, args: &[&str], input: &str) -> Result<String, String> {
     let asked = || -> io::Result<Output> {
         let mut child = Command::new(program)
@@ -83,7 +67,7 @@ fn ask(program: &str, args: &[&str], input: &str) -> Result<String, String> {
         let written = stdin.write_all(input.as_bytes());
         drop(stdin);
         let output = child.wait_with_output()?;
-        // One that refuses its input says why.
+        // If the tool failed, its own message is more useful than our write error.
         if output.status.success() {
             written?;
         }
@@ -123,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn slurm_has_a_task_for_each_part() {
+    fn slurm_has_one_task_per_shard() {
         let given = Resources {
             workers: Some(3),
             ..Resources::default()
@@ -147,7 +131,7 @@ exec /opt/faultbench gate 'ci/every night.toml' --resume --unjudged --store=stor
     }
 
     #[test]
-    fn kubernetes_needs_an_image_and_names_it_allows() {
+    fn kubernetes_requires_an_image_and_gets_a_valid_name() {
         let refusal = Kubernetes.describe(&job(Resources::default())).unwrap_err();
         assert!(refusal.contains("--image NAME"), "{refusal}");
         let resources = Resources {

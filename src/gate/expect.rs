@@ -1,4 +1,4 @@
-//! What is expected of a case, and whether its runs were so.
+//! Compares the runs of a case with its expected result.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,19 +6,18 @@ use super::record::Record;
 use crate::typed::whole;
 use crate::verdict::Exit;
 
-/// What a case must show.
+/// The expected result of a case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Expectation {
-    /// Known anomalies, each run showing one at the least and no others; none where every run must
-    /// be valid.
+    /// The expected anomalies; any other anomaly fails the case. If empty, all runs must be valid.
     pub anomalies: Vec<String>,
-    /// Runs of the case that must show an anomaly, where some are known.
+    /// How many runs must show an expected anomaly.
     pub shown_min: u64,
     pub minimum: Minimum,
 }
 
-/// What must have happened in each run for it to count. Counts of things that happened, never
-/// rates: a slow machine must not fail a gate.
+/// Minimum activity for a run to count. These are counts rather than rates, so that a slow machine
+/// does not fail a gate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Minimum {
@@ -28,18 +27,18 @@ pub struct Minimum {
     /// Faults that were observed.
     #[serde(default, deserialize_with = "whole")]
     pub faults: u64,
-    /// Times that another node took over.
+    /// Leader changes.
     #[serde(default, deserialize_with = "whole")]
     pub failovers: u64,
-    /// Calls made while a fault was in place, and served.
+    /// Operations that were invoked during a fault and were served.
     #[serde(default, deserialize_with = "whole", alias = "served_under_faults")]
     pub served_under_faults: u64,
 }
 
-/// Something nobody expected.
+/// An unexpected result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Surprise {
-    /// Ends the gate with this code.
+    /// The exit code that this result gives the gate.
     pub exit_code: u8,
     pub problem: String,
 }
@@ -53,7 +52,7 @@ impl Surprise {
     }
 }
 
-/// What is expected of a case without anomalies.
+/// The `expect` value for a case without anomalies.
 pub const VALID: &str = "valid";
 
 impl Expectation {
@@ -65,7 +64,7 @@ impl Expectation {
         }
     }
 
-    /// What was unexpected of one run by itself.
+    /// Checks a single run against the expectation.
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
         let known = |anomaly: &&String| self.anomalies.contains(anomaly);
         let exit = run.exit();
@@ -75,7 +74,7 @@ impl Expectation {
             }
             Exit::Safety => {
                 if let Some(other) = run.anomalies.iter().find(|anomaly| !known(anomaly)) {
-                    let problem = format!("{other} was found beside {}", self.text());
+                    let problem = format!("found {other}, but expected only {}", self.text());
                     return Some(Surprise::new(exit, problem));
                 }
                 if !run.harness.is_empty() {
@@ -94,25 +93,21 @@ impl Expectation {
         let counts = [
             (run.ok_ops, least.ok, "operations succeeded"),
             (run.faults_observed, least.faults, "faults were observed"),
-            (
-                service.failovers,
-                least.failovers,
-                "times another node took over",
-            ),
+            (service.failovers, least.failovers, "failovers occurred"),
             (
                 service.served_under_faults,
                 least.served_under_faults,
-                "calls were served under faults",
+                "operations were served under faults",
             ),
         ];
         let short = counts.iter().find(|(happened, least, _)| happened < least);
         short.map(|(happened, least, what)| {
-            let problem = format!("{happened} {what}; the gate asks for {least}");
+            let problem = format!("{happened} {what}; the gate requires at least {least}");
             Surprise::new(Exit::Coverage, problem)
         })
     }
 
-    /// What was unexpected of the runs of a case together: a known anomaly that shows too rarely.
+    /// Checks that an expected anomaly occurred in enough of a case's runs.
     pub fn missing(&self, runs: &[&Record]) -> Option<Surprise> {
         if self.anomalies.is_empty() {
             return None;
@@ -120,7 +115,7 @@ impl Expectation {
         let shown = runs.iter().filter(|run| run.exit() == Exit::Safety).count() as u64;
         (shown < self.shown_min).then(|| {
             let problem = format!(
-                "{} was expected of {} runs and shown by {shown} of {}",
+                "expected {} in at least {} of {} runs, but found it in {shown}",
                 self.text(),
                 self.shown_min,
                 runs.len()
@@ -153,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn valid_is_expected_to_be_valid() {
+    fn only_valid_runs_meet_the_default_expectation() {
         let expectation = expecting(&[], 1);
         assert_eq!(expectation.surprise(&record(Exit::Valid, &[])), None);
         for exit in [
@@ -189,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_harness_that_failed_proves_no_known_anomaly() {
+    fn harness_failure_overrides_an_expected_anomaly() {
         let mut broken = record(Exit::Safety, &["lost"]);
         broken.harness.push("disk full".into());
         let surprise = expecting(&["lost"], 1).surprise(&broken);
@@ -197,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn too_little_is_not_survived() {
+    fn runs_below_the_minimum_are_not_covered() {
         let expectation = expecting(&[], 1);
         let mut idle = record(Exit::Valid, &[]);
         idle.ok_ops = 9;
@@ -214,8 +209,10 @@ mod tests {
         let mut expectation = expectation;
         expectation.minimum.failovers = 1;
         let mut unmoved = record(Exit::Valid, &[]);
-        let surprise = expectation.surprise(&unmoved).expect("nobody took over");
-        assert!(surprise.problem.contains("took over"), "{surprise:?}");
+        let surprise = expectation
+            .surprise(&unmoved)
+            .expect("no failover occurred");
+        assert!(surprise.problem.contains("failovers"), "{surprise:?}");
         unmoved.service = Some(Service {
             failovers: 1,
             ..Service::default()

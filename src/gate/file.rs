@@ -1,11 +1,11 @@
-//! The gate file: TOML with the options of `faultbench run`, any of which may be a list of several.
+//! The gate file: `faultbench run` options in TOML. Any option can be a list of alternatives.
 //!
 //! ```toml
-//! [run]                                # of every case, unless it says otherwise
+//! [run]                                # defaults for every case
 //! time-limit = "10s"
 //!
 //! [[case]]
-//! workload = ["bank", "register"]      # a list: each of them in turn
+//! workload = ["bank", "register"]      # a list creates one case per value
 //! nemesis = "partition,kill"
 //! seeds = "1-5"
 //!
@@ -27,33 +27,33 @@ use super::seeds::{RUNS_MAX, SeedList, Seeds};
 use crate::names::same;
 use crate::typed::Whole;
 
-/// Options that name a case which has no name. They come first, in this order.
-const TELLING: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis", "with"];
+/// Options that form a case's default name. They are sorted first, in this order.
+const NAMING_OPTIONS: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis", "with"];
 
 /// One point of the matrix: the same options with several seeds.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Case {
     /// Unique in the gate.
     pub name: String,
-    /// Arguments of `faultbench run`, but for the seed.
+    /// Arguments of `faultbench run`, except the seed.
     pub args: Vec<String>,
     pub seeds: Seeds,
     pub expectation: Expectation,
-    /// Others of its seeds are in other parts of the gate.
+    /// Whether some of the case's seeds belong to other shards.
     #[serde(skip)]
     pub is_part: bool,
-    /// What it shows, and why; empty if nobody says.
+    /// An optional explanation of the expected result.
     pub about: String,
 }
 
 impl Case {
-    /// What an option is set to; `None` where the case leaves it as `run` has it.
+    /// An option's value, or `None` if the case uses the default.
     pub fn option(&self, name: &str) -> Option<&str> {
         let flag = format!("--{name}=");
         self.args.iter().find_map(|arg| arg.strip_prefix(&flag))
     }
 
-    /// Takes other seeds, each of which must show what is expected.
+    /// Replaces the seeds. Every new seed must give the expected result.
     pub fn reseed(&mut self, seeds: &SeedList) {
         self.seeds = Seeds::These(seeds.0.clone());
         self.expectation.shown_min = seeds.0.len() as u64;
@@ -65,19 +65,19 @@ impl Case {
 pub enum GateFileError {
     #[error("not a gate file: {0}")]
     Toml(#[from] toml::de::Error),
-    #[error("it has no [[case]]; a gate needs at least one")]
+    #[error("the file has no [[case]]; a gate needs at least one")]
     Empty,
     #[error("case {case}: {problem}")]
     Case { case: String, problem: String },
-    #[error("it comes to more than {RUNS_MAX} runs; give it fewer seeds or shorter lists")]
+    #[error("the gate has more than {RUNS_MAX} runs; use fewer seeds or shorter lists")]
     TooMany,
 }
 
-/// What a gate file comes to.
+/// A parsed and expanded gate file.
 #[derive(Debug)]
 pub struct Gate {
     pub cases: Vec<Case>,
-    /// What a worker has on an engine that runs a part of the gate.
+    /// Worker resources for `--on`.
     pub on: Resources,
 }
 
@@ -126,10 +126,7 @@ enum Expect {
     AnyOf(Vec<String>),
 }
 
-/// Reads a gate file and expands its matrix.
-///
-/// # Errors
-/// It is no TOML, or no gate; with the line where there is one.
+/// Parses a gate file and expands its matrix.
 pub fn parse(text: &str) -> Result<Gate, GateFileError> {
     let file: GateFile = toml::from_str(text)?;
     if file.case.is_empty() {
@@ -170,7 +167,7 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
     }
 }
 
-/// `seeds` is how many there are, if they have an end.
+/// `seeds` is the number of seeds, or `None` if the case is open-ended.
 fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String> {
     let expected = match &raw.expect {
         Expect::Nothing => &[][..],
@@ -181,7 +178,7 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
     let expected = match valid {
         0 => expected,
         _ if valid == expected.len() => &[],
-        _ => return Err("expect is \"valid\" or anomalies, not both".to_owned()),
+        _ => return Err("`expect` takes \"valid\" or anomalies, not both".to_owned()),
     };
     let anomalies = expected.iter().map(|name| anomalies::named(name));
     let anomalies: Vec<String> = anomalies.collect::<Result<_, _>>()?;
@@ -189,12 +186,12 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
     let shown_min = match (at_least, anomalies.is_empty()) {
         (Some(_), true) => {
             return Err(
-                "`at-least` counts seeds that show an expected anomaly, and `expect` names none"
+                "`at-least` counts seeds that show an expected anomaly, but `expect` names none"
                     .to_owned(),
             );
         }
         (Some(least), false) if least == 0 || seeds.is_some_and(|seeds| least > seeds) => {
-            let most = seeds.map(|seeds| format!(", and {seeds} at the most"));
+            let most = seeds.map(|seeds| format!(", and at most {seeds}"));
             return Err(format!(
                 "at-least is {least}; expected 1 or more{}",
                 most.unwrap_or_default()
@@ -209,10 +206,10 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
     })
 }
 
-/// An option with what it is set to, one after another.
+/// An option and its alternative values.
 type Axis = (String, Vec<Setting>);
 
-/// What an option is set to.
+/// The value of an option.
 #[derive(Debug, Clone)]
 enum Setting {
     /// A switch that is on.
@@ -222,7 +219,7 @@ enum Setting {
     Pairs(Vec<String>),
 }
 
-/// An option set to one thing.
+/// An option with one of its values.
 #[derive(Debug, Clone)]
 struct Choice<'a> {
     option: &'a str,
@@ -232,7 +229,7 @@ struct Choice<'a> {
 impl Choice<'_> {
     fn args(&self) -> Vec<String> {
         let flag = format!("--{}", self.option);
-        // In one word, for a value may begin with a dash.
+        // Use `--flag=value`, because a value may start with a dash.
         let with = |value: &String| format!("{flag}={value}");
         match self.setting {
             Setting::On => vec![flag],
@@ -241,7 +238,7 @@ impl Choice<'_> {
         }
     }
 
-    fn told(&self) -> String {
+    fn label(&self) -> String {
         match self.setting {
             Setting::On => self.option.to_owned(),
             Setting::Value(value) => value.clone(),
@@ -250,9 +247,9 @@ impl Choice<'_> {
     }
 }
 
-/// The options of a case: its own before those of all. What tells most of it comes first.
+/// Merges a case's options over the common ones, with `NAMING_OPTIONS` first.
 fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
-    // A plan leaves nothing to be chosen.
+    // A plan file fixes all settings, so the common options do not apply.
     let mut all = match own.contains_key("plan") {
         true => Table::new(),
         false => common.clone(),
@@ -260,12 +257,14 @@ fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
     all.extend(own.clone());
     let mut axes = Vec::new();
     for (typed, value) in all {
-        // As in a command, or as in Python.
+        // Also accept `--time-limit` and `time_limit`.
         let option = typed.trim_start_matches('-').replace('_', "-");
         let values = match value {
             Value::Boolean(false) => continue,
             Value::Array(list) if list.is_empty() => {
-                return Err(format!("{option} is an empty list; leave it out instead"));
+                return Err(format!(
+                    "{option} is an empty list; add a value or remove it"
+                ));
             }
             Value::Array(list) => list,
             one => vec![one],
@@ -274,8 +273,8 @@ fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
         let values = values.collect::<Result<_, _>>()?;
         axes.push((option, values));
     }
-    let rank = |option: &str| TELLING.iter().position(|telling| *telling == option);
-    axes.sort_by_key(|(option, _)| rank(option).unwrap_or(TELLING.len()));
+    let rank = |option: &str| NAMING_OPTIONS.iter().position(|name| *name == option);
+    axes.sort_by_key(|(option, _)| rank(option).unwrap_or(NAMING_OPTIONS.len()));
     Ok(axes)
 }
 
@@ -302,7 +301,7 @@ fn scalar(option: &str, value: Value) -> Result<String, String> {
         Value::Integer(number) => Ok(number.to_string()),
         Value::Float(number) => Ok(number.to_string()),
         other => Err(format!(
-            "{option} holds: {}; expected a string, a number, true, a list, or a table",
+            "{option} has type {}; expected a string, a number, true, a list, or a table",
             other.type_str()
         )),
     }
@@ -331,16 +330,17 @@ fn points(axes: &[Axis]) -> Vec<Vec<Choice<'_>>> {
     points
 }
 
-/// The name given, with what differs between its points; else what tells most of the case.
+/// Names a case: its given name (or else its `NAMING_OPTIONS`), plus the options that vary.
 fn name(given: Option<&str>, axes: &[Axis], point: &[Choice<'_>]) -> String {
     let differs = |option: &str| {
         let mut axes = axes.iter();
         axes.any(|(name, values)| name == option && values.len() > 1)
     };
-    let is_told = |option: &str| given.is_none() && TELLING.contains(&option) || differs(option);
-    let told = point.iter().filter(|choice| is_told(choice.option));
-    let told = told.map(Choice::told);
-    let parts: Vec<String> = given.map(str::to_owned).into_iter().chain(told).collect();
+    let is_shown =
+        |option: &str| given.is_none() && NAMING_OPTIONS.contains(&option) || differs(option);
+    let label = point.iter().filter(|choice| is_shown(choice.option));
+    let label = label.map(Choice::label);
+    let parts: Vec<String> = given.map(str::to_owned).into_iter().chain(label).collect();
     if parts.is_empty() {
         return "defaults".to_owned();
     }

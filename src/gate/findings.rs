@@ -1,5 +1,5 @@
-//! What real databases are seen to do: a gate whose cases say why they show what they show. What
-//! its runs came to is kept as data, from which a page for readers is written.
+//! A built-in gate that reproduces and explains known results for real databases. The measurements
+//! are saved as data, from which a documentation page is generated.
 
 pub mod measured;
 
@@ -9,12 +9,11 @@ use super::file::{self, Case};
 use crate::targets;
 use crate::targets::template::Template;
 
-/// How each finding is shown, in the form of a gate file.
+/// A gate file with one case per finding.
 const FINDINGS: &str = include_str!("findings.toml");
 
-/// All there are.
 pub fn all() -> Vec<Case> {
-    let gate = file::parse(FINDINGS).expect("it is part of the program, and a test reads it");
+    let gate = file::parse(FINDINGS).expect("the built-in gate file is valid");
     let mut cases = gate.cases;
     for case in &mut cases {
         case.expectation.shown_min = 1;
@@ -22,7 +21,7 @@ pub fn all() -> Vec<Case> {
     cases
 }
 
-/// Several versions of a program, in one word: `etcd=./etcd-3.4,./etcd-3.5`.
+/// The value of `--versions`, such as `etcd=./etcd-3.4,./etcd-3.5`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Versions {
     program: String,
@@ -73,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_finding_says_why() {
+    fn every_finding_has_an_explanation() {
         for case in all() {
             let ends_a_sentence = case.about.ends_with('.');
             let is_promise = case.expectation.anomalies.is_empty();
@@ -87,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_those_of_a_program_that_targets_start() {
+    fn versions_apply_only_to_targets_that_use_the_program() {
         let versions: Versions = "etcd=./a,./b".parse().unwrap();
         let cases = all();
         let of_etcd = cases

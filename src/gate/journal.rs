@@ -1,12 +1,12 @@
-//! The journals of a gate: a line for every run that ended, written as it happens, so that a gate
-//! that was stopped goes on where it was, and one that ran in many places is judged as one.
+//! Gate journals: one line per finished run, written immediately. Journals allow a gate to be
+//! resumed and its shards to be merged.
 //!
-//! `STORE/gate/<name>/` holds `cases.json`, the whole gate as it was planned, and a journal of
-//! each process that carried a part of it out. Nobody writes to the journal of another: where the
-//! same part was begun twice, because its first worker was taken for lost, both tell the truth.
+//! `STORE/gate/<name>/` holds `cases.json`, which describes the whole gate, and one journal per
+//! worker process. Workers never share a journal. If a shard is started twice because its first
+//! worker was presumed lost, both journals remain valid.
 //!
-//! Journals of the first version lie beside the folder, as `STORE/gate/<name>.jsonl`, or
-//! `<name>-2of4.jsonl` of a part. They are read where they are.
+//! Legacy journals are read in place from `STORE/gate/<name>.jsonl`, or `<name>-2of4.jsonl` for a
+//! shard.
 
 use std::collections::HashMap;
 use std::ffi::OsStr;
@@ -21,20 +21,19 @@ use super::shard::Shard;
 
 const CASES: &str = "cases.json";
 
-/// The part of a journal whose writer carried out the whole gate.
+/// The shard label of an unsharded journal.
 const ALL: &str = "all";
 
-/// Where the records of a gate are.
+/// The directory with a gate's journals.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Folder(PathBuf);
 
 impl Folder {
-    /// That of a gate in a store.
     pub fn of(store: &Path, gate: &str) -> Folder {
         Folder(store.join("gate").join(gate))
     }
 
-    /// Those of all gates in a store.
+    /// The directories of all gates in a store.
     pub fn all(store: &Path) -> io::Result<Vec<Folder>> {
         let mut all = Vec::new();
         for entry in fs::read_dir(store.join("gate"))? {
@@ -55,8 +54,8 @@ impl Folder {
         self.0.file_name().unwrap_or_default()
     }
 
-    /// Makes it the folder of these cases. What a part wrote down before is forgotten unless it is
-    /// to be `resume`d, and so is what the parts wrote if the gate was cut into others then.
+    /// Creates the directory and writes `cases.json`. Unless `resume` is set, deletes this shard's
+    /// old journals and any journals written with a different shard count.
     pub fn prepare(&self, cases: &[Case], part: Option<Shard>, resume: bool) -> io::Result<()> {
         fs::create_dir_all(&self.0)?;
         if !resume {
@@ -66,14 +65,14 @@ impl Folder {
                 }
             }
         }
-        // In one step, as others may be reading it.
+        // Write atomically, because other workers may be reading the file.
         let (new, mut file) = self.fresh("cases", "half")?;
         file.write_all(&serde_json::to_vec(cases)?)?;
         fs::rename(new, self.0.join(CASES))
     }
 
-    /// Makes a file nobody else has. Parts begin at the same time on machines that share nothing
-    /// but this folder, so that not even the number of a process is its own.
+    /// Creates a file with an unused name. Process ids would not be unique, because shards start
+    /// concurrently on different machines.
     fn fresh(&self, name: &str, ending: &str) -> io::Result<(PathBuf, File)> {
         let mut number = 1;
         loop {
@@ -85,14 +84,14 @@ impl Folder {
         }
     }
 
-    /// The whole gate.
+    /// All cases of the gate, across all shards.
     pub fn cases(&self) -> io::Result<Vec<Case>> {
         let path = self.0.join(CASES);
         serde_json::from_slice(&fs::read(&path)?)
-            .map_err(|error| invalid(&path, format!("no cases of a gate: {error}")))
+            .map_err(|error| invalid(&path, format!("invalid list of cases: {error}")))
     }
 
-    /// All journals, each with the part that wrote it: `all`, or `2of4`.
+    /// All journals, each with its shard label, such as `all` or `2of4`.
     fn journals(&self) -> io::Result<Vec<(String, PathBuf)>> {
         let mut journals = Vec::new();
         for path in jsonl(&self.0)? {
@@ -115,14 +114,14 @@ impl Folder {
         Ok(journals)
     }
 
-    /// A new journal, of a process that carries out this part.
+    /// Creates a journal for a worker that runs this shard.
     pub fn journal(&self, part: Option<Shard>) -> io::Result<Journal> {
         let part = part.map_or_else(|| ALL.to_owned(), Shard::text);
         self.fresh(&part, "jsonl").map(|(_, file)| Journal(file))
     }
 }
 
-/// The files of a directory that journals may be.
+/// Lists the `.jsonl` files in a directory.
 fn jsonl(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path()));
     let is_journal = |path: &PathBuf| path.extension() == Some(OsStr::new("jsonl"));
@@ -136,12 +135,11 @@ fn stem(path: &Path) -> String {
     stem.to_string_lossy().into_owned()
 }
 
-/// Whether a text is that of a part, as `2of4`.
+/// Whether `text` is a shard label such as `2of4`.
 fn is_part(text: &str) -> bool {
     text.replacen("of", "/", 1).parse::<Shard>().is_ok()
 }
 
-/// An open journal.
 pub struct Journal(File);
 
 impl Journal {
@@ -152,7 +150,7 @@ impl Journal {
     }
 }
 
-/// Reads all journals of a folder, and later on what was added.
+/// Reads all journals of a gate incrementally.
 pub struct Reader {
     folder: Folder,
     /// How far each file was read, in bytes.
@@ -167,11 +165,8 @@ impl Reader {
         }
     }
 
-    /// What was written since the last look. A last line that is not whole is left for the next
-    /// look: it is being written, or its writer was stopped, and that run is done again.
-    ///
-    /// # Errors
-    /// A journal cannot be read, or a line of it is no record.
+    /// Returns the records added since the last call. An incomplete last line is left unread:
+    /// either it is still being written, or its writer died and the run will be repeated.
     pub fn new_records(&mut self) -> io::Result<Vec<Record>> {
         let mut records = Vec::new();
         for (_, path) in self.folder.journals()? {
@@ -197,10 +192,7 @@ impl Reader {
         Ok(records)
     }
 
-    /// All records there are by now.
-    ///
-    /// # Errors
-    /// As there.
+    /// Reads all records written so far.
     pub fn all(folder: &Folder) -> io::Result<Records> {
         let mut records = Records::default();
         for record in Reader::new(folder).new_records()? {
@@ -210,8 +202,7 @@ impl Reader {
     }
 }
 
-/// `None` for a journal that was listed a moment ago, and that a part which begins anew has
-/// forgotten since.
+/// Maps `NotFound` to `None`. A restarting shard may delete a journal just after we list it.
 fn unless_gone<T>(done: io::Result<T>) -> io::Result<Option<T>> {
     match done {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -259,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_begins_anew_forgets_its_own_runs_and_those_of_other_partitions() {
+    fn restarted_shard_deletes_only_superseded_journals() {
         let (_store, folder) = folder();
         let part = |text: &str| text.parse::<Shard>().unwrap();
         for part in [
@@ -279,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn journals_of_the_first_version_are_read_until_the_gate_begins_anew() {
+    fn legacy_journals_are_read_until_the_gate_restarts() {
         let (_store, folder) = folder();
         let run = record(Exit::Safety, &["lost"]);
         let line = serde_json::to_vec(&run).unwrap();
@@ -296,12 +287,12 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_begin_together_do_not_disturb_each_other() {
+    fn shards_can_start_concurrently() {
         let (_store, folder) = folder();
         let begin = |number: usize| {
             let part: Shard = format!("{number}/8").parse().unwrap();
             for _ in 0..100 {
-                // What all of them find and forget.
+                // Every shard races to delete this journal.
                 folder.journal(None).unwrap();
                 folder.prepare(&[], Some(part), false).unwrap();
                 assert_eq!(folder.cases().unwrap(), []);

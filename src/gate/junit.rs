@@ -1,4 +1,4 @@
-//! A gate as JUnit XML, which CI systems show as tests: a case is a suite, a run a test.
+//! Renders a gate as JUnit XML for CI systems: one suite per case, one test per run.
 
 use std::time::Duration;
 
@@ -9,10 +9,6 @@ use super::summary::{CaseOutcome, RunOutcome, Summary};
 use crate::report::text::plain_word;
 use crate::verdict::Exit;
 
-/// The document.
-///
-/// # Errors
-/// It cannot be serialised.
 pub fn document(summary: &Summary) -> Result<String, String> {
     let mut report = Report::new("faultbench gate");
     for case in &summary.cases {
@@ -54,7 +50,7 @@ fn test(case: &str, run: &RunOutcome) -> TestCase {
     test
 }
 
-/// A harness that failed is an error, everything else a failure.
+/// A harness failure maps to a JUnit error; any other result maps to a JUnit failure.
 fn failure(surprise: &Surprise, text: &str) -> TestCaseStatus {
     let exit = Exit::from_code(surprise.exit_code).unwrap_or(Exit::Harness);
     let kind = match exit {
@@ -75,7 +71,7 @@ mod tests {
     use crate::gate::summary::tests::summary;
 
     #[test]
-    fn a_run_is_a_test_and_a_surprise_a_failure() {
+    fn unexpected_results_become_test_failures() {
         let xml = document(&summary()).unwrap();
         for part in [
             r#"<testsuites name="faultbench gate" tests="4" skipped="0" failures="2" errors="0">"#,

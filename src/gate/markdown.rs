@@ -1,4 +1,4 @@
-//! A gate as Markdown, for the page of a CI job.
+//! Renders a gate as Markdown, for a CI job summary.
 
 use std::fmt::Write;
 
@@ -7,7 +7,6 @@ use super::summary::{CaseOutcome, RunOutcome, Summary};
 use crate::report::text::tally;
 use crate::verdict::Exit;
 
-/// The document.
 pub fn document(summary: &Summary) -> String {
     let mut out = format!("## {}\n\n", summary.headline());
     out.push_str("| | case | expected | runs | time |\n|---|---|---|---|---|\n");
@@ -60,12 +59,12 @@ fn surprises(out: &mut String, case: &CaseOutcome) {
         let _ = writeln!(out, "- {}", cell(&missing.problem));
         let valid = |run: &&RunOutcome| run.record.exit() == Exit::Valid;
         for run in case.runs.iter().filter(valid) {
-            let _ = writeln!(out, "  - without it: `{}`", run.record.command());
+            let _ = writeln!(out, "  - not found by: `{}`", run.record.command());
         }
     }
 }
 
-/// Text that neither ends a table's cell nor its line, nor begins an element.
+/// Escapes text for a Markdown table cell.
 pub fn cell(text: &str) -> String {
     text.replace('|', "\\|")
         .replace('<', "&lt;")
@@ -78,10 +77,10 @@ mod tests {
     use crate::gate::summary::tests::summary;
 
     #[test]
-    fn surprises_are_told_with_their_commands() {
+    fn unexpected_results_include_their_commands() {
         let text = document(&summary());
         let expected = "\
-## gate: 3 runs, 2 surprises
+## gate: 3 runs, 2 unexpected results
 
 | | case | expected | runs | time |
 |---|---|---|---|---|
@@ -96,8 +95,8 @@ mod tests {
 
 ### raft bank
 
-- wrong-total was expected of 1 runs and shown by 0 of 1
-  - without it: `faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1`
+- expected wrong-total in at least 1 of 1 runs, but found it in 0
+  - not found by: `faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1`
 ";
         assert_eq!(text, expected);
     }

@@ -1,4 +1,4 @@
-//! Brings parts of a gate that ran elsewhere into one store, as if all had run there.
+//! Merges the results of a gate's shards into one store.
 
 use std::fs;
 use std::io;
@@ -8,17 +8,14 @@ use super::journal::{Folder, Reader};
 use super::record::Record;
 use crate::store::RunDir;
 
-/// A part of a gate, in a store that was brought here.
+/// The results of one shard, in a local copy of its store.
 pub struct Part {
     store: PathBuf,
     folder: Folder,
 }
 
 impl Part {
-    /// That in a store, or in a gate's folder of one.
-    ///
-    /// # Errors
-    /// There is no gate, or it is not clear which.
+    /// Finds the gate in `dir`, which is a gate's directory or a store with exactly one gate.
     pub fn find(dir: &Path) -> Result<Part, String> {
         let shown = dir.display();
         let real = dir
@@ -37,7 +34,7 @@ impl Part {
         let gates = Folder::all(&real).unwrap_or_default();
         match &gates[..] {
             [] => Err(format!(
-                "{shown} has no gate; expected a store with which `faultbench gate` ran"
+                "{shown} has no gate; expected the --store directory of `faultbench gate`"
             )),
             [folder] => Ok(Part {
                 folder: folder.clone(),
@@ -55,11 +52,8 @@ impl Part {
     }
 }
 
-/// Brings the parts of a gate together in `store`, with the runs that were kept. Returns its
-/// folder.
-///
-/// # Errors
-/// The parts are of different gates, or cannot be read or copied.
+/// Copies the shards' records and saved runs into `store`, and returns the gate's directory. Fails
+/// if the shards belong to different gates.
 pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
     let first = parts.first().ok_or("there is nothing to merge")?;
     let read = |part: &Part| {
@@ -70,7 +64,7 @@ pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
     for other in &parts[1..] {
         if other.folder.name() != first.folder.name() || read(other)? != cases {
             return Err(format!(
-                "{} and {} are parts of different gates",
+                "{} and {} are shards of different gates",
                 first.folder.path().display(),
                 other.folder.path().display()
             ));
@@ -88,7 +82,7 @@ pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
         let mut journal = into.journal(None)?;
         for part in elsewhere {
             for record in Reader::new(&part.folder).new_records()? {
-                journal.write(&bring(record, &part.store, store)?)?;
+                journal.write(&import_run(record, &part.store, store)?)?;
             }
         }
         Ok(())
@@ -97,10 +91,10 @@ pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
     Ok(into)
 }
 
-/// Copies a run that was kept, and says where it is now.
-fn bring(record: Record, from: &Path, store: &Path) -> io::Result<Record> {
+/// Copies a saved run and updates the path in its record.
+fn import_run(record: Record, from: &Path, store: &Path) -> io::Result<Record> {
     let place = record.dir.as_ref().and_then(|dir| {
-        // Where the store lay does not matter: in it, a run is FAMILY/RUN.
+        // Ignore the store's original location: within a store, a run is at FAMILY/RUN.
         let mut names = Path::new(dir).components().rev();
         let (run, family) = (names.next()?, names.next()?);
         Some(Path::new(&family).join(run))
@@ -127,7 +121,7 @@ mod tests {
     use crate::gate::records::Records;
     use crate::verdict::Exit;
 
-    /// A store with a part of a gate: one run, of this seed, which was kept.
+    /// Creates a shard's store with one saved run.
     fn part(folder: &Path, cases: &[Case], seed: u64) -> Part {
         let store = folder.join(format!("machine-{seed}"));
         let run = store.join(format!("raft-set/run-{seed}"));
@@ -155,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_become_one_gate_with_its_evidence_however_often_they_are_merged() {
+    fn merge_copies_runs_and_is_idempotent() {
         let folder = tempfile::tempdir().unwrap();
         let cases = file::parse("[[case]]\nseeds = '1-3'").unwrap().cases;
         let parts = [1, 2].map(|seed| part(folder.path(), &cases, seed));
@@ -170,13 +164,13 @@ mod tests {
                 assert!(dir.starts_with(store.canonicalize().unwrap()));
             }
         }
-        // What the store has is a part like others.
+        // The destination store can itself be one of the shards.
         let more = [Part::find(&store).unwrap(), part(folder.path(), &cases, 3)];
         assert_eq!(known(&merge(&more, &store).unwrap()).len(), 3);
     }
 
     #[test]
-    fn parts_of_different_gates_are_refused() {
+    fn shards_of_different_gates_are_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let cases = ["set", "bank"].map(|workload| {
             let text = format!("[[case]]\nworkload = '{workload}'");
@@ -188,7 +182,7 @@ mod tests {
         ];
         let refusal = merge(&parts, folder.path()).unwrap_err();
         assert!(
-            refusal.ends_with("are parts of different gates"),
+            refusal.ends_with("are shards of different gates"),
             "{refusal}"
         );
         let refusal = Part::find(folder.path()).err().unwrap();

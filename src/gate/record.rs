@@ -1,5 +1,5 @@
-//! The facts of one run of a gate, without an opinion: expectations may change between a gate that
-//! was stopped and its resumption.
+//! The journal record of one run. It does not say whether the result was expected, because
+//! expectations may change before a gate is resumed.
 
 use std::time::{Duration, SystemTime};
 
@@ -11,58 +11,57 @@ use super::service::Service;
 use crate::results::Results;
 use crate::verdict::Exit;
 
-/// What became of one run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     pub case: String,
     pub seed: u64,
-    /// Arguments of `faultbench run`, but for the seed.
+    /// Arguments of `faultbench run`, except the seed.
     pub args: Vec<String>,
     pub exit_code: u8,
     pub sentence: String,
-    /// Names of what was found, each once, most telling first.
+    /// The distinct anomalies found, most significant first.
     pub anomalies: Vec<String>,
-    /// What is held against the store's liveness and the run's coverage.
+    /// Liveness and coverage problems.
     pub problems: Vec<String>,
-    /// What went wrong with faultbench itself.
+    /// Failures of faultbench itself.
     pub harness: Vec<String>,
     pub ok_ops: u64,
     pub faults_observed: u64,
     pub seconds: f64,
-    /// When the run began, RFC 3339 in UTC; empty in the oldest journals.
+    /// Start time, as RFC 3339 in UTC; empty in legacy journals.
     #[serde(default)]
     pub started: String,
-    /// The version of faultbench that carried it out.
+    /// The version of faultbench.
     #[serde(default = "first_version")]
     pub faultbench: String,
-    /// Where the run is kept; `None` if it is not.
+    /// The run directory, if it was kept.
     pub dir: Option<String>,
-    /// What the system under test says its version is, if it is asked.
+    /// The version that the target reports, if any.
     #[serde(default)]
     pub version: Option<String>,
-    /// When the first thing that was found shows, in seconds since the start of the run.
+    /// Time of the first finding, in seconds since the start of the run.
     #[serde(default)]
     pub shows_at_s: Option<f64>,
-    /// Of a set or a queue.
+    /// Only for set and queue workloads.
     #[serde(default)]
     pub elements: Option<Elements>,
-    /// `None` where nothing was asked, or of a run that an earlier version wrote down.
+    /// `None` if the run has no statistics or the record predates this field.
     #[serde(default)]
     pub service: Option<Service>,
     #[serde(default)]
     pub warnings: Vec<String>,
 }
 
-/// The only version whose journals do not name it.
+/// The only faultbench version that wrote journals without a version field.
 fn first_version() -> String {
     "0.1.0".to_owned()
 }
 
-/// What became of the elements of a set or a queue.
+/// Element counts of a set or queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Elements {
     pub acknowledged: u64,
-    /// Of these.
+    /// Acknowledged elements that were lost.
     pub lost: u64,
 }
 
@@ -81,7 +80,6 @@ impl Elements {
 }
 
 impl Record {
-    /// Of a run that ended.
     pub fn of(case: &str, args: &[String], results: &Results, took: Duration) -> Record {
         let findings = results.report.iter().flat_map(|report| &report.findings);
         let mut anomalies: Vec<String> = Vec::new();
@@ -127,7 +125,7 @@ impl Record {
         }
     }
 
-    /// Of a run that came to no results.
+    /// The record of a run in which the harness failed before producing results.
     pub fn broken(
         case: &str,
         args: &[String],
@@ -158,31 +156,31 @@ impl Record {
         }
     }
 
-    /// How the run ended; a code that no run ends with is a harness that failed.
+    /// The run's verdict. An unknown exit code counts as a harness failure.
     pub fn exit(&self) -> Exit {
         Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
     }
 
-    /// The first thing held against the run, in words.
+    /// The run's first problem, or its summary sentence if it has none.
     pub fn problem(&self) -> String {
         let all = self.harness.iter().chain(&self.problems);
         all.into_iter().next().unwrap_or(&self.sentence).clone()
     }
 
-    /// The run's command, to repeat it.
+    /// The command that repeats the run.
     pub fn command(&self) -> String {
         format!("{} --seed {}", command(&self.args), self.seed)
     }
 }
 
-/// The command of a run with these arguments.
+/// Formats a `faultbench run` command line.
 pub fn command(args: &[String]) -> String {
     let quoted = args.iter().map(|arg| quote(arg));
     let args: Vec<String> = quoted.collect();
     format!("faultbench run {}", args.join(" "))
 }
 
-/// An argument as a shell takes it.
+/// Quotes an argument for the shell, if necessary.
 pub fn quote(arg: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=.,:/+".contains(c);
     if arg.chars().all(plain) {
@@ -230,7 +228,7 @@ pub mod tests {
     }
 
     #[test]
-    fn an_unheard_of_code_is_a_failed_harness() {
+    fn unknown_exit_code_is_a_harness_failure() {
         let mut odd = record(Exit::Valid, &[]);
         odd.exit_code = 77;
         assert_eq!(odd.exit(), Exit::Harness);

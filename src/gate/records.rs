@@ -1,17 +1,16 @@
-//! What is known of a gate's runs, whoever carried them out.
+//! The records of a gate's runs, collected from all workers.
 
 use std::collections::{BTreeMap, HashMap};
 
 use super::file::Case;
 use super::record::Record;
 
-/// One record of each run: the newest, but one of a harness that failed only where there is no
-/// other.
+/// Keeps one record per run. Records without a harness failure win; after that, the newest wins.
 #[derive(Debug, Default)]
 pub struct Records(HashMap<String, BTreeMap<u64, Record>>);
 
 impl Records {
-    /// Takes a record, unless it has a better one of the same run.
+    /// Adds a record unless a better one exists for the same run.
     pub fn add(&mut self, record: Record) {
         let of_case = self.0.entry(key(&record.case, &record.args)).or_default();
         let rank = |record: &Record| (record.harness.is_empty(), record.started.clone());
@@ -21,7 +20,7 @@ impl Records {
         }
     }
 
-    /// Of all seeds of a case that ran with its options, in their order.
+    /// The records that match a case's name, options and seeds, in seed order.
     pub fn of(&self, case: &Case) -> Vec<&Record> {
         let Some(all) = self.0.get(&key(&case.name, &case.args)) else {
             return Vec::new();
@@ -39,14 +38,12 @@ impl Records {
         }
     }
 
-    /// What became of one run of a case.
     pub fn get(&self, case: &Case, seed: u64) -> Option<&Record> {
         self.0.get(&key(&case.name, &case.args))?.get(&seed)
     }
 }
 
-/// The same options under another name, or others under the same, are another case. In which order
-/// they are does not matter, and differs between versions.
+/// Identifies a case by name and options. Option order varies between versions and is ignored.
 fn key(case: &str, args: &[String]) -> String {
     let mut args: Vec<&str> = args.iter().map(String::as_str).collect();
     args.sort_unstable();
@@ -61,7 +58,7 @@ mod tests {
     use crate::verdict::Exit;
 
     #[test]
-    fn a_run_is_known_by_its_newest_record_that_tells_something() {
+    fn newest_record_without_harness_failure_wins() {
         let mut case = file::parse("[[case]]\nseeds = '1-'")
             .unwrap()
             .cases

@@ -1,47 +1,47 @@
-//! What a gate on other machines is given there.
+//! Resources for the workers of `gate --on`.
 
 use clap::Args;
 use serde::Deserialize;
 
-/// Parts of a gate for which nobody says how many.
+/// The default number of shards.
 const WORKERS: usize = 4;
 
-/// What each worker has. From the command line, or as `[on]` in the gate file.
+/// Worker resources, from the command line or from `[on]` in the gate file.
 #[derive(Args, Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Resources {
-    /// Into how many parts the gate is cut, all of which may run at once [default: 4]
+    /// Number of shards, all of which may run in parallel [default: 4]
     #[arg(long, value_name = "N", requires = "on",
           value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     pub workers: Option<usize>,
 
-    /// Cores of each worker [default: as the engine has it]
+    /// CPU cores per worker [default: set by the engine]
     #[arg(long, value_name = "N", requires = "on")]
     pub cpus: Option<u32>,
 
-    /// Memory of each worker, such as 4G [default: as the engine has it]
+    /// Memory per worker, such as 4G [default: set by the engine]
     #[arg(long, value_name = "SIZE", requires = "on")]
     pub memory: Option<String>,
 
-    /// The image of a Kubernetes worker: faultbench is in its PATH, the databases are installed
+    /// Container image for Kubernetes workers, with faultbench on PATH and the databases installed
     #[arg(long, value_name = "NAME", requires = "on")]
     pub image: Option<String>,
 
-    /// More options of `sbatch`.
+    /// Extra `sbatch` options.
     #[arg(skip)]
     pub sbatch: Vec<String>,
 
-    /// Whether a Kubernetes worker may make namespaces.
+    /// Whether a Kubernetes worker may create namespaces.
     #[arg(skip)]
     pub privileged: bool,
 
-    /// A Kubernetes volume claim in which workers keep what was unexpected.
+    /// A Kubernetes volume claim where workers save runs with unexpected results.
     #[arg(skip)]
     pub claim: Option<String>,
 }
 
 impl Resources {
-    /// These, and where they say nothing what the others say.
+    /// Fills unset fields from `others`.
     pub fn or(&self, others: &Resources) -> Resources {
         let ours = self.clone();
         Resources {

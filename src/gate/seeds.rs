@@ -1,4 +1,4 @@
-//! The seeds of a case: some, or all from one on.
+//! The seeds of a case: a finite list or an open-ended range.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::typed::Whole;
 
-/// Runs of a gate at the most, but for one without an end.
+/// Maximum number of runs in a gate. An open-ended case counts as one run.
 pub const RUNS_MAX: u64 = 100_000;
 
-/// At least one, none twice.
+/// A non-empty sequence of distinct seeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Written")]
 pub enum Seeds {
-    /// Every `step`th from the first on, for as long as there is time.
+    /// `first`, `first + step` and so on, until time runs out.
     Endless { first: u64, step: u64 },
     #[serde(untagged)]
     These(Vec<u64>),
 }
 
-/// Seeds as files have them.
+/// The serialized forms of [`Seeds`].
 #[derive(Deserialize)]
 #[serde(
     untagged,
@@ -61,9 +61,9 @@ impl TryFrom<Written> for Seeds {
 impl FromStr for Seeds {
     type Err = String;
 
-    /// `7`, `1-20`, several such as `1-3 7`, or `1-` without an end.
+    /// Parses `7`, `1-20`, a list such as `1-3 7`, or the open-ended `1-`.
     fn from_str(text: &str) -> Result<Seeds, String> {
-        // Word processors make a longer dash of it, and people put blanks around.
+        // Accept an en dash, as word processors produce, and spaces around the dash.
         let joined = text.replace('–', "-");
         let joined: Vec<&str> = joined.split('-').map(str::trim).collect();
         let joined = joined.join("-");
@@ -80,7 +80,7 @@ impl FromStr for Seeds {
                 Seeds::These(some) => all.extend(some),
                 Seeds::Endless { .. } => {
                     return Err(format!(
-                        "of seeds {text:?} some have no end; give those alone"
+                        "invalid seeds {text:?}: a range with no end must stand alone"
                     ));
                 }
             }
@@ -89,12 +89,12 @@ impl FromStr for Seeds {
     }
 }
 
-/// One seed, or those from one to another. `all` is what was typed.
+/// Parses one seed or range. `all` is the full input, for error messages.
 fn range(text: &str, all: &str) -> Result<Seeds, String> {
     if let Ok(seed) = text.parse() {
         return Ok(Seeds::These(vec![seed]));
     }
-    let wrong = || format!("seeds {all:?} are no range such as \"1-20\"");
+    let wrong = || format!("invalid seeds {all:?}; expected a number or a range such as \"1-20\"");
     let bounds = text.split_once("..").or_else(|| text.split_once('-'));
     let (first, last) = bounds.ok_or_else(wrong)?;
     let first = first.parse().map_err(|_| wrong())?;
@@ -102,7 +102,7 @@ fn range(text: &str, all: &str) -> Result<Seeds, String> {
         return Ok(Seeds::Endless { first, step: 1 });
     }
     let last = last.parse().map_err(|_| wrong())?;
-    // Beyond the limit it is refused with the whole gate: one more is enough for that.
+    // One seed over the limit is enough for the caller to reject the range.
     Seeds::these((first..=last).take(RUNS_MAX as usize + 1).collect())
 }
 
@@ -123,7 +123,7 @@ impl Seeds {
         }
     }
 
-    /// How many there are; `None` without an end.
+    /// The number of seeds, or `None` if open-ended.
     pub fn count(&self) -> Option<usize> {
         match self {
             Seeds::These(list) => Some(list.len()),
@@ -131,7 +131,6 @@ impl Seeds {
         }
     }
 
-    /// All of them, one after another.
     pub fn iter(&self) -> Box<dyn Iterator<Item = u64> + '_> {
         match self {
             Seeds::These(list) => Box::new(list.iter().copied()),
@@ -150,7 +149,7 @@ impl Seeds {
         }
     }
 
-    /// Every `step`th after leaving some out; `None` if that leaves none.
+    /// Skips `left_out` seeds, then takes every `step`th. `None` if no seeds remain.
     pub fn every(&self, step: usize, left_out: usize) -> Option<Seeds> {
         match self {
             Seeds::These(list) => {
@@ -165,7 +164,7 @@ impl Seeds {
     }
 }
 
-/// As they are typed: neighbours as a range.
+/// Formats consecutive seeds as a range.
 impl fmt::Display for Seeds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = match self {
@@ -185,7 +184,7 @@ impl fmt::Display for Seeds {
     }
 }
 
-/// Seeds in one word: `7`, or `1-20`. At least one, none twice, and with an end.
+/// A finite, non-empty list of distinct seeds, parsed from text such as `7` or `1-20`.
 #[derive(Debug, Clone)]
 pub struct SeedList(pub Vec<u64>);
 
@@ -195,8 +194,8 @@ impl FromStr for SeedList {
     fn from_str(text: &str) -> Result<SeedList, String> {
         match text.parse()? {
             Seeds::These(list) if list.len() as u64 <= RUNS_MAX => Ok(SeedList(list)),
-            Seeds::These(_) => Err(format!("expected {RUNS_MAX} seeds at the most")),
-            Seeds::Endless { .. } => Err(format!("{text:?} has no end; expected one, as 1-1000")),
+            Seeds::These(_) => Err(format!("expected at most {RUNS_MAX} seeds")),
+            Seeds::Endless { .. } => Err(format!("{text:?} has no end; use a range like 1-1000")),
         }
     }
 }
@@ -206,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_are_written_as_they_are_read() {
+    fn seeds_round_trip() {
         for typed in ["1 - 3, 7 9–10,", "1-3,7,9-10"] {
             assert_eq!(typed.parse::<Seeds>().unwrap().to_string(), "1-3 7 9-10");
         }

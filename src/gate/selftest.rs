@@ -1,5 +1,4 @@
-//! What faultbench must show of itself: it catches every bug of the embedded stores, and accuses
-//! none of them while they are right.
+//! The built-in gate of `selftest`. Every planted bug must be caught, and correct stores must pass.
 
 use faultbench_stores::STORES;
 
@@ -8,11 +7,11 @@ use super::file::{self, Case};
 use super::seeds::Seeds;
 use crate::targets;
 
-/// How each bug is shown, in the form of a gate file.
+/// A gate file with the cases that expose each bug.
 const BUGS: &str = include_str!("bugs.toml");
 
-/// What the right stores must bear: a fault of each kind, just long enough for another node to take
-/// over. None is on the leader: right after another fault there may be nobody who leads.
+/// Faults for the correct stores: one of each kind, just long enough for a failover. None targets
+/// the leader, because there may be no leader right after the previous fault.
 const FAULTS: [&str; 4] = [
     "--nemesis=partition:halves,kill:minority,pause:majority",
     "--fault-duration=2s",
@@ -20,7 +19,7 @@ const FAULTS: [&str; 4] = [
     "--time-limit=8s",
 ];
 
-/// What must have happened for a right store to count.
+/// Minimum activity for a correct store's run to count.
 const MINIMUM: Minimum = Minimum {
     ok: 50,
     faults: 3,
@@ -28,11 +27,10 @@ const MINIMUM: Minimum = Minimum {
     served_under_faults: 0,
 };
 
-/// The cases of all bugs, one or more of each.
+/// At least one case for every planted bug.
 pub fn bugs() -> Vec<Case> {
     let gate = file::parse(BUGS);
-    gate.expect("it is part of the program, and a test reads it")
-        .cases
+    gate.expect("the built-in gate file is valid").cases
 }
 
 /// The first case of a bug; `None` if there is no such bug.
@@ -44,7 +42,7 @@ fn is_of(case: &Case, target: &str, bug: &str) -> bool {
     case.option("target") == Some(target) && case.option("bug") == Some(bug)
 }
 
-/// Each store as it should be, with each workload it promises something of.
+/// One case for each correct store and each workload for which it makes a guarantee.
 pub fn right() -> Vec<Case> {
     let cases = STORES.iter().flat_map(|store| {
         let description = targets::describe(store.name).expect("embedded stores are built in");
@@ -95,7 +93,7 @@ mod tests {
                 );
             }
         }
-        assert_eq!(cases, [], "cases of no bug");
+        assert_eq!(cases, [], "cases for unknown bugs");
         assert!(
             bugs()
                 .iter()
@@ -104,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_promises_nothing_is_not_run() {
+    fn workloads_without_a_guarantee_are_skipped() {
         let names: Vec<String> = right().into_iter().map(|case| case.name).collect();
         assert!(names.contains(&"quorum broadcast".to_owned()), "{names:?}");
         assert!(!names.contains(&"quorum register".to_owned()), "{names:?}");

@@ -1,20 +1,20 @@
-//! How a run served, as a gate shows and asks for it.
+//! Availability statistics of a run, for gate reports and minimums.
 
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
-/// What clients met in one run.
+/// Availability as seen by the clients.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Service {
-    /// Of the clients' time.
+    /// The share of client time during which clients were served.
     pub served_percent: f64,
-    /// The longest time under or soon after a fault in which no client was served.
+    /// The longest period, during or soon after a fault, in which no client was served.
     pub longest_outage_ms: f64,
-    /// The nodes that led, one after another; empty where nobody said so.
+    /// Successive leaders; empty if the target reports none.
     pub leaders: Vec<String>,
-    /// How often another node took over from the first fault on.
+    /// Leader changes since the first fault.
     pub failovers: u64,
-    /// Calls made while a fault was in place, and served.
+    /// Operations that were invoked during a fault and were served.
     pub served_under_faults: u64,
 }
 

@@ -1,13 +1,13 @@
-//! A part of a gate, for several machines at once.
+//! Splits a gate into shards that can run on different machines.
 
 use std::str::FromStr;
 
 use super::file::Case;
 
-/// The `number`th of `count` parts.
+/// Shard `number` of `count`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shard {
-    /// From 1.
+    /// Starts at 1.
     number: usize,
     count: usize,
 }
@@ -20,13 +20,12 @@ impl FromStr for Shard {
         let parts = parts.and_then(|(a, b)| Some((a.parse().ok()?, b.parse().ok()?)));
         match parts {
             Some((number, count)) if 1 <= number && number <= count => Ok(Shard { number, count }),
-            _ => Err("expected a part such as 2/4: the second of four".to_owned()),
+            _ => Err("expected a shard such as 2/4 (the second of four)".to_owned()),
         }
     }
 }
 
 impl Shard {
-    /// All parts of a gate that is cut into so many.
     pub fn all(count: usize) -> impl Iterator<Item = Shard> {
         (1..=count).map(move |number| Shard { number, count })
     }
@@ -35,25 +34,24 @@ impl Shard {
         self.number
     }
 
-    /// As a part of a file's name: `2of4`.
+    /// The label used in file names, such as `2of4`.
     pub fn text(self) -> String {
         format!("{}of{}", self.number, self.count)
     }
 
-    /// Whether the journal of a part, by its text, holds what this one now does again, or is of a
-    /// gate that was cut into other parts.
+    /// Whether restarting this shard makes the journal labeled `part` obsolete. That is the case
+    /// for this shard's own journals, and for journals written with a different shard count.
     pub fn supersedes(self, part: &str) -> bool {
         part == self.text() || !part.ends_with(&format!("of{}", self.count))
     }
 
-    /// Its runs: every `count`th, so that a run and its neighbours, which often take alike long,
-    /// are spread. What is expected of the seeds of a case together is left to whoever has them
-    /// all.
+    /// Selects every `count`th run. Adjacent runs tend to take equally long, so the shards are
+    /// balanced. If a case is split, its `at-least` is checked only after merging.
     pub fn of(self, cases: Vec<Case>) -> Vec<Case> {
         let mut before = 0;
         let mine = cases.into_iter().filter_map(|mut case| {
             let count = case.seeds.count();
-            // Of endless seeds each part has its own.
+            // Each shard gets its own subsequence of an open-ended range.
             let left_out = match count {
                 Some(_) => (self.number - 1 + self.count - before % self.count) % self.count,
                 None => self.number - 1,
@@ -73,7 +71,7 @@ mod tests {
     use crate::gate::file;
 
     #[test]
-    fn shards_share_all_runs_out() {
+    fn shards_partition_the_runs_evenly() {
         let text = "[[case]]\nworkload = ['a', 'b']\nseeds = '1-3'\n[[case]]\nseeds = '5-9'";
         let cases = file::parse(text).unwrap().cases;
         let runs = |cases: &[Case]| -> Vec<(String, u64)> {
@@ -96,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_has_all_seeds_of_a_case_judges_them_together() {
+    fn split_cases_are_marked_as_partial() {
         let cases = file::parse("[[case]]\nseeds = '1-2'").unwrap().cases;
         let parts = |count| Shard { number: 1, count }.of(cases.clone());
         assert!(!parts(1)[0].is_part);

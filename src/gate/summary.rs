@@ -1,4 +1,4 @@
-//! How a gate ended: every case with its runs, and the exit code.
+//! The result of a gate: every case with its runs, and the exit code.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use super::records::Records;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// A run with what was unexpected of it.
+/// A run and its unexpected result, if any.
 #[derive(Debug, Clone, Serialize)]
 pub struct RunOutcome {
     #[serde(flatten)]
@@ -23,30 +23,28 @@ pub struct RunOutcome {
 #[derive(Debug, Serialize)]
 pub struct CaseOutcome {
     pub name: String,
-    /// What was expected, in words.
+    /// The expected result, as text.
     pub expected: String,
     pub runs: Vec<RunOutcome>,
-    /// Runs there should have been.
+    /// The number of planned runs.
     pub planned: usize,
-    /// A known anomaly that showed too rarely.
+    /// Set if an expected anomaly occurred too rarely.
     pub missing: Option<Surprise>,
-    /// There are more runs of it, which did not end yet or are in another part of the gate: it
-    /// proves nothing.
+    /// The case is inconclusive, because some runs are unfinished or belong to another shard.
     pub cut_short: bool,
 }
 
-/// A gate that ended.
 #[derive(Debug, Serialize)]
 pub struct Summary {
     pub cases: Vec<CaseOutcome>,
-    /// Runs there should have been.
+    /// The number of planned runs.
     pub planned: usize,
 }
 
 impl RunOutcome {
     pub fn of(case: &Case, record: &Record) -> RunOutcome {
         let mut record = record.clone();
-        // What went as expected was removed, and what ran elsewhere may have stayed there.
+        // The directory is missing if the run went as expected or stayed on another machine.
         record.dir = record.dir.filter(|dir| Path::new(dir).exists());
         RunOutcome {
             surprise: case.expectation.surprise(&record),
@@ -54,7 +52,7 @@ impl RunOutcome {
         }
     }
 
-    /// The command that runs the smallest plan found for it.
+    /// The command that replays the minimized plan, if there is one.
     pub fn replay(&self) -> Option<String> {
         let smallest = RunDir::open(Path::new(self.record.dir.as_ref()?)).smallest();
         let smallest = smallest.exists().then(|| smallest.display().to_string())?;
@@ -65,8 +63,7 @@ impl RunOutcome {
 impl CaseOutcome {
     pub fn of(case: &Case, records: &Records) -> CaseOutcome {
         let records = records.of(case);
-        // Seeds without an end are as many as there was time for, but a case without any proves
-        // nothing, unless other parts have its runs.
+        // An open-ended case needs at least one run, unless other shards also run it.
         let least = usize::from(!case.is_part);
         let planned = case.seeds.count().unwrap_or(records.len().max(least));
         let cut_short = records.len() < planned || case.is_part;
@@ -87,7 +84,6 @@ impl CaseOutcome {
         of_runs.chain(&self.missing)
     }
 
-    /// How the runs ended, such as `18 valid, 2 VIOLATION`.
     pub fn exits(&self) -> Vec<Exit> {
         self.runs.iter().map(|run| run.record.exit()).collect()
     }
@@ -98,7 +94,7 @@ impl CaseOutcome {
 }
 
 impl Summary {
-    /// Judges what is known of these cases.
+    /// Compares the records with the cases' expectations.
     pub fn of(cases: &[Case], records: &Records) -> Summary {
         let outcomes = cases.iter().map(|case| CaseOutcome::of(case, records));
         let cases: Vec<CaseOutcome> = outcomes.collect();
@@ -108,12 +104,11 @@ impl Summary {
         }
     }
 
-    /// Runs that ended.
+    /// The number of finished runs.
     pub fn ended(&self) -> usize {
         self.cases.iter().map(|case| case.runs.len()).sum()
     }
 
-    /// Whether every run there should have been has ended.
     pub fn complete(&self) -> bool {
         self.ended() == self.planned
     }
@@ -122,7 +117,6 @@ impl Summary {
         self.cases.iter().flat_map(CaseOutcome::surprises)
     }
 
-    /// How it ended, in a few words.
     pub fn headline(&self) -> String {
         let runs = match self.ended() {
             1 => "1 run".to_owned(),
@@ -130,19 +124,19 @@ impl Summary {
         };
         let surprises = match self.surprises().count() {
             0 if self.complete() => "all as expected".to_owned(),
-            0 => "no surprise so far".to_owned(),
-            1 => "1 surprise".to_owned(),
-            more => format!("{more} surprises"),
+            0 => "nothing unexpected so far".to_owned(),
+            1 => "1 unexpected result".to_owned(),
+            more => format!("{more} unexpected results"),
         };
         let left = self.planned - self.ended();
         let stopped = match left {
             0 => String::new(),
-            _ => format!("; stopped before {left} more"),
+            _ => format!("; stopped with {left} left"),
         };
         format!("gate: {runs}, {surprises}{stopped}")
     }
 
-    /// The worst surprise; a gate without any is valid if it is complete.
+    /// The exit code of the worst unexpected result. An incomplete gate is at best not covered.
     pub fn exit(&self) -> Exit {
         let least = if self.complete() {
             Exit::Valid
@@ -182,7 +176,7 @@ pub mod tests {
         outcome
     }
 
-    /// A set that lost something where it should not, and a bank that did not where it should.
+    /// A set case with an unexpected loss, and a bank case that lacks its expected anomaly.
     pub fn summary() -> Summary {
         let mut lost = record(Exit::Safety, &["lost"]);
         lost.seed = 2;
@@ -198,7 +192,7 @@ pub mod tests {
     }
 
     #[test]
-    fn the_worst_surprise_is_how_it_ends() {
+    fn worst_unexpected_result_sets_the_exit_code() {
         assert_eq!(summary().exit(), Exit::Safety);
         let mut missing = summary();
         missing.cases.remove(0);
@@ -211,11 +205,11 @@ pub mod tests {
     }
 
     #[test]
-    fn a_case_without_an_end_must_have_run() {
+    fn open_ended_case_needs_at_least_one_run() {
         let mut gate = file::parse("[[case]]\nseeds = '1-'").unwrap();
         let exit = |cases: &[Case]| Summary::of(cases, &Records::default()).exit();
         assert_eq!(exit(&gate.cases), Exit::Coverage);
         gate.cases[0].is_part = true;
-        assert_eq!(exit(&gate.cases), Exit::Valid, "another part has its runs");
+        assert_eq!(exit(&gate.cases), Exit::Valid, "another shard has its runs");
     }
 }

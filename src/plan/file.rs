@@ -1,5 +1,4 @@
-//! The plan as a file: JSON, one fault and one operation a line, so that plans can be read,
-//! compared with `diff` and cut with a text editor.
+//! The plan file: JSON with one fault or operation per line, so it is easy to diff and edit.
 
 mod version1;
 
@@ -15,10 +14,9 @@ use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
 
-/// Bytes of a plan file at the most.
 const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
 
-/// A plan as a file has it, with the faults of its version.
+/// A serialized plan. The fault type depends on the format version.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Document<Fault> {
@@ -27,7 +25,7 @@ struct Document<Fault> {
     ops: Vec<PlannedOp>,
 }
 
-/// What says how to read the rest.
+/// Just enough of the file to determine its version.
 #[derive(Deserialize)]
 struct Head {
     setting: Versioned,
@@ -38,23 +36,23 @@ struct Versioned {
     version: u32,
 }
 
-/// The oldest version that is read.
+/// The oldest supported version.
 const OLDEST: u32 = 1;
 
 /// Why a plan file could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PlanFileError {
-    #[error("cannot read it: {0}")]
+    #[error("cannot read the file: {0}")]
     Io(#[from] io::Error),
-    #[error("it is no text in UTF-8; save it as such")]
+    #[error("the file is not valid UTF-8; save it as UTF-8")]
     NoText,
     #[error(
-        "not a plan: {0}; expected an object with `setting`, `faults` and `ops`, as `faultbench \
-         plan` prints it and every run keeps it in plan.json"
+        "not a plan: {0}; expected an object with `setting`, `faults` and `ops`, like a run's \
+         plan.json or the output of `faultbench plan`"
     )]
     NoPlan(serde_json::Error),
     #[error(
-        "not a plan of version {version}: {error}; correct that place, or plan the run again with \
+        "not a plan of version {version}: {error}; fix the file, or generate a new plan with \
          `faultbench plan`"
     )]
     Json {
@@ -62,13 +60,13 @@ pub enum PlanFileError {
         error: serde_json::Error,
     },
     #[error(
-        "a plan of version {found}; this faultbench reads versions {OLDEST} to {PLAN_VERSION}: use \
-         a newer one, or plan the run again"
+        "the plan has version {found}, but this faultbench reads versions {OLDEST} to \
+         {PLAN_VERSION}; upgrade faultbench or generate a new plan"
     )]
     Version { found: u32 },
     #[error(transparent)]
     Plan(#[from] PlanError),
-    #[error("it is longer than {PLAN_BYTES_MAX} bytes")]
+    #[error("the file is longer than {PLAN_BYTES_MAX} bytes")]
     TooLong,
 }
 
@@ -82,10 +80,6 @@ impl Plan {
         out.write_all(b"\n}\n")
     }
 
-    /// Writes it to a file.
-    ///
-    /// # Errors
-    /// The file cannot be written, with its path.
     pub fn save(&self, path: &Path) -> Result<(), String> {
         let written = File::create(path).and_then(|file| {
             let mut out = BufWriter::new(file);
@@ -95,20 +89,14 @@ impl Plan {
         written.map_err(|error| format!("cannot write {}: {error}", path.display()))
     }
 
-    /// Reads the plan in a file.
-    ///
-    /// # Errors
-    /// It cannot be opened, or as [`Plan::read`]; with its path.
+    /// Reads a plan file. Errors include the path.
     pub fn load(path: &Path) -> Result<Plan, String> {
         let named = |error: &dyn Display| format!("{}: {error}", path.display());
         let file = File::open(path).map_err(|error| named(&format!("cannot open it: {error}")))?;
         Plan::read(BufReader::new(file)).map_err(|error| named(&error))
     }
 
-    /// Reads a plan of any version.
-    ///
-    /// # Errors
-    /// The text is not JSON, misses or misnames a field, or is of a version to come.
+    /// Reads and validates a plan of any supported version.
     pub fn read(input: impl Read) -> Result<Plan, PlanFileError> {
         let mut bytes = Vec::new();
         let read = input.take(PLAN_BYTES_MAX + 1).read_to_end(&mut bytes)?;
@@ -119,7 +107,7 @@ impl Plan {
         // Editors on Windows put a byte-order mark in front.
         let mut text = Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(&text));
         let head: Head = serde_json::from_str(&text).or_else(|error| {
-            text = Cow::Owned(without_last_commas(&text));
+            text = Cow::Owned(without_trailing_commas(&text));
             serde_json::from_str(&text).map_err(|_| PlanFileError::NoPlan(error))
         })?;
         let version = head.setting.version;
@@ -153,9 +141,8 @@ impl<Fault> Document<Fault> {
     }
 }
 
-/// The same text with a blank for each comma that nothing follows: who cuts the last line out of a
-/// list leaves one.
-fn without_last_commas(text: &str) -> String {
+/// Replaces trailing commas with spaces. Deleting the last line of a list leaves such a comma.
+fn without_trailing_commas(text: &str) -> String {
     let mut bytes = text.as_bytes().to_vec();
     let (mut comma, mut is_quoted, mut is_escaped) = (None, false, false);
     for at in 0..bytes.len() {

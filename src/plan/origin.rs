@@ -1,26 +1,25 @@
-//! Plans made from a run: they say who made each call, and who led.
+//! Plans derived from a run, which record each operation's client and the initial leader.
 //!
-//! Who leads is for the nodes to choose, so a run of the same plan may have another leader. Clients
-//! and faults of such a plan change places with it: what was done to the leader, or through it, is
-//! done so again.
+//! A replay may elect a different leader. In that case the old and new leader are swapped
+//! throughout the plan, so the same operations and faults still reach the leader.
 
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
 use crate::node::NodeId;
 
-/// What the plan does not say of the run it was made from.
+/// Facts about the run that a plan was derived from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Origin {
-    /// Who led before anything was done; `None` where nobody could tell.
+    /// The initial leader, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<NodeId>,
-    /// How many calls that run made: what is read in the end goes by it.
+    /// The number of calls in the original run, which determines the final reads.
     pub calls: u64,
 }
 
-/// A client that makes certain calls, one after another, and no others.
+/// A client that makes only the calls assigned to it, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Maker {
@@ -29,7 +28,7 @@ pub struct Maker {
 }
 
 impl Plan {
-    /// The same in a cluster that this node leads.
+    /// Swaps the plan's original leader with `leader`.
     #[must_use]
     pub fn led_by(mut self, leader: NodeId) -> Plan {
         let origin = self.setting.origin.as_mut();
@@ -62,7 +61,11 @@ mod tests {
     #[test]
     fn the_leader_changes_places() {
         let mut plan = draw(setting()).unwrap();
-        assert_eq!(plan.clone().led_by(NodeId(3)), plan, "it was drawn");
+        assert_eq!(
+            plan.clone().led_by(NodeId(3)),
+            plan,
+            "the plan has no origin"
+        );
         plan.setting.origin = Some(Origin {
             leader: Some(NodeId(1)),
             calls: 7,

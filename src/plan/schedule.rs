@@ -1,4 +1,4 @@
-//! When faults begin and end.
+//! Generates the fault schedule.
 
 use std::time::Duration;
 
@@ -18,40 +18,38 @@ pub struct PlannedFault {
     pub id: u32,
     pub start_ms: u64,
     pub end_ms: u64,
-    /// What it was drawn for, as the user asked for it. A fault without stands for its family.
+    /// The request that produced this fault. If `None`, the fault counts toward its family.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<Request>,
     #[serde(flatten)]
     pub fault: Fault,
 }
 
-/// How faults are laid over time.
+/// Timing parameters of a generated schedule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rhythm {
-    /// Mean length of a fault; each is drawn within 40 % of it.
+    /// Mean duration of a fault. Actual durations vary by up to 40%.
     pub fault: Duration,
-    /// Mean calm between two faults of one timeline.
+    /// Mean gap between two faults on one timeline.
     pub calm: Duration,
-    /// One timeline for each requested nemesis, so that faults overlap, instead of one for all.
+    /// Give each nemesis its own timeline, so that faults overlap.
     pub overlap: bool,
-    /// The requests are a mix that chance made: one that finds no place beside the others, while
-    /// they stop too many nodes, is left out.
+    /// The requests are a random mix. A request that cannot be scheduled, for example because other
+    /// faults stop too many nodes, is dropped instead of causing an error.
     pub mixed: bool,
 }
 
-/// Drawn times differ from their mean by up to this much either way.
+/// Maximum deviation of a generated duration from its mean.
 const SPREAD_PERCENT: u64 = 40;
 
-/// A fault shorter than this shows nothing: a timeline ends before one.
+/// No fault starts this close to the end of the load; it would be too short to matter.
 const FAULT_MS_MIN: u64 = 500;
 
-/// A fault that cannot happen beside those in place is tried again after this time.
+/// Delay before retrying a fault that conflicts with the active faults.
 const POSTPONED_MS: u64 = 100;
 
-/// Draws the schedule of a load of `load` for a cluster.
-///
-/// # Errors
-/// A request does not fit the cluster, or the load is too short for a single fault.
+/// Generates the faults for a load phase of length `load`. Fails if a request does not fit the
+/// cluster or the time available.
 pub fn draw(
     requests: &[Request],
     members: Members,
@@ -64,7 +62,7 @@ pub fn draw(
     for (n, request) in requests.iter().enumerate() {
         if request.needs_partition() && !has_partitions {
             return Err(format!(
-                "{request} strikes beside a partition: ask for one too, and let them --overlap"
+                "{request} needs an active partition; add a partition nemesis and --overlap"
             ));
         }
         let next = request.faults(members, seed.stream("fault", n as u64))?;
@@ -90,24 +88,24 @@ pub fn draw(
         return Ok(faults);
     };
     let overlap = match timelines.len() < requests.len() {
-        true => ", or let them --overlap",
+        true => ", or pass --overlap",
         false => "",
     };
     Err(format!(
-        "a load of {load:?} has no place for {request}, with faults of {:?} after a calm of {:?}; \
-         give a longer --time-limit or shorter --fault-duration and --fault-gap{overlap}",
+        "a run of {load:?} has no time for {request}, with faults of {:?} and gaps of {:?}; raise \
+         --time-limit or lower --fault-duration and --fault-gap{overlap}",
         rhythm.fault, rhythm.calm,
     ))
 }
 
-/// Faults that come one after another, those of several requests in turn.
+/// A sequence of non-overlapping faults, taken from several requests in turn.
 struct Timeline<'a, Source> {
     sources: Vec<(&'a Request, Source)>,
     rhythm: Rhythm,
     rng: ChaCha8Rng,
     /// Faults so far.
     count: usize,
-    /// When the next one is due.
+    /// When the next fault is due.
     next_ms: u64,
 }
 
@@ -148,8 +146,8 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
     }
 }
 
-/// Lays the faults of all timelines out in the order of time, so that each is drawn to fit those in
-/// place when it begins.
+/// Generates the faults of all timelines in time order, so that each new fault is compatible with
+/// the faults active at its start.
 fn lay_out<Source: FnMut(&InPlace) -> Option<Fault>>(
     timelines: &mut [Timeline<'_, Source>],
     nodes: usize,
@@ -234,7 +232,7 @@ mod tests {
         ));
     }
 
-    /// Faults of two timelines that stop the same node, or ask for a leader where none can be.
+    /// Overlapping faults must not stop a node twice, or target a leader when there is no quorum.
     #[test]
     fn overlapping_faults_can_all_happen() {
         let rhythm = Rhythm {
@@ -256,7 +254,7 @@ mod tests {
                 assert!(!needs_leader || stopped.len() < 3, "seed {seed}: {fault:?}");
             }
         }
-        assert!(together > 200, "only {together} faults met others");
+        assert!(together > 200, "only {together} faults overlapped");
     }
 
     fn victims(fault: &PlannedFault) -> Vec<NodeId> {
@@ -267,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_says_who_leads_nothing_needs_to_know() {
+    fn leaderless_targets_get_no_leader_faults() {
         let members = Members {
             leaderless: true,
             ..MEMBERS
@@ -290,13 +288,13 @@ mod tests {
     }
 
     #[test]
-    fn a_load_too_short_for_what_was_asked_for_is_refused() {
+    fn too_short_a_time_limit_is_rejected() {
         for (requests, load_s, left_out) in [
             (&["kill"][..], 1, "kill"),
             (&["kill", "partition", "pause:one"], 9, "pause:one"),
         ] {
             let refused = drawn(requests, load_s, RHYTHM).unwrap_err();
-            let told = format!("no place for {left_out}");
+            let told = format!("no time for {left_out}");
             assert!(
                 refused.contains(&told) && refused.contains("--time-limit"),
                 "{refused}"
@@ -313,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn what_needs_a_partition_is_refused_without() {
+    fn majority_side_requires_an_overlapping_partition() {
         let rhythm = Rhythm {
             overlap: true,
             ..RHYTHM

@@ -4,8 +4,8 @@
 //! partition:halves 5s every 10s; clock:jump=30s on leader at 12s; kill:minority at 20s for 3s
 //! ```
 //!
-//! Each entry is a fault as `--nemesis` takes it, then when: `at` a time of the load, `every` so
-//! often, and how long it lasts.
+//! Each entry is a fault in `--nemesis` syntax, followed by its start time (`at`), its period
+//! (`every`) and its duration (`for`).
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -17,13 +17,11 @@ use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
 use crate::names::same;
 
-/// How long a fault lasts where nobody says so.
-const LASTS: Duration = Duration::from_secs(3);
+const DEFAULT_DURATION: Duration = Duration::from_secs(3);
 
-/// Faults of a schedule at the most: `every 1ms` would be no schedule.
+/// Guards against mistakes such as `every 1ms`.
 const FAULTS_MAX: usize = 10_000;
 
-/// A schedule written by hand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script {
     entries: Vec<Entry>,
@@ -32,25 +30,21 @@ pub struct Script {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Entry {
     request: Request,
-    /// When it begins first, from the start of the load.
+    /// The first start time, relative to the start of the load.
     at: Duration,
-    /// From one beginning to the next; once only if `None`.
+    /// The time between starts; `None` for a single fault.
     every: Option<Duration>,
     lasts: Duration,
 }
 
 impl Script {
-    /// What it asks for, entry by entry.
     pub fn requests(&self) -> Vec<Request> {
         let entries = self.entries.iter();
         entries.map(|entry| entry.request.clone()).collect()
     }
 
-    /// The faults of a load of `load`: whom they strike is drawn, when is written.
-    ///
-    /// # Errors
-    /// A fault does not fit the cluster, cannot happen beside those in place, or begins after the
-    /// load.
+    /// Expands the schedule, choosing nodes from the seed. Fails if a fault does not fit the
+    /// cluster, conflicts with an active fault, or starts after the load ends.
     pub fn faults(
         &self,
         members: Members,
@@ -65,13 +59,15 @@ impl Script {
             let times = entry.times(load);
             if times.is_empty() {
                 let at = entry.at;
-                return Err(format!("{request} at {at:?} is after the load of {load:?}"));
+                return Err(format!(
+                    "{request} at {at:?} starts after the load ends at {load:?}"
+                ));
             }
             due.extend(times.into_iter().map(|at| (at, n)));
         }
         due.sort();
         if due.len() > FAULTS_MAX {
-            return Err(format!("a schedule has at most {FAULTS_MAX} faults"));
+            return Err(format!("a schedule can have at most {FAULTS_MAX} faults"));
         }
         let mut in_place = InPlace::nothing(members.nodes);
         let mut faults = Vec::new();
@@ -81,7 +77,7 @@ impl Script {
             let end_ms = (at + *lasts).min(load).as_millis() as u64;
             in_place.lift_until(start_ms);
             let fault = sources[n](&in_place).ok_or_else(|| {
-                format!("{request} at {at:?} cannot happen beside the faults then in place")
+                format!("{request} at {at:?} cannot happen while the earlier faults are active")
             })?;
             in_place.put(fault.clone(), end_ms);
             faults.push(PlannedFault {
@@ -97,7 +93,7 @@ impl Script {
 }
 
 impl Entry {
-    /// When it begins, within the load.
+    /// The entry's start times within the load.
     fn times(&self, load: Duration) -> Vec<Duration> {
         let every = self.every.unwrap_or(load).max(Duration::from_millis(1));
         let times = std::iter::successors(Some(self.at), |at| at.checked_add(every));
@@ -114,7 +110,7 @@ impl FromStr for Script {
         let entries = entries.filter(|entry| !entry.is_empty());
         let entries: Vec<Entry> = entries.map(str::parse).collect::<Result<_, _>>()?;
         match entries.is_empty() {
-            true => Err("a schedule has at least one fault, as `kill:one at 5s for 3s`".into()),
+            true => Err("expected at least one fault, such as `kill:one at 5s for 3s`".into()),
             false => Ok(Script { entries }),
         }
     }
@@ -144,7 +140,7 @@ impl FromStr for Entry {
             let mut time = time
                 .ok_or_else(|| format!("{text:?} ends after `{word}`"))?
                 .to_owned();
-            // A blank may stand before the unit.
+            // Allow a space before the unit.
             let with = |unit: &str| format!("{time}{unit}");
             let is_bare = time.parse::<f64>().is_ok();
             if let Some(unit) =
@@ -153,17 +149,20 @@ impl FromStr for Entry {
                 time = with(unit);
             }
             let time = duration::parse(&time).map_err(|error| {
-                format!("{time:?} in {text:?} is no time ({error}); expected `at`, `for` or `every` with one")
+                format!(
+                    "invalid time {time:?} in {text:?} ({error}); expected `at`, `for` or `every` \
+                     followed by a time"
+                )
             })?;
             if place.replace(time).is_some() {
-                return Err(format!("{text:?} says the same twice"));
+                return Err(format!("{text:?} sets its start, period or duration twice"));
             }
         }
         Ok(Entry {
             request: request.parse()?,
             at: at.or(every).unwrap_or_default(),
             every,
-            lasts: lasts.unwrap_or(LASTS),
+            lasts: lasts.unwrap_or(DEFAULT_DURATION),
         })
     }
 }
@@ -183,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_come_when_they_are_written() {
+    fn faults_start_at_the_given_times() {
         let faults =
             faults("partition:halves 5 s every 10s; Kill:leader AT 12s; pause on n2+n4 at 1")
                 .unwrap();
@@ -204,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_meaning_is_refused() {
+    fn invalid_schedules_are_rejected() {
         for (text, told) in [
             ("", "at least one"),
             ("earthquake at 3s", "earthquake"),

@@ -1,7 +1,7 @@
 //! The seed tree: everything random in a run comes from here.
 //!
-//! A stream is named by a label and a position, never shared: taking one draw out of a plan leaves
-//! every other draw as it was.
+//! Each stream is identified by a label and a position, and is never shared. Removing one random
+//! choice from a plan therefore does not change the others.
 
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rand_chacha::ChaCha8Rng;
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn streams_are_stable_and_apart() {
+    fn streams_are_stable_and_distinct() {
         let leaf = Seed(7).leaf("op", 3);
         assert_eq!(leaf, Seed(7).leaf("op", 3));
         for other in [
@@ -65,7 +65,7 @@ mod tests {
         }
     }
 
-    /// Plans are promised to be the same for the same seed in every build: this pins the mapping.
+    /// A seed must give the same plan in every build.
     #[test]
     fn the_mapping_is_pinned() {
         assert_eq!(Seed(1).leaf("op", 0)[..4], [88, 141, 191, 172]);

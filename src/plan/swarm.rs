@@ -1,5 +1,5 @@
-//! A random mix of faults for each run, after *Groce et al., Swarm Testing* (ISSTA 2012): runs that
-//! leave most kinds out find more together than runs that all have everything.
+//! A random fault mix for each run, following *Groce et al., Swarm Testing* (ISSTA 2012). Runs that
+//! each omit most kinds of faults find more bugs than runs that all include every kind.
 
 use rand::Rng;
 use rand::seq::SliceRandom;
@@ -8,10 +8,10 @@ use super::seed::Seed;
 use crate::faults::FAMILIES;
 use crate::faults::request::Request;
 
-/// Families in one run at the most: each is to have its time.
+/// Limits the families per run, so that each gets enough time.
 const FAMILIES_MAX: usize = 5;
 
-/// Draws some of all families, but for those this host `cannot`.
+/// Picks random fault families, excluding those in `cannot`.
 pub fn draw(cannot: &[&str], seed: Seed) -> Vec<Request> {
     let mut rng = seed.stream("swarm", 0);
     let bearable = FAMILIES.iter().filter(|family| family.bearable);
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_have_different_faults_and_all_have_all() {
+    fn mixes_vary_and_cover_all_families() {
         let drawn = |seed| -> BTreeSet<String> {
             let requests = draw(&["clock"], Seed(seed));
             requests.iter().map(ToString::to_string).collect()

@@ -1,8 +1,7 @@
-//! What a plan promises: the same setting, the same bytes; and a file that reads back as it was.
+//! Tests that plans are deterministic, validated, and survive a round trip through a file.
 
 use super::*;
 
-/// A setting with everything in it.
 pub(crate) fn setting() -> Setting {
     Setting {
         version: PLAN_VERSION,
@@ -65,14 +64,14 @@ fn the_same_setting_gives_the_same_bytes() {
 }
 
 #[test]
-fn a_file_reads_back_as_it_was() {
+fn plan_files_round_trip() {
     let plan = draw(setting()).unwrap();
     assert_eq!(plan.ops.len(), 2000);
     assert!(plan.faults.len() >= 3);
     assert_eq!(Plan::read(&bytes(&plan)[..]).unwrap(), plan);
     let with_mark = ["\u{feff}".as_bytes(), &bytes(&plan)].concat();
     assert_eq!(Plan::read(&with_mark[..]).unwrap(), plan);
-    // Without the last line of each list, as an editor leaves it.
+    // Delete the last line of each list, which leaves a trailing comma.
     let text = String::from_utf8(bytes(&plan)).unwrap();
     let cut: Vec<&str> = text.lines().collect();
     let is_last = |n: usize| cut.get(n + 1) == Some(&"],") || cut.get(n + 1) == Some(&"]");
@@ -97,7 +96,7 @@ fn a_longer_run_begins_with_the_same_operations() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_settings_are_rejected() {
     let refused = |change: fn(&mut Setting)| {
         let mut setting = setting();
         change(&mut setting);
@@ -134,7 +133,7 @@ fn hostile_plan_files_are_refused() {
 }
 
 #[test]
-fn only_what_can_be_judged_of_the_workload_is_planned() {
+fn consistency_model_must_fit_the_workload() {
     let claiming = |workload: &str, name: &str| {
         draw(Setting {
             workload: workload.into(),

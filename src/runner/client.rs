@@ -1,4 +1,4 @@
-//! The seam to a system under test: a connection that makes calls.
+//! The interface between the runner and a target.
 
 use futures_util::future::BoxFuture;
 use std::time::Duration;
@@ -7,66 +7,63 @@ use faultbench_workloads::{Call, Outcome};
 
 use crate::node::NodeId;
 
-/// One client's connection to one node, or its session where that moves. It connects when first
-/// needed, and again after an error.
+/// A connection to one node, or a session that moves between nodes. A client connects on first use
+/// and reconnects after an error.
 pub trait Client: Send {
-    /// Makes one call. The runner bounds its time and drops the future when that is over; the
-    /// client is then dropped too, since it may hold half an answer.
+    /// Makes one call. On timeout the runner drops the future and the client, because the
+    /// connection may hold a partial response.
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome>;
 
-    /// Ends once a client that was given a lock has learnt that it lost it: from then on it does
-    /// not rely on the lock, and has nothing to give back. Never, if it cannot learn that.
+    /// Resolves when the client learns that it has lost its lock, and so no longer relies on the
+    /// lock or needs to release it. Never resolves if the client cannot detect the loss.
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::pending())
     }
 
-    /// Whether the store may refuse it what it serves a fresh one, for what it has seen before.
+    /// Whether session state may make a node refuse this client while it serves a new client.
     fn has_seen_more(&self) -> bool {
         false
     }
 
-    /// Whether it can take a call at once; otherwise a program has to start first.
+    /// False if a client program has to start before the next call.
     fn is_started(&self) -> bool {
         true
     }
 
-    /// What a client that did not answer in time does instead, within another `grace` and when told
-    /// that nothing more is asked. It makes no calls after this.
+    /// Diagnoses a timeout: waits another `grace` for the response, then closes the client's input.
+    /// The client makes no further calls.
     fn silence(&mut self, _grace: Duration) -> BoxFuture<'_, Silence> {
         Box::pin(async { Silence::Lasting })
     }
 }
 
-/// What became of an answer that did not come in time.
+/// The fate of a response that timed out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Silence {
-    /// It came later.
+    /// The response arrived late.
     Late,
-    /// The client kept it to itself until its input had ended.
+    /// The client buffered the response until its input was closed.
     HeldBack,
-    /// It never came.
+    /// The response never arrived.
     Lasting,
 }
 
-/// Where clients come from: a cluster, or in a test or benchmark whatever plays one.
+/// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
-    /// Members of the cluster.
+    /// The number of nodes.
     fn nodes(&self) -> usize;
 
-    /// A client that speaks to one node, and to no other whatever happens, unless sessions of the
-    /// target move: then its first call goes there.
+    /// Creates a client that talks only to `node`. If the target's sessions move between nodes,
+    /// only the first call is sure to go there.
     fn connect(&self, node: NodeId) -> Box<dyn Client>;
 
-    /// What clients of a node complained of last, on lines of its own; `None` if clients are part
-    /// of faultbench and not programs of the user's.
+    /// The latest error output of a node's client programs, starting on a new line. `None` for
+    /// built-in clients.
     fn complaints(&self, _node: NodeId) -> Option<String> {
         None
     }
 
-    /// Waits until all nodes name the same leader. Until then clients of different nodes may see
-    /// different states, and final reads would show no final state.
-    ///
-    /// # Errors
-    /// The nodes still disagreed after that time: what each said.
+    /// Waits until all nodes agree on the leader. Until then nodes may serve different states, so
+    /// final reads would not be final. On timeout, the error lists each node's view.
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>>;
 }

@@ -1,7 +1,7 @@
-//! Carries a plan's schedule of faults out and keeps a record of each.
+//! Executes a plan's fault schedule and records each fault.
 //!
-//! A fault that cannot be put in place at once (nobody leads yet, its victims are down from another
-//! fault) is tried again until its window is over: a plan should happen as planned if it can.
+//! Injection can fail, for example if there is no leader yet or another fault has stopped the
+//! nodes. It is then retried until the fault's time window ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,19 +23,19 @@ use crate::plan::schedule::PlannedFault;
 pub struct FaultRecord {
     pub id: u32,
     pub family: &'static str,
-    /// What the user asked for and got this fault for: a family, or one variant of it.
+    /// The request that produced this fault: a family, or a variant of one.
     pub kind: String,
-    /// As planned.
+    /// Description of the planned fault.
     pub plan: String,
-    /// As it happened.
+    /// Description of the fault that was actually injected.
     pub what: String,
-    /// Nanoseconds since the start of the run; `None` if never in place.
+    /// Nanoseconds since the start of the run; `None` if never injected.
     pub begin_ns: Option<i64>,
     pub end_ns: Option<i64>,
-    /// Nodes that heard no majority once it was in place.
+    /// Nodes that were cut off from a majority after injection.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub minority_side: Vec<NodeId>,
-    /// Nodes that it stopped.
+    /// Nodes that the fault stopped.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<NodeId>,
     pub evidence: Evidence,
@@ -47,23 +47,26 @@ impl FaultRecord {
     }
 }
 
-/// Between two tries to put a fault in place.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// Carries out the whole schedule of the scene's plan. Ends when the last fault is lifted, or early
-/// when asked to stop; then faults whose time had not come are left out of the records.
+/// Runs the fault schedule until the last fault is healed or a stop is requested. Faults that were
+/// not yet due get no record.
 pub async fn carry_out(scene: &Arc<Scene>, load_start: Instant) -> Vec<FaultRecord> {
     let mut running = JoinSet::new();
     for n in 0..scene.plan.faults.len() {
         let scene = Arc::clone(scene);
-        running.spawn(async move { one(&scene, &scene.plan.faults[n], load_start).await });
+        running.spawn(async move { run_fault(&scene, &scene.plan.faults[n], load_start).await });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
     records.sort_by_key(|record| record.id);
     records
 }
 
-async fn one(scene: &Scene, planned: &PlannedFault, load_start: Instant) -> Option<FaultRecord> {
+async fn run_fault(
+    scene: &Scene,
+    planned: &PlannedFault,
+    load_start: Instant,
+) -> Option<FaultRecord> {
     let testbed = scene.testbed.as_ref()?;
     let start = load_start + Duration::from_millis(planned.start_ms);
     let end = load_start + Duration::from_millis(planned.end_ms);
@@ -119,12 +122,12 @@ async fn one(scene: &Scene, planned: &PlannedFault, load_start: Instant) -> Opti
     Some(record)
 }
 
-/// The evidence of a fault under which nodes answered that it was seen to stop.
+/// Downgrades a fault's evidence because supposedly stopped nodes still responded.
 fn contradicted(answered: &[NodeId], evidence: &Evidence) -> Evidence {
     Evidence::Indeterminate {
         reason: format!(
-            "clients of {} got answers to calls made while it was stopped: something of it went on, \
-             or they speak to other nodes too ({})",
+            "clients of {} got responses while the node was stopped: either one of its processes \
+             kept running, or the clients also use other nodes ({})",
             names(answered),
             evidence.reason()
         ),

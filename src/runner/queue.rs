@@ -1,4 +1,4 @@
-//! The planned calls, as workers take them.
+//! Distributes the planned calls to workers.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,9 +9,8 @@ use crate::node::NodeId;
 use crate::plan::PlannedOp;
 use crate::plan::origin::Maker;
 
-/// The planned calls in lanes, each in the order of the plan. Calls that are nobody's in particular
-/// share one, where whichever worker is free takes the next; a client that the plan names has its
-/// own.
+/// The planned calls, split into lanes in plan order. Each client named in the plan has its own
+/// lane. Unassigned calls share one lane, from which any free worker takes the next call.
 pub struct OpQueue {
     start: Instant,
     /// When the load is over, even if calls are left.
@@ -24,7 +23,7 @@ pub struct OpQueue {
 
 struct Lane {
     by: Option<Maker>,
-    /// Places in the plan.
+    /// Indices into the plan's operations.
     calls: Vec<u32>,
     next: AtomicUsize,
 }
@@ -50,7 +49,7 @@ impl OpQueue {
         }
     }
 
-    /// The workers it takes: a lane and a node for each. Those who share one are spread over the
+    /// Returns each worker's lane and node. The shared lane gets `sharing` workers, spread over the
     /// nodes.
     pub fn workers(&self, sharing: usize, nodes: usize) -> Vec<(usize, NodeId)> {
         let of = |(lane, it): (usize, &Lane)| match it.by {
@@ -60,7 +59,7 @@ impl OpQueue {
         self.lanes.iter().enumerate().flat_map(of).collect()
     }
 
-    /// The place in the plan of the next call of a lane.
+    /// Takes a lane's next call and returns its index in the plan.
     pub fn take(&self, lane: usize) -> Option<usize> {
         let lane = &self.lanes[lane];
         let n = lane.next.fetch_add(1, Ordering::Relaxed);
@@ -75,7 +74,7 @@ impl OpQueue {
         self.end
     }
 
-    /// A call was not to be made as things stood.
+    /// Counts a skipped call, such as an acquire by a client that already holds a lock.
     pub fn note_left_out(&self) {
         self.left_out.fetch_add(1, Ordering::Relaxed);
     }
@@ -88,17 +87,15 @@ impl OpQueue {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Calls that were not to be made as things stood.
+    /// The number of skipped calls.
     pub fn left_out(&self) -> usize {
         self.left_out.load(Ordering::Relaxed)
     }
 
-    /// Calls made so far.
     pub fn issued(&self) -> usize {
         self.issued.load(Ordering::Relaxed)
     }
 
-    /// Calls that succeeded so far.
     pub fn succeeded(&self) -> usize {
         self.succeeded.load(Ordering::Relaxed)
     }

@@ -1,9 +1,9 @@
 //! The recorder: writes the history as it happens.
 //!
-//! Operations are numbered and timed under one lock, so that the order of lines is the order of
-//! times. Whole lines are handed to the kernel every [`FLUSH_EVERY`]; from then on they survive a
-//! SIGKILL of the controller (not a power failure of the host). An operation recorded later than
-//! that is lost with the controller, and so are the nodes it could have reached.
+//! Events are numbered and timestamped under one lock, so line order matches time order. Whole
+//! lines are written every [`FLUSH_EVERY`]. Written lines survive a SIGKILL of the controller, but
+//! not a power failure of the host. Unwritten lines die with the controller, as do the nodes that
+//! those operations could have affected.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -26,7 +26,7 @@ const FLUSH_EVERY: Duration = Duration::from_millis(5);
 pub struct Recorder {
     shared: Arc<Shared>,
     start: Instant,
-    /// None of a history that stays in memory.
+    /// `None` for an in-memory history.
     writer: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -43,7 +43,7 @@ struct Lines {
     failure: Option<io::Error>,
 }
 
-/// Who made a call, to which node.
+/// The process that makes a call, and the node it calls.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller {
     pub process: i64,
@@ -69,8 +69,7 @@ impl Recorder {
         })
     }
 
-    /// Keeps the history in memory, to be [taken](Recorder::take) when it is over. In a simulation
-    /// time is simulated too.
+    /// Keeps the history in memory for [`Recorder::take`]. Uses simulated time in a simulation.
     pub fn in_memory() -> Recorder {
         Recorder {
             shared: Arc::new(Shared {
@@ -82,18 +81,18 @@ impl Recorder {
         }
     }
 
-    /// The lines that nobody has written yet: all of a history in memory.
+    /// Takes the unwritten lines. For an in-memory recorder, that is the whole history.
     pub fn take(&self) -> Vec<u8> {
         std::mem::take(&mut self.shared.lock().bytes)
     }
 
-    /// Records that a call is made. Returns its time, in nanoseconds since the start.
+    /// Records an invocation. Returns its time, in nanoseconds since the start.
     pub fn invoke(&self, caller: Caller, call: &Call) -> i64 {
         let op = client_op(caller, call, OpType::Invoke, call.value(), None);
         self.append(op)
     }
 
-    /// Records how a call ended. The arguments of one that did not succeed are recorded again.
+    /// Records a completion. An unsuccessful completion repeats the call's arguments.
     pub fn complete(&self, caller: Caller, call: &Call, outcome: Outcome) {
         let (kind, value, error) = match outcome {
             Outcome::Ok(returned) => (OpType::Ok, call.ok_value(returned), None),
@@ -109,8 +108,8 @@ impl Recorder {
         self.append(client_op(caller, call, kind, value, error));
     }
 
-    /// Records something that is no client's call, in the form of
-    /// [`faultbench_checkers::history::events`]. Returns its time, in nanoseconds since the start.
+    /// Records a nemesis or harness event; see [`faultbench_checkers::history::events`]. Returns
+    /// its time, in nanoseconds since the start.
     pub fn event(&self, process: Process, f: &str, value: Value) -> i64 {
         self.append(Op {
             index: 0,
@@ -136,10 +135,8 @@ impl Recorder {
         time
     }
 
-    /// Writes what is pending and ends. Returns how many operations were recorded.
-    ///
-    /// # Errors
-    /// A line could not be written, now or earlier; the history is incomplete from there on.
+    /// Flushes and closes the history, and returns the number of events. Fails if any write failed,
+    /// in which case the history is incomplete.
     pub fn close(&self) -> io::Result<u64> {
         self.stop_writer();
         let mut lines = self.shared.lock();
@@ -149,7 +146,7 @@ impl Recorder {
         }
     }
 
-    /// Whether writing has failed: there is no use in going on.
+    /// Whether a write has failed, which makes continuing the run pointless.
     pub fn has_failed(&self) -> bool {
         self.shared.lock().failure.is_some()
     }

@@ -1,19 +1,19 @@
-//! How long clients that are programs take to start.
+//! Allows for the startup time of external client programs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The time that the first call of a client may take beyond that of any other, since its program
-/// has to start first: an interpreter on a busy machine needs longer than a call may take.
+/// Extra time for a client's first call. On a busy machine, starting an interpreter can take longer
+/// than the operation timeout.
 ///
-/// It is learnt while every node serves: twice the slowest first answer, and more each time that
-/// one is late.
+/// The allowance is measured before any fault. It is twice the slowest first response, and doubles
+/// whenever a first response times out.
 #[derive(Debug, Default)]
 pub struct StartAllowance {
     milliseconds: AtomicU64,
 }
 
-/// What a first answer that was late is given the next time at least, and the most that any is.
+/// The minimum allowance after a timeout, and the overall maximum.
 const LEAST_MS: u64 = 1_000;
 const MOST_MS: u64 = 8_000;
 
@@ -22,14 +22,14 @@ impl StartAllowance {
         Duration::from_millis(self.milliseconds.load(Ordering::Relaxed))
     }
 
-    /// A first answer came after this time.
+    /// Records the latency of a first response.
     pub fn learn(&self, took: Duration) {
         let twice = u64::try_from(2 * took.as_millis()).unwrap_or(MOST_MS);
         self.milliseconds
             .fetch_max(twice.min(MOST_MS), Ordering::Relaxed);
     }
 
-    /// A first answer did not come within the allowance.
+    /// Increases the allowance after a first response timed out.
     pub fn raise(&self) {
         let longer = |before: u64| Some((before * 2).clamp(LEAST_MS, MOST_MS));
         let _ = self

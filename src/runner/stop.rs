@@ -1,15 +1,15 @@
-//! The wish to end a run early, as by Ctrl-C.
+//! A signal to end a run early, for example on Ctrl-C.
 
 use tokio::sync::watch;
 
-/// Asked by a [`Stopper`] to end; clones hear the same.
+/// The receiving side. All clones see the same request.
 #[derive(Clone)]
 pub struct Stop(watch::Receiver<bool>);
 
-/// Asks every clone of its [`Stop`] to end.
+/// The sending side.
 pub struct Stopper(watch::Sender<bool>);
 
-/// A pair; a dropped [`Stopper`] never asks.
+/// Creates both sides. Dropping the [`Stopper`] does not request a stop.
 pub fn stop_pair() -> (Stopper, Stop) {
     let (sender, receiver) = watch::channel(false);
     (Stopper(sender), Stop(receiver))
@@ -26,7 +26,7 @@ impl Stop {
         *self.0.borrow()
     }
 
-    /// Ends when asked to; never, if nobody can ask any more.
+    /// Resolves when a stop is requested. Stays pending if the [`Stopper`] is dropped first.
     pub async fn requested(&self) {
         let mut receiver = self.0.clone();
         if receiver.wait_for(|asked| *asked).await.is_err() {

@@ -1,5 +1,4 @@
-//! Trouble that clients make themselves, whatever the store does: they may be programs of the
-//! user's.
+//! Tracks failures caused by the clients, which may be user programs, rather than by the target.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,41 +12,40 @@ use tokio::time::Instant;
 use super::client::System;
 use crate::node::NodeId;
 
-/// What clients of a run did wrong.
 #[derive(Default)]
 pub struct ClientTrouble {
     broken: SetOnce<String>,
-    /// By function: how often, and last at which node.
+    /// Client exits per function: the count, and the node of the latest exit.
     ended: Mutex<BTreeMap<&'static str, (u64, NodeId)>>,
-    /// Some client answered while more could be asked of it.
+    /// Whether any client has responded while its input was still open.
     answered: AtomicBool,
-    /// When clients of a node were last compared with a fresh one.
+    /// When a client of each node was last compared with a new client.
     compared: Mutex<BTreeMap<NodeId, Instant>>,
-    /// By node: clients that went on failing where a fresh one was served.
+    /// Per node, the number of clients that kept failing while a new client was served.
     stuck: Mutex<BTreeMap<NodeId, u64>>,
 }
 
-/// Calls of one function that their client ended instead of answering.
+/// Calls of one function during which the client exited without responding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
     pub f: &'static str,
     pub times: u64,
-    /// What clients complained of last, on lines of its own.
+    /// The clients' latest error output, starting on a new line.
     pub complaints: String,
 }
 
 impl ClientTrouble {
-    /// A client is broken, so that the run is of no use. The first one is told.
+    /// Records a client error that invalidates the run. Only the first error is kept.
     pub fn broken(&self, how: String) {
         let _ = self.broken.set(how);
     }
 
-    /// Returns how a client is broken, once one is.
+    /// Waits for a client to break, and returns the error.
     pub async fn until_broken(&self) -> String {
         self.broken.wait().await.clone()
     }
 
-    /// A client ended instead of answering a call.
+    /// Records that a client exited without responding.
     pub fn ended(&self, call: &Call, node: NodeId) {
         let mut ended = lock(&self.ended);
         let (times, last) = ended.entry(call.f()).or_insert((0, node));
@@ -55,7 +53,7 @@ impl ClientTrouble {
         *last = node;
     }
 
-    /// A client answered by itself, so its kind flushes what it writes.
+    /// Records a response, which shows that the client program flushes its output.
     pub fn answered(&self) {
         self.answered.store(true, Ordering::Relaxed);
     }
@@ -64,7 +62,7 @@ impl ClientTrouble {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Whether a client of a node may be compared now, since none was for so long. Then it is.
+    /// Rate-limits comparisons: returns true at most once per `every` for each node.
     pub fn may_compare(&self, node: NodeId, every: Duration) -> bool {
         let mut compared = lock(&self.compared);
         let is_due = compared
@@ -76,22 +74,20 @@ impl ClientTrouble {
         is_due
     }
 
-    /// The next client of a node need not wait to be compared.
+    /// Resets a node's rate limit.
     pub fn compare_at_once(&self, node: NodeId) {
         lock(&self.compared).remove(&node);
     }
 
-    /// A client of a node went on failing where a fresh one was served.
+    /// Records a client that kept failing while a new client was served.
     pub fn stuck(&self, node: NodeId) {
         *lock(&self.stuck).entry(node).or_default() += 1;
     }
 
-    /// How many those were, by node.
     pub fn all_stuck(&self) -> Vec<(NodeId, u64)> {
         lock(&self.stuck).clone().into_iter().collect()
     }
 
-    /// All calls that clients ended.
     pub fn all_ended(&self, system: &dyn System) -> Vec<Ended> {
         let ended = lock(&self.ended);
         let of = |(f, (times, node)): (&&'static str, &(u64, NodeId))| Ended {

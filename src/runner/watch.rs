@@ -1,5 +1,4 @@
-//! Watches who leads and how wrong the nodes' clocks are, and records what changes: the nodes say
-//! it themselves, beside the calls of the clients.
+//! Polls the nodes for leadership and clock offsets, and records changes in the history.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +11,11 @@ use super::Scene;
 use crate::faults::testbed::Testbed;
 use crate::node::NodeId;
 
-/// Between two looks at the clocks.
 const CLOCKS_EVERY: Duration = Duration::from_millis(100);
-/// A clock that moved less than this has not changed.
+/// Smaller changes of a clock's offset are not recorded.
 const CLOCK_CHANGE_NS: u64 = 1_000_000;
 
-/// Begins to watch; it ends when what is returned is dropped.
+/// Starts polling. Dropping the returned set stops it.
 pub fn begin(scene: &Arc<Scene>) -> JoinSet<()> {
     let mut watches = JoinSet::new();
     let Some(testbed) = &scene.testbed else {

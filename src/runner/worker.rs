@@ -1,8 +1,7 @@
 //! Workers: logical processes that make the planned calls.
 //!
-//! A worker is single-threaded as a process of a history must be. When a call ends indefinitely its
-//! process is retired and the worker goes on as a new one with a new connection (Jepsen's
-//! convention), since the old call may still take effect.
+//! A process in a history makes one call at a time. A call with an unknown outcome may still take
+//! effect later, so the worker continues with a new process id and connection, as in Jepsen.
 
 mod doubt;
 
@@ -24,27 +23,26 @@ pub struct Worker {
     caller: Caller,
     scene: Arc<Scene>,
     client: Box<dyn Client>,
-    /// No fault was in place yet: a client that keeps silent is itself to blame.
+    /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
-    /// How much longer a client may take before it is suspected of keeping its answer to itself.
-    /// The second time it is longer.
+    /// Extra time to wait before suspecting unflushed output. Grows after the first suspicion.
     grace: Duration,
-    /// Since its last success the client has done nothing but fail.
+    /// The client's current streak of failures.
     failing: Option<Failing>,
-    /// The lock it was given and has not given back. A client holds one at a time.
+    /// The lock that the client holds. A client holds at most one.
     holds: Option<i64>,
 }
 
 /// Why a call did not succeed, as far as is known.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unserved {
-    /// The store answered, but declined it by the rules of the data.
+    /// The store rejected the call for an application reason, such as insufficient funds.
     Declined(String),
-    /// The store did not serve it, or nobody knows whether it did.
+    /// The store was unavailable, or the outcome is unknown.
     Unavailable(String),
-    /// No answer came in time, be it for the store or for the client.
+    /// The call timed out, because of either the store or the client.
     Late(String),
-    /// The client ended instead of answering: for want of its node, or by a mistake of its own.
+    /// The client exited without responding, because its node was down or it has a bug.
     ClientEnded(String),
 }
 
@@ -76,7 +74,7 @@ impl Worker {
         }
     }
 
-    /// The same, while every node serves and no fault was in place yet.
+    /// Like [`Worker::new`], for use before the first fault, while every node is healthy.
     pub fn before_faults(node: NodeId, scene: &Arc<Scene>) -> Worker {
         Worker {
             fresh: true,
@@ -84,10 +82,7 @@ impl Worker {
         }
     }
 
-    /// Makes one call and records both its ends.
-    ///
-    /// # Errors
-    /// It did not succeed, as far as is known.
+    /// Makes one call and records its invocation and completion.
     pub async fn call(&mut self, call: &Call) -> Result<(), Unserved> {
         let made = self.scene.recorder.invoke(self.caller, call);
         let answer = self.answer(call).await;
@@ -117,25 +112,22 @@ impl Worker {
         served
     }
 
-    /// The lock it holds once a call has ended like this.
+    /// The lock that the client holds after a call with this result.
     fn holds_after(&self, call: &Call, served: &Result<(), Unserved>) -> Option<i64> {
         match (call, served) {
             (Call::Acquire { lock }, Ok(())) => Some(*lock),
             (Call::Release { lock }, Ok(()) | Err(Unserved::Declined(_))) => {
                 self.holds.filter(|held| held != lock)
             }
-            // Where the store could not be asked, nothing changed.
+            // A call that did not reach the store changes nothing.
             _ => self.holds,
         }
     }
 
-    /// The outcome as the client tells it.
-    ///
-    /// # Errors
-    /// It told nothing in all that time.
+    /// Returns the outcome that the client reports, or the time waited if the call times out.
     async fn answer(&mut self, call: &Call) -> Result<Outcome, Duration> {
         let timeout = match call {
-            // Whoever gave it up would lose what it has taken out by then.
+            // Abandoning a drain would lose the elements it has already dequeued.
             Call::Drain => self.scene.plan.setting.op_timeout().max(DRAINED_WITHIN),
             _ => self.scene.plan.setting.op_timeout(),
         };
@@ -171,14 +163,13 @@ impl Worker {
         Err(within)
     }
 
-    /// Whether no more calls are to be made.
     fn is_over(&self, queue: &OpQueue) -> bool {
         let scene = &self.scene;
         Instant::now() >= queue.end() || scene.stop.is_requested() || scene.recorder.has_failed()
     }
 
-    /// Waits until a call is due, or the run is to stop. Where the client learns meanwhile that it
-    /// lost its lock, that is recorded as what it means: it does not rely on it any more.
+    /// Waits until `due`; returns false if the run is stopped first. If the client loses its lock
+    /// meanwhile, records a release, because the client stops relying on the lock.
     async fn until(&mut self, due: Instant) -> bool {
         let stop = self.scene.stop.clone();
         while let Some(lock) = self.holds {
@@ -197,7 +188,7 @@ impl Worker {
         stop.sleep_until(due).await
     }
 
-    /// What an outcome means to the run. Notes what the client itself did wrong.
+    /// Classifies an outcome and records any client failure.
     fn served(&self, call: &Call, outcome: &Outcome) -> Result<(), Unserved> {
         Err(match outcome {
             Outcome::Ok(_) => return Ok(()),
@@ -227,18 +218,12 @@ impl Worker {
         said.unwrap_or_default()
     }
 
-    /// Makes a call again and again until it succeeds.
-    ///
-    /// # Errors
-    /// `deadline` came first: why the last try failed.
+    /// Retries a call until it succeeds. Returns the last failure if `deadline` passes.
     pub async fn call_until_ok(&mut self, call: &Call, deadline: Instant) -> Result<(), Unserved> {
         self.call_until(call, deadline, |_| false).await
     }
 
-    /// Makes a call until it succeeds, or fails in a way that is `good` enough.
-    ///
-    /// # Errors
-    /// `deadline` came first: why the last try failed.
+    /// Like [`Worker::call_until_ok`], but also accepts failures for which `good` is true.
     pub async fn call_until(
         &mut self,
         call: &Call,
@@ -271,8 +256,7 @@ impl Worker {
         }
     }
 
-    /// Takes planned calls from a lane of the queue and makes each when it is due, until there are
-    /// no more or the load ends.
+    /// Makes a lane's calls at their planned times, until the lane is empty or the load ends.
     pub async fn work(&mut self, queue: &OpQueue, lane: usize) {
         while let Some(n) = queue.take(lane) {
             let scene = Arc::clone(&self.scene);
@@ -296,19 +280,18 @@ impl Worker {
     }
 }
 
-/// Between two tries of a call that must succeed in the end.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long clients may end without an answer while every node serves: a store may need a moment
-/// more than it says.
+/// How long to tolerate client exits before the first fault. A store may report that it is ready
+/// slightly too early.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// How long taking all elements out of a queue may take at least.
+/// Minimum timeout for draining a queue.
 const DRAINED_WITHIN: Duration = Duration::from_secs(10);
 
-const HELD_BACK: &str = "the client wrote its answer only when its input had ended: it must flush \
+const HELD_BACK: &str = "the client responded only after its input was closed: it must flush \
                          its output after every line";
 
-/// A node that is down refuses at once: without a pause the workers there would use up the calls
-/// of all the others.
+/// A node that is down refuses calls instantly. Without this pause, its workers would consume the
+/// calls meant for all other workers.
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);

@@ -1,4 +1,4 @@
-//! All of a run in one file, packed while it is sent.
+//! Streams a whole run as an archive.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -13,19 +13,19 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::Body;
 
-/// Pieces that wait to be sent, and their size.
+/// The number and size of buffered chunks.
 const WAITING: usize = 8;
 const PIECE_BYTES: usize = 1 << 16;
 
 type Piece = io::Result<Bytes>;
 
-/// The run of a directory as a gzipped tar, below a folder of its name.
+/// Streams a run as a gzipped tar, with the run's name as the top-level directory.
 pub fn of(run: PathBuf) -> Body {
     let (sender, receiver) = channel::<Piece>(WAITING);
     tokio::task::spawn_blocking(move || {
         let packed = pack(&run, Pieces(sender.clone()));
         if let Err(error) = packed {
-            // Whoever waits learns that the end is missing; if nobody does, nobody asks.
+            // Signal the truncation to the client, if it is still connected.
             let _ = sender.blocking_send(Err(error));
         }
     });
@@ -44,7 +44,7 @@ fn pack(run: &Path, out: Pieces) -> io::Result<()> {
     archive.into_inner()?.finish()?.flush()
 }
 
-/// Adds the files of a folder. Links, pipes and sockets of nodes mean nothing elsewhere.
+/// Adds a directory recursively. Skips symlinks, pipes and sockets, which are not portable.
 fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -56,7 +56,7 @@ fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &Path) -> io
             let file = File::open(path)?;
             let mut header = tar::Header::new_gnu();
             header.set_metadata(&file.metadata()?);
-            // Of a run that goes on files grow, and may shrink, while they are read.
+            // Files of an active run can change size, so pad or truncate to match the header.
             let size = header.size()?;
             let content = file.chain(io::repeat(0)).take(size);
             archive.append_data(&mut header, name, content)?;

@@ -1,4 +1,4 @@
-//! What a path of a request is in the store.
+//! Maps request paths to files in the store.
 
 use std::fmt::Write;
 use std::fs::{self, File};
@@ -14,28 +14,24 @@ use crate::report::index::encoded;
 use crate::report::markup::escape;
 use crate::store::RunDir;
 
-/// Bytes of a file that are sent at once.
 const CHUNK_BYTES: usize = 1 << 16;
-/// The ending that asks for all of a run.
+/// The suffix that requests a whole run as an archive.
 const ARCHIVE: &str = ".tar.gz";
 
-/// What was asked for.
+/// The resource that a request path refers to.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Found {
     /// The page of a run.
     Page(PathBuf),
-    /// The page of a run that goes on: nobody wrote it yet.
+    /// The page of an active run, which has not been written yet.
     Unwritten(PathBuf),
     File(PathBuf),
     Folder(PathBuf),
-    /// All of a run.
+    /// A whole run.
     Archive(PathBuf),
 }
 
-/// Finds what a path means below `store`, which has no links in it.
-///
-/// # Errors
-/// There is nothing of that name, or it is outside the store.
+/// Resolves `path` below `store`, which must be canonical. Paths outside it are `NotFound`.
 pub fn find(store: &Path, path: &str) -> io::Result<Found> {
     let nothing = || io::Error::from(io::ErrorKind::NotFound);
     let names = path.trim_start_matches('/').trim_end_matches('/');
@@ -45,7 +41,7 @@ pub fn find(store: &Path, path: &str) -> io::Result<Found> {
     if !names.iter().all(is_name) {
         return Err(nothing());
     }
-    // A link may lead out.
+    // A symlink could point outside the store.
     let inside = |path: PathBuf| -> io::Result<PathBuf> {
         let path = path.canonicalize()?;
         path.starts_with(store).then_some(path).ok_or_else(nothing)
@@ -76,7 +72,7 @@ pub fn find(store: &Path, path: &str) -> io::Result<Found> {
     }
 }
 
-/// A name as it was before it was put into an address; `None` if it was never one.
+/// Percent-decodes a path segment. `None` if the result is not a valid file name.
 fn decoded(name: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(name.len());
     let mut rest = name.bytes();
@@ -92,7 +88,7 @@ fn decoded(name: &str) -> Option<String> {
     (!name.contains(['/', '\0'])).then_some(name)
 }
 
-/// How a file that is no page is shown: text is read, the rest is saved.
+/// The media type of a file other than a report page. Text is displayed; the rest is downloaded.
 pub fn media_type(path: &Path) -> &'static str {
     const TEXT: [&str; 8] = ["log", "json", "jsonl", "txt", "toml", "conf", "cnf", "edn"];
     let ending = path.extension().and_then(|ending| ending.to_str());
@@ -102,7 +98,7 @@ pub fn media_type(path: &Path) -> &'static str {
     }
 }
 
-/// A file's content, read as it is sent.
+/// Streams a file.
 pub fn content(path: &Path) -> io::Result<Body> {
     let file = File::open(path)?;
     let chunks = stream::unfold(Some(file), |file| async {
@@ -122,7 +118,7 @@ pub fn content(path: &Path) -> io::Result<Body> {
     Ok(StreamBody::new(chunks).boxed_unsync())
 }
 
-/// A page of what is in a folder.
+/// Renders a directory listing.
 pub fn list(folder: &Path, path: &str) -> io::Result<String> {
     let mut names: Vec<String> = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -138,7 +134,7 @@ pub fn list(folder: &Path, path: &str) -> io::Result<String> {
         escape(path)
     );
     for name in names {
-        // The dot keeps a colon in a name from beginning an address.
+        // The `./` prefix stops a name with a colon from being parsed as a URL scheme.
         let address = escape(&encoded(&name));
         let _ = writeln!(
             out,

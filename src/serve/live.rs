@@ -1,4 +1,4 @@
-//! The page of a run that goes on: what its history has by now.
+//! Renders the report page of an active run from its history so far.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -14,10 +14,10 @@ use crate::report::html::{self, Story, lookup};
 use crate::store::RunDir;
 use crate::store::listing;
 
-/// Runs remembered at the most: as a rule one goes on.
+/// Maximum number of cached runs. Usually only one run is active.
 const RUNS_MAX: usize = 8;
 
-/// What was read of the runs that go on, so that only what is new is read.
+/// Caches the state of active runs, so that each request reads only new lines.
 #[derive(Default)]
 pub struct Live(Mutex<HashMap<PathBuf, Followed>>);
 
@@ -25,15 +25,11 @@ pub struct Live(Mutex<HashMap<PathBuf, Followed>>);
 struct Followed {
     survey: Survey,
     pairing: Pairing,
-    /// Bytes of the history that are in it.
+    /// Bytes of the history read so far.
     read: u64,
 }
 
 impl Live {
-    /// The page of the run in a directory as it is now.
-    ///
-    /// # Errors
-    /// Its files cannot be read.
     pub fn page(&self, run: &Path) -> io::Result<String> {
         let dir = RunDir::open(run);
         let survey = {
@@ -47,7 +43,7 @@ impl Live {
         };
         let setting = listing::setting(&dir).ok_or(io::ErrorKind::InvalidData)?;
         let title = format!("{} {}", setting.target_name(), setting.workload);
-        let sentence = format!("{title}, {} calls by now", survey.calls.len());
+        let sentence = format!("{title}, {} calls so far", survey.calls.len());
         let details = lookup::details(survey, &dir.history(), None)?;
         Ok(html::page(
             &Story::going_on(&title, &sentence, &setting),
@@ -64,7 +60,7 @@ impl Followed {
         let mut text = Vec::new();
         file.take(length.saturating_sub(self.read))
             .read_to_end(&mut text)?;
-        // The last line may still be written.
+        // The last line may be incomplete.
         text.truncate(
             text.iter()
                 .rposition(|byte| *byte == b'\n')

@@ -1,4 +1,4 @@
-//! What is served, and what is not.
+//! Tests which requests the server accepts.
 
 use std::fs;
 
@@ -49,7 +49,7 @@ fn a_path_never_leads_out_of_the_store() {
 }
 
 #[test]
-fn only_names_of_this_machine_are_its_own() {
+fn only_loopback_hosts_are_accepted() {
     for own in [
         "localhost:8080",
         "127.0.0.1:8080",
@@ -70,9 +70,9 @@ fn only_names_of_this_machine_are_its_own() {
     }
 }
 
-/// Time passes at once where nothing else is left to wait for.
+/// With paused time, tokio skips ahead to the timeout.
 #[tokio::test(start_paused = true)]
-async fn half_a_request_is_not_waited_for_without_end() {
+async fn incomplete_request_times_out() {
     let store = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

@@ -25,9 +25,8 @@ use crate::targets::embedded::session::{Session, Way};
 use crate::targets::template::Template;
 use crate::targets::{self, NodeStatus, Target, one_leads};
 
-/// How long a node may take to tell its status; one that is paused never does.
+/// Timeout for a status request. A paused node never responds.
 const STATUS_WITHIN: Duration = Duration::from_millis(300);
-/// Between two looks at a cluster that is not ready.
 const READY_POLL: Duration = Duration::from_millis(20);
 
 /// Nodes of one store inside this process.
@@ -39,20 +38,17 @@ pub struct Cluster {
     size: usize,
 }
 
-/// The number of a node, as the stores count.
+/// Converts to the stores' node ids, which start at 1.
 pub(super) fn id(node: NodeId) -> u64 {
     node.0 as u64 + 1
 }
 
 impl Cluster {
-    /// The cluster of a plan, of which nothing runs yet.
-    ///
-    /// # Errors
-    /// The options of the target or of the network are wrong.
+    /// Creates a plan's cluster without starting it. Fails on invalid target or network options.
     pub fn new(store: &StoreKind, plan: &Plan) -> Result<Cluster, String> {
         let setting = &plan.setting;
         let target = targets::build(setting)?;
-        // Nobody dials them; the stores tell the members by them.
+        // The addresses are never dialed; the stores only derive the membership from them.
         let addresses = vec![Ipv4Addr::LOCALHOST; setting.nodes];
         let place = target.place(NodeId(0), &addresses, Path::new("."));
         let config = target.render(&Template::of("{config}"), &place);
@@ -60,7 +56,7 @@ impl Cluster {
         let seed = Seed(setting.seed).stream("nodes", 0).next_u64();
         let nodes = store.simulate(&config, seed, Arc::clone(&wires) as _);
         Ok(Cluster {
-            nodes: nodes.map_err(|error| format!("the options of {}: {error}", store.name))?,
+            nodes: nodes.map_err(|error| format!("invalid options for {}: {error}", store.name))?,
             wires,
             target,
             needs: Needs::of(plan.faults.iter().map(|planned| &planned.fault)),
@@ -72,10 +68,7 @@ impl Cluster {
         NodeId::all(self.size)
     }
 
-    /// Starts all nodes and waits until they serve and agree who leads. Returns how long that took.
-    ///
-    /// # Errors
-    /// They did not within that time, or a node ended by itself.
+    /// Starts all nodes, waits until they are ready, and returns the time taken.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
         let start = Instant::now();
         for node in self.all() {
@@ -85,7 +78,7 @@ impl Cluster {
         Ok(start.elapsed())
     }
 
-    /// Waits until every node serves and all agree who leads, if anybody does.
+    /// Waits until every node serves and, if the store has a leader, all agree on it.
     pub(super) async fn until_ready(&self, within: Duration) -> Result<(), String> {
         let ready = || async {
             let statuses = self.statuses().await;
@@ -97,7 +90,7 @@ impl Cluster {
         until(within, ready).await
     }
 
-    /// How a node sees itself; `None` if it is down, or says nothing.
+    /// A node's status; `None` if the node is down or does not respond.
     pub(super) async fn status(&self, node: NodeId) -> Option<Status> {
         let status = timeout(STATUS_WITHIN, self.nodes.status(id(node)));
         status.await.ok().flatten()
@@ -111,13 +104,13 @@ impl Cluster {
             .collect()
     }
 
-    /// How nodes ended that could not go on.
+    /// Describes each node crash.
     pub fn crashes(&self) -> Vec<String> {
-        let told = |(id, how)| format!("{} ended by itself: {how}", NodeId(id as usize - 1));
-        self.nodes.crashes().into_iter().map(told).collect()
+        let describe = |(id, how)| format!("{} ended by itself: {how}", NodeId(id as usize - 1));
+        self.nodes.crashes().into_iter().map(describe).collect()
     }
 
-    /// A digest of all that was said between the nodes and of the history.
+    /// A digest of all messages and the history.
     pub fn trace(&self, history: &[u8]) -> u64 {
         let mut hasher = DefaultHasher::new();
         hasher.write_u64(self.nodes.trace());
@@ -133,10 +126,7 @@ fn serve(statuses: &[Option<NodeStatus>]) -> Result<(), String> {
     })
 }
 
-/// Looks again and again until all is well.
-///
-/// # Errors
-/// The time was over first: what was not.
+/// Polls `look` until it succeeds. Returns its last error on timeout.
 async fn until<F>(within: Duration, look: impl Fn() -> F) -> Result<(), String>
 where
     F: Future<Output = Result<(), String>>,
@@ -185,7 +175,7 @@ impl System for Cluster {
     }
 }
 
-/// The way of a client to simulated nodes, counted from its first.
+/// Connects a client to simulated nodes. Node indices are relative to `first`.
 struct Direct {
     nodes: Arc<dyn Nodes>,
     first: usize,

@@ -1,4 +1,4 @@
-//! What a simulated run comes to.
+//! Checks and saves simulated runs.
 
 use std::fs;
 use std::io::Cursor;
@@ -14,10 +14,10 @@ use crate::plan::Plan;
 use crate::report::html::survey::Survey;
 use crate::results::{Results, Times};
 
-/// What carries the packets, as results have it.
+/// The fabric name in the results.
 const NETWORK: &str = "simulated";
 
-/// A simulated run that was judged. Nothing of it is kept yet.
+/// A simulated run that has been checked but not saved.
 pub struct Judged {
     pub plan: Plan,
     pub results: Results,
@@ -28,19 +28,13 @@ pub struct Judged {
 }
 
 impl Judged {
-    /// Simulates a plan and judges what came of it.
-    ///
-    /// # Errors
-    /// See [`simulate`](super::simulate).
+    /// Simulates a plan and checks its history.
     pub fn of(plan: Plan, limits: Limits) -> Result<Judged, String> {
         check(&plan)?;
         Judged::of_store(store_of(&plan.setting.target)?, plan, limits)
     }
 
-    /// The same with a store of one's own; see [`simulate_store`].
-    ///
-    /// # Errors
-    /// As there.
+    /// Like [`Judged::of`], with a custom store; see [`simulate_store`].
     pub fn of_store(store: &StoreKind, mut plan: Plan, limits: Limits) -> Result<Judged, String> {
         let (started, begun) = (SystemTime::now(), Instant::now());
         plan.setting.simulated = true;
@@ -74,10 +68,7 @@ impl Judged {
         })
     }
 
-    /// Keeps it as other runs are kept.
-    ///
-    /// # Errors
-    /// A file cannot be written.
+    /// Saves the run to an ordinary run directory.
     pub fn keep(self, store: &Path) -> Result<Results, String> {
         let dir = outcome::begin(store, &self.plan, SystemTime::now())?;
         let history = dir.history();

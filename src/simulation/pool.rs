@@ -1,4 +1,4 @@
-//! Work for many seeds at once.
+//! Processes many seeds in parallel.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
 
-/// Does the work for each of these on all cores, and hands the answers over in their order until
-/// one is taken that ends it.
+/// Runs `work` for each seed on all cores. Passes the results to `take` in seed order, until `take`
+/// returns `Break`.
 pub fn in_order<T: Send>(
     seeds: &[u64],
     work: impl Fn(u64) -> T + Sync,
@@ -23,7 +23,7 @@ pub fn in_order<T: Send>(
                 loop {
                     let place = next.fetch_add(1, Ordering::Relaxed);
                     let Some(seed) = seeds.get(place) else { break };
-                    // Nobody takes it once the work was ended.
+                    // Sending fails once `take` has returned `Break`.
                     if answer.send((place, work(*seed))).is_err() {
                         break;
                     }
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_come_in_order_until_one_ends_it() {
+    fn results_arrive_in_order_until_break() {
         let seeds: Vec<u64> = (0..200).rev().collect();
         let mut taken = Vec::new();
         in_order(

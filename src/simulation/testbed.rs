@@ -1,4 +1,4 @@
-//! What faults do to a simulated cluster.
+//! Injects faults into a simulated cluster.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,11 +19,10 @@ use crate::skew::Skew;
 use crate::targets::newest_leader;
 use crate::trouble::Trouble;
 
-/// Between two questions whether a node leads.
-const LEADS_SAID_EVERY: Duration = Duration::from_millis(200);
+const LEADER_POLL: Duration = Duration::from_millis(200);
 
-/// Why faults of the machine cannot strike.
-const NO_PROCESS: &str = "simulated nodes take no time of a processor, and no memory of their own";
+/// Why CPU and memory faults are skipped.
+const NO_PROCESS: &str = "simulated nodes have no CPU time or memory of their own";
 
 impl Testbed for Cluster {
     fn nodes(&self) -> usize {
@@ -35,7 +34,7 @@ impl Testbed for Cluster {
     }
 
     fn tells_leaders_every(&self) -> Option<Duration> {
-        self.target.says_leader().then_some(LEADS_SAID_EVERY)
+        self.target.says_leader().then_some(LEADER_POLL)
     }
 
     fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
@@ -60,10 +59,10 @@ impl Testbed for Cluster {
 
     fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
         let was_up = self.nodes.kill(id(node));
-        Ok(was_up.then(|| format!("{node} ended where it was")))
+        Ok(was_up.then(|| format!("{node} was killed")))
     }
 
-    /// A store that is asked to end does so at once, as its processes do.
+    /// Same as a kill, because the embedded stores also exit immediately as real processes.
     fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
         self.kill(node)
     }
@@ -95,7 +94,7 @@ impl Testbed for Cluster {
         };
         let observed = |Forgotten { bytes, name }| {
             let name = if name { " and the file's name" } else { "" };
-            format!("{node} ended where it was with {bytes} bytes{name} forgotten")
+            format!("{node} was powered off and lost {bytes} bytes{name}")
         };
         let forgotten = self.nodes.cut_power(id(node), cut);
         Ok(forgotten.map(|forgotten| PowerCut {
@@ -105,7 +104,7 @@ impl Testbed for Cluster {
     }
 
     fn trouble_disk(&self, _node: NodeId, _trouble: Option<Trouble>) -> Result<u64, String> {
-        Err("simulated disks know no trouble but power cuts".to_owned())
+        Err("simulated disks support no faults except power cuts".to_owned())
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
@@ -119,7 +118,7 @@ impl Testbed for Cluster {
                 Ok(())
             }
             Manner::Upgraded | Manner::Drifted => {
-                Err("simulated nodes have no other program or settings".to_owned())
+                Err("simulated nodes cannot change their program or settings".to_owned())
             }
         }
     }
@@ -131,7 +130,7 @@ impl Testbed for Cluster {
                 let replace = Op::Replace { node: id(node) };
                 match self.nodes.ask(id(other), replace, Token::default()).await {
                     Ok((Reply::Ok(_), _)) => {
-                        return Ok(format!("{other} had a new member take its place"));
+                        return Ok(format!("{other} replaced it with a new member"));
                     }
                     Ok((refused, _)) => refusals.push(format!("{other}: {refused:?}")),
                     Err(error) => refusals.push(format!("{other}: {error}")),
@@ -141,7 +140,7 @@ impl Testbed for Cluster {
         })
     }
 
-    /// All nodes are part of this program.
+    /// Simulated nodes have no command lines.
     fn commands(&self, _node: NodeId) -> Result<Vec<String>, String> {
         Ok(Vec::new())
     }
@@ -197,7 +196,7 @@ impl Testbed for Cluster {
     }
 
     fn clocks_ahead(&self) -> Vec<i64> {
-        // Nobody else sets them, and looking costs time.
+        // Only clock faults change the clocks, so skip the work if the plan has none.
         let all = self.all().filter(|_| self.needs.clocks);
         all.map(|node| self.nodes.clock_ahead_ns(id(node)))
             .collect()

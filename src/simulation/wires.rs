@@ -1,9 +1,8 @@
-//! What lies between simulated nodes: the conditions on links that real packets meet, on whole
-//! messages.
+//! The simulated network. It applies the same link conditions as the fabric, to whole messages.
 //!
-//! A message is one segment of a TCP connection: lost, it is sent again, ever more seldom; doubled,
-//! its double is dropped. How it fares depends on the seed, the link and the time, and on nothing
-//! that was sent before, so a call left out of a plan leaves the others their fate.
+//! A message behaves like one TCP segment: losses are retransmitted with backoff, and duplicates
+//! are dropped. Random choices depend on the seed, the link and the time, rather than on earlier
+//! traffic. Removing a call from a plan therefore does not change the fate of other messages.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,24 +20,23 @@ use crate::link::dice::{Dice, Rolls};
 use crate::link::impositions::{Imposed, Impositions};
 use crate::node::NodeId;
 
-/// What a message takes at least: simulated time goes in steps of this.
+/// The resolution of simulated time, and the minimum latency.
 const STEP: Duration = Duration::from_millis(1);
-/// How much longer a message may take by chance alone, in steps, so that seeds differ in what
-/// happens first.
+/// Range of random extra latency, in steps, so that different seeds order events differently.
 const STEPS_BY_CHANCE: usize = 4;
 
-/// When a segment that was lost is sent again, as Linux does; then after twice that, and so on …
+/// The initial retransmission timeout, as in Linux. It doubles after each loss.
 const RETRANSMIT_AFTER: Duration = Duration::from_millis(200);
-/// … up to this, so that a healed link is not idle for long.
+/// Caps the backoff, so that a healed link does not stay idle for long.
 const RETRANSMIT_AFTER_MAX: Duration = Duration::from_secs(2);
 
-/// What a packet has beside its part of a message, and at the most altogether.
+/// Header size and maximum total size of a packet.
 const HEADER_BYTES: usize = 52;
 const PACKET_BYTES_MAX: usize = 1500;
-/// What is sent over a link to see what becomes of it.
+/// Payload size of a probe packet.
 const PROBE_BYTES: usize = 0;
 
-/// Packets of one link within one step that have a fate of their own.
+/// How many packets per link and step get independent random choices.
 const PACKETS_PER_STEP: u64 = 1 << 12;
 
 /// The links of a cluster.
@@ -46,9 +44,9 @@ pub struct Wires {
     start: Instant,
     nodes: usize,
     links: Mutex<Links>,
-    /// Row by row, from and then to. A node's link to itself is the one to its clients.
+    /// Indexed by `from * nodes + to`. A node's link to itself stands for its link to clients.
     counters: Vec<LiveCounters>,
-    /// The conditions are others than before.
+    /// Notified when the conditions change.
     changed: Notify,
 }
 
@@ -57,17 +55,16 @@ struct Links {
     chances: Vec<Chance>,
 }
 
-/// What chance has in store for the packets of a link.
+/// A link's random source and rate limiter.
 struct Chance {
     dice: Dice,
-    /// The step of the last packet, and how many there were in it.
+    /// The step of the last packet, and the number of packets in that step.
     step: u64,
     packets: u64,
-    /// When the link's rate will have let through all that was sent.
+    /// When the rate-limited link will finish sending its backlog.
     busy_until: Instant,
 }
 
-/// What becomes of a packet.
 enum Fate {
     Arrives(Duration),
     Lost,
@@ -76,10 +73,7 @@ enum Fate {
 }
 
 impl Wires {
-    /// Links on which these conditions hold always.
-    ///
-    /// # Errors
-    /// Conditions that the simulation does not support.
+    /// Creates links with baseline conditions. Fails if the simulation does not support them.
     pub fn new(nodes: usize, seed: u64, always: &Conditions) -> Result<Wires, String> {
         check(always)?;
         let mut conditions = Impositions::new(nodes);
@@ -119,10 +113,7 @@ impl Wires {
         link.from.0 * self.nodes + link.to.0
     }
 
-    /// Puts links under conditions.
-    ///
-    /// # Errors
-    /// Conditions that the simulation does not support.
+    /// Applies conditions to links. Fails if the simulation does not support them.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         check(conditions)?;
         let imposed = self.links().conditions.impose(links, conditions);
@@ -148,7 +139,7 @@ impl Wires {
         self.counters[self.index(link)].read()
     }
 
-    /// Sends a packet over a link that no node gets.
+    /// Sends a probe packet, which is counted but not delivered.
     pub fn probe(&self, link: Link) {
         self.judge(link, PROBE_BYTES);
     }
@@ -165,7 +156,7 @@ impl Wires {
         let now = Instant::now();
         let rolls = chance.next(now - self.start);
         let by_chance = STEP * rolls.bit.below(STEPS_BY_CHANCE) as u32;
-        // Clients reach every node whatever lies between the nodes.
+        // Link conditions do not affect clients.
         if link.from == link.to {
             return Fate::Arrives(STEP + by_chance);
         }
@@ -244,7 +235,7 @@ impl Chance {
     }
 }
 
-/// The counter of what a packet is lost by, if it is.
+/// If the packet is lost, returns the counter for the cause.
 fn lost_by<'a>(
     there: &Conditions,
     rolls: &Rolls,
@@ -269,10 +260,12 @@ fn lost_by<'a>(
     }
 }
 
-/// Refuses what whole messages cannot meet.
+/// Rejects conditions that cannot be applied to whole messages.
 fn check(conditions: &Conditions) -> Result<(), String> {
     match conditions.tamper {
-        Some(_) => Err("nobody can tamper with packets where whole messages are sent".to_owned()),
+        Some(_) => {
+            Err("the simulation sends whole messages and cannot tamper with packets".to_owned())
+        }
         None => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! The runs of a store, each in a few words, for those who look at many.
+//! Summarizes the runs in a store for the index page.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
@@ -11,16 +11,16 @@ use super::RunDir;
 use crate::plan::Setting;
 use crate::targets::version::number;
 
-/// A run among others.
+/// The summary of one run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Entry {
-    /// Its directory below the store: `raft-bank/20260101T120000Z-7`.
+    /// The run directory relative to the store, such as `raft-bank/20260101T120000Z-7`.
     pub path: String,
     pub state: State,
-    /// RFC 3339; empty where nobody wrote it down.
+    /// RFC 3339; empty if not recorded.
     pub started: String,
     pub system: String,
-    /// The number of the system's version; empty where it is not known.
+    /// The target's version number; empty if unknown.
     pub version: String,
     pub workload: String,
     pub nemesis: String,
@@ -28,32 +28,30 @@ pub struct Entry {
     pub seed: u64,
     /// The verdict in one sentence, or why there is none.
     pub sentence: String,
-    /// What was found, most telling first.
+    /// The anomalies found, most significant first.
     pub anomalies: Vec<String>,
     pub figures: Figures,
     pub has_page: bool,
 }
 
-/// How far a run is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {
-    /// It ended with this exit code.
+    /// The run finished with this exit code.
     Ended(u8),
     GoingOn,
-    /// It was killed before it was judged.
+    /// The run was killed before it was checked.
     BrokenOff,
-    /// Its files are not of this version.
+    /// This version of faultbench cannot parse the run's results.
     Unreadable,
 }
 
-/// What runs are compared by; `None` where it was not measured.
+/// Statistics for comparing runs. A field is `None` if it was not measured.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct Figures {
     pub calls: Option<u64>,
-    /// Of a hundred calls, how many were served.
     pub served_percent: Option<f64>,
-    /// Of the function that was slowest by it.
+    /// The highest p99 latency of any function.
     pub p99_ms: Option<f64>,
     /// The longest time without service under any fault.
     pub outage_ms: Option<f64>,
@@ -61,7 +59,7 @@ pub struct Figures {
     pub faults: Option<usize>,
 }
 
-/// What is read of `results.json`.
+/// The subset of `results.json` that the listing needs.
 #[derive(Deserialize)]
 struct Results {
     started: String,
@@ -117,7 +115,7 @@ struct Latency {
 struct Availability {
     served: u64,
     invoked: u64,
-    // Older results only have the calls.
+    // Older results have only the call counts.
     #[serde(default)]
     client_ns: u64,
     #[serde(default)]
@@ -140,28 +138,25 @@ struct Times {
     recovery: Option<u64>,
 }
 
-/// All runs of a store, newest first.
-///
-/// # Errors
-/// The store cannot be read.
+/// All runs in a store, newest first.
 pub fn runs(store: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
-    for family in folders(store)? {
-        for run in folders(&store.join(&family))? {
+    for family in subdirs(store)? {
+        for run in subdirs(&store.join(&family))? {
             let dir = RunDir::open(&store.join(&family).join(&run));
             if dir.plan().is_file() {
                 entries.push(Entry::of(&dir, format!("{family}/{run}")));
             }
         }
     }
-    // The names of runs begin with their time.
+    // Run names start with a timestamp.
     let name = |entry: &Entry| entry.path.split_once('/').map(|(_, run)| run.to_owned());
     entries.sort_by_cached_key(|entry| std::cmp::Reverse((name(entry), entry.path.clone())));
     Ok(entries)
 }
 
-/// Names of the folders in a folder. Links are none: `latest` is among the others already.
-fn folders(path: &Path) -> io::Result<Vec<String>> {
+/// Lists subdirectories. Skips symlinks, because `latest` would be a duplicate.
+fn subdirs(path: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(path)? {
         let entry = entry?;
@@ -214,11 +209,11 @@ impl Entry {
         }
     }
 
-    /// Of a run without results: it goes on, or was killed.
+    /// The entry for a run without results, which is either active or was killed.
     fn not_ended(dir: &RunDir) -> Entry {
         let (state, why) = match dir.is_going_on() {
-            true => (State::GoingOn, "it goes on"),
-            false => (State::BrokenOff, "it ended before it was judged"),
+            true => (State::GoingOn, "still running"),
+            false => (State::BrokenOff, "stopped before it was checked"),
         };
         let entry = Entry::without_results(state, why.to_owned());
         match setting(dir) {
@@ -312,11 +307,11 @@ mod tests {
     use std::time::SystemTime;
 
     #[test]
-    fn a_run_is_told_whatever_became_of_it() {
+    fn runs_are_listed_in_every_state() {
         let store = tempfile::tempdir().unwrap();
         let store = store.path();
         let run = RunDir::create(store, &setting(), SystemTime::UNIX_EPOCH).unwrap();
-        assert_eq!(runs(store).unwrap(), [], "without a plan it is no run yet");
+        assert_eq!(runs(store).unwrap(), [], "a run needs a plan");
         let plan = Plan {
             setting: setting(),
             faults: Vec::new(),

@@ -1,5 +1,4 @@
-//! What is held against clients and their machine, not the store: calls they never answered, and a
-//! pace they did not keep.
+//! Problems caused by the clients or the host rather than the store, such as a missed rate.
 
 use std::time::Duration;
 
@@ -9,18 +8,17 @@ use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
 
-/// The share of the calls due in calm times that clients must have made. A hiccup of a busy machine
-/// costs less than a tenth; clients that are too few or too slow cost more, and go on to.
+/// Minimum share of the calls due outside faults that clients must make. A brief stall of a busy
+/// machine costs less than 10%; too few or too slow clients cost more.
 const PACE_KEPT_MIN: f64 = 0.9;
 
-/// Calls that say something of a client if each ended it: one or two may have met a fault.
+/// Client exits needed to blame the client. One or two exits could be caused by a fault.
 const ENDED_MIN: u64 = 3;
 
-/// A standstill of the runner that is told: shorter ones are usual on a busy machine, and calls
-/// outlast them.
+/// The shortest stall to report. Shorter stalls are normal on a busy machine and cause no timeouts.
 const STANDSTILL_MIN: Duration = Duration::from_secs(1);
 
-/// Tells of functions of which not one call was answered, since each ended its client.
+/// Reports the functions for which the client exited on every call.
 pub fn never_answered(facts: &RunFacts, statistics: &Statistics) -> Option<String> {
     let functions = &statistics.overall.functions;
     let never: Vec<&Ended> = facts
@@ -36,26 +34,28 @@ pub fn never_answered(facts: &RunFacts, statistics: &Statistics) -> Option<Strin
     let names: Vec<String> = never.iter().map(|ended| format!("`{}`", ended.f)).collect();
     let names = names.join(", ");
     Some(format!(
-        "no {names} was ever answered: each time the client ended instead{said}"
+        "no {names} was ever answered: the client exited every time{said}"
     ))
 }
 
-/// What is odd about the clients of a run that is judged all the same.
+/// Client problems that do not affect the verdict.
 pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     if facts.client_broken.is_some() {
         return Vec::new();
     }
     let ended: u64 = facts.clients_ended.iter().map(|ended| ended.times).sum();
     let last = facts.clients_ended.last();
-    // Under faults a client may end with its node.
+    // During faults, a client may exit because its node is down.
     let odd = last.filter(|_| setting.nemesis.is_empty()).map(|last| {
         let said = &last.complaints;
-        format!("{ended} times a client ended without an answer, though there were no faults{said}")
+        format!(
+            "clients exited {ended} times without responding, although there were no faults{said}"
+        )
     });
     let stood = (facts.standstill >= STANDSTILL_MIN).then(|| {
         format!(
-            "faultbench itself stood still for {:.1?}, as if the machine was overloaded or \
-             suspended: outages of that time are not the store's",
+            "faultbench itself stalled for {:.1?}, probably because the machine was overloaded or \
+             suspended; the store did not cause the outages in that period",
             facts.standstill
         )
     });
@@ -68,21 +68,20 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
         .collect()
 }
 
-/// Tells of clients that were replaced, since they went on failing where a fresh one was served.
+/// Reports clients that were replaced because they kept failing while a new client was served.
 fn never_reconnected(facts: &RunFacts) -> Option<String> {
-    let of = |(node, clients): &(NodeId, u64)| format!("{clients} of {node}");
+    let of = |(node, clients): &(NodeId, u64)| format!("{clients} on {node}");
     let stuck: Vec<String> = facts.clients_stuck.iter().map(of).collect();
     (!stuck.is_empty()).then(|| {
         format!(
-            "clients went on failing while their node served a fresh one ({}), and were replaced: \
-             a client must connect again after an error",
+            "replaced clients that kept failing while their node served a new client ({}); a \
+             client must reconnect after an error",
             stuck.join(", ")
         )
     })
 }
 
-/// Tells of a rate that was asked for and missed. What clients may wait for while a fault is in
-/// place is no miss.
+/// Reports a missed `--rate`. Calls that were due during faults are not counted as missed.
 fn missed_pace(setting: &Setting, facts: &RunFacts) -> Option<String> {
     let seconds = facts.load.as_secs_f64();
     let calm = 1.0 - (under_faults(facts) / seconds).min(1.0);
@@ -91,14 +90,14 @@ fn missed_pace(setting: &Setting, facts: &RunFacts) -> Option<String> {
         return None;
     }
     Some(format!(
-        "clients made {:.0} calls a second where {} were asked for: more clients (--concurrency) or \
-         a lower --rate keep the plan",
+        "clients made {:.0} calls per second instead of the requested {}; raise --concurrency or \
+         lower --rate",
         facts.issued as f64 / seconds,
         setting.rate_per_s
     ))
 }
 
-/// Seconds in which a fault was in place.
+/// Seconds during which at least one fault was active.
 fn under_faults(facts: &RunFacts) -> f64 {
     let windows = facts.faults.iter().filter_map(|f| f.begin_ns.zip(f.end_ns));
     let mut windows: Vec<(i64, i64)> = windows.collect();
@@ -130,15 +129,15 @@ mod tests {
     }
 
     #[test]
-    fn a_missed_rate_is_told() {
-        let told = missed_pace(&setting(), &facts(600, &[])).unwrap();
-        assert!(told.contains("60 calls a second"), "{told}");
+    fn missed_rate_is_reported() {
+        let reported = missed_pace(&setting(), &facts(600, &[])).unwrap();
+        assert!(reported.contains("60 calls per second"), "{reported}");
         assert_eq!(missed_pace(&setting(), &facts(3700, &[])), None);
     }
 
     #[test]
-    fn what_faults_hold_up_is_no_miss() {
-        // Two that overlap: six seconds in all.
+    fn calls_delayed_by_faults_are_not_missed() {
+        // Two overlapping faults that cover six seconds.
         let faults = [
             (1_000_000_000, 5_000_000_000),
             (3_000_000_000, 7_000_000_000),
@@ -148,18 +147,18 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_stood_still_is_to_blame_for_the_pace() {
+    fn stall_warning_replaces_rate_warning() {
         let stood = RunFacts {
             standstill: Duration::from_secs(4),
             ..facts(600, &[])
         };
-        let told = warnings(&setting(), &stood);
-        assert!(told[0].contains("stood still for 4.0s"), "{told:?}");
-        assert_eq!(told.len(), 1, "{told:?}");
+        let reported = warnings(&setting(), &stood);
+        assert!(reported[0].contains("stalled for 4.0s"), "{reported:?}");
+        assert_eq!(reported.len(), 1, "{reported:?}");
     }
 
     #[test]
-    fn clients_that_end_without_faults_are_told() {
+    fn client_exits_without_faults_are_reported() {
         let ended = Ended {
             f: "cas",
             times: 2,
@@ -171,10 +170,10 @@ mod tests {
         };
         let mut setting = setting();
         setting.nemesis.clear();
-        let told = warnings(&setting, &calm);
+        let reported = warnings(&setting, &calm);
         assert!(
-            told[0].starts_with("2 times") && told[0].contains("KeyError"),
-            "{told:?}"
+            reported[0].contains("2 times") && reported[0].contains("KeyError"),
+            "{reported:?}"
         );
     }
 }

@@ -1,8 +1,8 @@
-//! Whether enough happened for a violation to show: without that, "valid" would say nothing.
+//! Checks that a run could have exposed a violation. Otherwise "valid" would be meaningless.
 //!
-//! A store must have answered with values that could have been wrong, after updates and after each
-//! kind of fault; clients on both sides of a partition must have asked; and where most nodes were
-//! left to each other, they must have served before the fault was over.
+//! - Clients must have read enough values after an update, and after each kind of fault.
+//! - Clients must have called nodes on both sides of a partition.
+//! - If faults left a connected majority, it must have served during at least one of them.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +11,14 @@ use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics}
 use super::Findings;
 use crate::runner::faults::FaultRecord;
 
-/// Observations that a run needs: an error in one answer of ten shows among so many in 96 of 100
-/// runs.
+/// Minimum observations per run. A bug that affects 10% of responses is then caught in 96% of runs.
 const OBSERVATIONS_MIN: u64 = 30;
 
-/// Observations that a run needs after a fault of each kind: an error in every second answer shows
-/// among so many in 97 of 100 runs. Less is asked, since a fault may last until the clients are
-/// done.
+/// Minimum observations after each kind of fault. A bug that affects half the responses is then
+/// caught in 97% of runs. This limit is lower because a fault may last until the load ends.
 const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
-/// What is missing, most telling first.
+/// Returns the coverage problems, most significant first.
 pub fn problems(findings: &Findings<'_>) -> Vec<String> {
     let mut problems: Vec<String> = nothing(findings).into_iter().collect();
     let statistics = findings.statistics.filter(|_| problems.is_empty());
@@ -31,8 +29,8 @@ pub fn problems(findings: &Findings<'_>) -> Vec<String> {
         problems.extend(too_few(read, "after an update", statistics));
     }
     let faults = findings.facts.map_or(&[][..], |facts| &facts.faults);
-    // Of each kind asked for one must have happened: in a plan of many, some meet no occasion. In a
-    // mix nobody asked for any of them, and one that met something is enough.
+    // Individual faults may have no effect, so require one observed fault per requested kind. A
+    // random mix requests no particular kind, so any observed fault is enough.
     let observed = faults.iter().filter(|fault| fault.observed());
     let kinds: BTreeSet<&str> = observed.clone().map(|fault| fault.kind.as_str()).collect();
     if findings.setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
@@ -60,11 +58,10 @@ pub fn problems(findings: &Findings<'_>) -> Vec<String> {
     problems
 }
 
-/// Nanoseconds without an answer that clients of some node feel.
+/// The shortest outage that counts as an effect of a fault.
 const FELT_NS_MIN: u64 = 100_000_000;
 
-/// Faults that changed nothing for anybody, if all were like that: nobody else led, and no node
-/// left its clients waiting.
+/// Warns if no fault caused a leader change or an outage.
 pub fn unfelt(statistics: &Statistics) -> Option<String> {
     let windows = 0..statistics.windows.len();
     let waited = |at: usize| {
@@ -76,14 +73,14 @@ pub fn unfelt(statistics: &Statistics) -> Option<String> {
     let is_felt = |at: usize| statistics.takeover(at).is_some() || waited(at);
     (!windows.is_empty() && !windows.clone().any(is_felt)).then(|| {
         format!(
-            "none of {} faults was felt: nobody else led, and every node served its clients \
-             throughout. If the store should have noticed, give a longer --fault-duration",
+            "none of the {} faults had a visible effect: the leader did not change and every node \
+             kept serving. If you expected an effect, raise --fault-duration",
             windows.len()
         )
     })
 }
 
-/// Why a history shows nothing at all.
+/// Returns the reason if the history tests nothing.
 fn nothing(findings: &Findings<'_>) -> Option<String> {
     let interrupted = findings.facts.is_some_and(|facts| facts.interrupted);
     let report = findings.report.filter(|report| report.shows_nothing);
@@ -96,13 +93,13 @@ fn nothing(findings: &Findings<'_>) -> Option<String> {
     Some(why.to_owned())
 }
 
-/// Says how many values were read where that is less than it takes.
+/// Reports that fewer than `least` values were read.
 fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> Option<String> {
     let calls = &statistics.overall.availability;
     (read < least).then(|| {
         format!(
-            "only {read} values were read {since}, and it takes {least} to judge; {} of {} calls \
-             were served. Give a higher --rate or a longer --time-limit",
+            "only {read} values were read {since}, but a verdict needs {least} ({} of {} calls \
+             were served). Raise --rate or --time-limit",
             calls.served, calls.invoked
         )
     })
@@ -112,7 +109,7 @@ fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> O
 struct Kind<'a> {
     name: &'a str,
     faults: Vec<Observed<'a>>,
-    /// Nodes of the cluster.
+    /// The cluster size.
     nodes: usize,
     statistics: &'a Statistics,
 }
@@ -159,7 +156,7 @@ impl<'a> Kind<'a> {
         .or_else(|| self.unasked())
     }
 
-    /// Of a partition that nobody was asked on one side of.
+    /// Reports a problem if every partition of this kind had a side that received no calls.
     fn unasked(&self) -> Option<String> {
         let mut one_sided = Vec::new();
         for fault in &self.faults {
@@ -174,16 +171,15 @@ impl<'a> Kind<'a> {
             one_sided.push(fault.record.what.as_str());
         }
         Some(format!(
-            "no client asked the nodes on one side of {}: give more clients with --concurrency, or \
-             a longer --fault-duration",
+            "no client called the nodes on one side of {}; raise --concurrency or --fault-duration",
             one_sided.first()?
         ))
     }
 
-    /// The calls made under each fault that left most nodes to each other.
+    /// Availability during each fault that left a connected majority.
     fn with_a_majority(&self) -> impl Iterator<Item = &Availability> {
         let left = self.faults.iter().filter(|fault| {
-            // Other faults leave no node out, and may hold up all of them.
+            // Skip faults that isolate no node, because they may slow down all nodes.
             let record = fault.record;
             let away = record.minority_side.len().max(record.stopped.len());
             away > 0 && 2 * (self.nodes - away.min(self.nodes)) > self.nodes
@@ -192,8 +188,8 @@ impl<'a> Kind<'a> {
     }
 }
 
-/// Says that no fault was served under, though most nodes were left to each other. One that was
-/// shows that the store fails over in time: another may have met an election that took longer.
+/// Reports a problem if a connected majority never served during any fault. Service during one
+/// fault is enough to show failover; the other faults may have hit slow elections.
 fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
     let calls = || kinds.iter().flat_map(Kind::with_a_majority);
     let asked: u64 = calls().map(|calls| calls.invoked).sum();
@@ -203,9 +199,10 @@ fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
     let names: Vec<&str> = silent.map(|kind| kind.name).collect();
     (asked > 0 && calls().all(|calls| calls.served == 0)).then(|| {
         format!(
-            "none of {asked} calls was served under {}, though most nodes could reach each other: \
-             the store takes longer to notice than the faults lasted, or does not fail over. Give \
-             a longer --fault-duration, or say in the target file how long it takes with `notices`",
+            "none of {asked} calls was served during {}, although a majority of nodes was \
+             connected. Either the faults ended before the store detected them, or the store does \
+             not fail over. Raise --fault-duration, or set `notices` in the target file to the \
+             store's failure detection time",
             names.join(" and ")
         )
     })

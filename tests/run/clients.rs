@@ -1,4 +1,4 @@
-//! Clients that are programs, and what they do wrong: it is never held against the store.
+//! External client programs. Their failures must never be blamed on the store.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -10,22 +10,21 @@ pub const TESTS: &[Test] = tests![
     a_client_that_cannot_work_fails_the_harness_at_once,
     a_client_that_is_merely_late_is_not_broken,
     a_client_may_take_longer_to_start_than_a_call,
-    a_client_that_talks_nonsense_later_ends_the_run_there,
-    a_client_that_never_answers_one_kind_of_call_is_told,
+    invalid_response_aborts_the_run,
+    a_client_that_never_answers_one_kind_of_call_is_reported,
     a_client_may_end_with_its_node,
-    a_client_that_never_connects_again_is_replaced_and_told,
-    a_slow_client_that_flushes_is_not_told_to,
-    what_a_long_drain_took_out_is_told,
-    a_missed_rate_is_told,
+    a_client_that_never_connects_again_is_replaced_and_reported,
+    slow_client_gets_no_flush_error,
+    slow_drain_does_not_lose_elements,
+    a_missed_rate_is_reported,
     a_probe_shows_each_kind_of_call_with_its_answer,
-    who_holds_a_lock_is_asked_for_no_other,
+    lock_holder_never_acquires_a_second_lock,
 ];
 
-/// Nothing can come of these runs, so they are to end soon. The rest is for a busy machine.
+/// A run with a broken client must abort early. This limit leaves slack for a busy machine.
 const SOON: Duration = Duration::from_secs(10);
 
-/// A target for one workload, whose nodes do nothing but live and whose clients are this shell
-/// script.
+/// Writes a target with idle nodes and the given shell script as its client.
 fn target(lab: &Lab, workload: &str, client: &str) -> String {
     let script = lab.path("client.sh");
     fs::write(&script, client).unwrap();
@@ -49,7 +48,7 @@ fn run_workload(lab: &Lab, workload: &str, client: &str, more: &[&str]) -> Ended
     lab.run(&[&args, more].concat())
 }
 
-/// A set in a file, by clients that end when their node has, and serve nothing else.
+/// A correct client that stores a set in a file, and exits when its node is down.
 const HONEST: &str = r#"
 [ "$3" = set ] || exit 1
 n=0
@@ -103,7 +102,7 @@ fn a_client_that_cannot_work_fails_the_harness_at_once() -> Outcome {
 
 fn a_client_that_is_merely_late_is_not_broken() -> Outcome {
     let lab = Lab::new()?;
-    // Each answers every call but its first after its time, and is then given up.
+    // Every call but a client's first times out, and the client is then replaced.
     let late = HONEST.replace("do\n", "do sleep 0.6\n");
     let run = run(
         &lab,
@@ -125,9 +124,9 @@ fn a_client_may_take_longer_to_start_than_a_call() -> Outcome {
     Ok(())
 }
 
-fn a_client_that_talks_nonsense_later_ends_the_run_there() -> Outcome {
+fn invalid_response_aborts_the_run() -> Outcome {
     let lab = Lab::new()?;
-    // Of every ten numbers some are added, whatever was drawn.
+    // With any seed, at least one number from 30 to 39 is added.
     let later = HONEST.replace(
         "*'\"add\"'*)",
         "*'\"value\":3'[0-9]'}')\n echo oops ;;\n *'\"add\"'*)",
@@ -144,7 +143,7 @@ fn a_client_that_talks_nonsense_later_ends_the_run_there() -> Outcome {
     Ok(())
 }
 
-fn a_client_that_never_answers_one_kind_of_call_is_told() -> Outcome {
+fn a_client_that_never_answers_one_kind_of_call_is_reported() -> Outcome {
     let lab = Lab::new()?;
     let crashes = HONEST.replace("*'\"add\"'*)", "*'\"add\"'*)\n echo KeyError >&2; exit 1");
     let run = run(&lab, &crashes, &["--time-limit", "2s"]);
@@ -178,9 +177,9 @@ fn a_client_may_end_with_its_node() -> Outcome {
     Ok(())
 }
 
-fn a_client_that_never_connects_again_is_replaced_and_told() -> Outcome {
+fn a_client_that_never_connects_again_is_replaced_and_reported() -> Outcome {
     let lab = Lab::new()?;
-    // Once its node was down, it fails forever.
+    // After its node has been down once, this client fails forever.
     let dead = HONEST.replace(
         r#"kill -0 "$(cat "$1/$2")" 2>/dev/null || exit 1"#,
         r#"kill -0 "$(cat "$1/$2")" 2>/dev/null || dead=yes
@@ -197,7 +196,7 @@ fn a_client_that_never_connects_again_is_replaced_and_told() -> Outcome {
         let run = run(&lab, &client, &kill);
         let warnings = run.results()["warnings"].to_string();
         assert!(
-            warnings.contains("while their node served a fresh one"),
+            warnings.contains("while their node served a new client"),
             "{run}"
         );
         assert_eq!(run.code, Some(0), "{run}");
@@ -211,9 +210,9 @@ fn a_client_that_never_connects_again_is_replaced_and_told() -> Outcome {
     Ok(())
 }
 
-fn a_slow_client_that_flushes_is_not_told_to() -> Outcome {
+fn slow_client_gets_no_flush_error() -> Outcome {
     let lab = Lab::new()?;
-    // Each client has its own pace, so that some answers come just when its input has ended.
+    // Clients vary in speed, so some responses arrive just after the input is closed.
     let slow = HONEST.replace("n=0", "n=0; pace=$(($$ % 3 + 1))");
     let slow = slow.replace("do\n", "do sleep 0.${pace}5\n");
     let times = ["--op-timeout", "200ms", "--time-limit", "1s"];
@@ -223,7 +222,7 @@ fn a_slow_client_that_flushes_is_not_told_to() -> Outcome {
     Ok(())
 }
 
-/// A queue of files, by clients that take a second to drain it.
+/// A client that stores a queue as files and takes over a second to drain it.
 const QUEUE: &str = r#"
 n=0
 mkdir -p "$1/queue"
@@ -248,7 +247,7 @@ while read -r call; do
 done
 "#;
 
-fn what_a_long_drain_took_out_is_told() -> Outcome {
+fn slow_drain_does_not_lose_elements() -> Outcome {
     let lab = Lab::new()?;
     let times = ["--op-timeout", "1s", "--time-limit", "2s"];
     let run = run_workload(&lab, "queue", QUEUE, &times);
@@ -256,14 +255,14 @@ fn what_a_long_drain_took_out_is_told() -> Outcome {
     Ok(())
 }
 
-fn a_missed_rate_is_told() -> Outcome {
+fn a_missed_rate_is_reported() -> Outcome {
     let lab = Lab::new()?;
     let slow = HONEST.replace("n=$((n + 1))", "n=$((n + 1)); sleep 0.2");
     let run = run(&lab, &slow, &["--time-limit", "3s", "--concurrency", "2"]);
     assert_eq!(run.code, Some(0), "{run}");
     let warnings = run.results()["warnings"].to_string();
-    assert!(warnings.contains("where 50 were asked for"), "{run}");
-    assert!(run.stdout.contains("where 50 were asked for"), "{run}");
+    assert!(warnings.contains("instead of the requested 50"), "{run}");
+    assert!(run.stdout.contains("instead of the requested 50"), "{run}");
     Ok(())
 }
 
@@ -283,7 +282,7 @@ fn a_probe_shows_each_kind_of_call_with_its_answer() -> Outcome {
         r#"{"f":"read","value":null}"#,
         r#"{"type":"ok","value":[1]}"#,
     );
-    // A client that takes a call it does not know for done.
+    // This client acknowledges unknown calls without executing them.
     let ignorant = HONEST.replace(r#"[ "$3" = set ] || exit 1"#, "");
     let ignorant = ignorant.replace("touch", r#"case $call in *broadcast*) echo "{\"id\":$n,\"type\":\"ok\"}"; n=$((n + 1)); continue ;; esac; touch"#);
     let probe = lab.faultbench(&["probe", &target(&lab, "broadcast", &ignorant)]);
@@ -299,8 +298,8 @@ fn a_probe_shows_each_kind_of_call_with_its_answer() -> Outcome {
     Ok(())
 }
 
-/// Locks that are links to who holds them. A holder that is asked for another says what is no
-/// answer.
+/// A client that stores locks as symlinks. It prints an invalid response if it is asked to acquire
+/// a second lock.
 const LOCKS: &str = r#"
 n=0
 held=
@@ -321,9 +320,9 @@ while read -r call; do
 done
 "#;
 
-fn who_holds_a_lock_is_asked_for_no_other() -> Outcome {
+fn lock_holder_never_acquires_a_second_lock() -> Outcome {
     let lab = Lab::new()?;
-    // More clients than locks, so that some find theirs held.
+    // Use more clients than locks, to cause contention.
     let args = ["--time-limit", "3s", "--concurrency", "8"];
     let run = run_workload(&lab, "lock", LOCKS, &args);
     assert_eq!(run.code, Some(0), "{run}");

@@ -3,9 +3,9 @@
 use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![what_is_kept_and_who_is_served_is_told_of_each_store,];
+pub const TESTS: &[Test] = tests![reports_consistency_and_availability_per_store,];
 
-fn what_is_kept_and_who_is_served_is_told_of_each_store() -> Outcome {
+fn reports_consistency_and_availability_per_store() -> Outcome {
     let lab = Lab::new()?;
     let ended = lab.faultbench(&[
         "compare",
@@ -35,7 +35,7 @@ fn what_is_kept_and_who_is_served_is_told_of_each_store() -> Outcome {
         let [served, invoked] = ["served", "invoked"].map(|name| served[name].as_f64());
         served.expect("a number") / invoked.expect("a number")
     };
-    // Those begun just before the partition ends are served after it.
+    // Writes that start just before the partition heals can still succeed.
     assert!(writes_in_minority(0) < 0.5, "{ended}");
     assert!(writes_in_minority(1) > 0.9, "{ended}");
     Ok(())

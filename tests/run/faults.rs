@@ -1,4 +1,4 @@
-//! Every kind of fault on a real cluster, seen by what it did there.
+//! Injects every kind of fault into a real cluster and checks the evidence.
 
 use std::fs;
 use std::time::Duration;
@@ -9,24 +9,24 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
-    links_treat_packets_as_they_are_told,
-    nodes_get_less_of_the_machine_than_they_want,
-    a_fault_that_strikes_nothing_is_no_fault,
-    wall_clocks_are_wrong_inside_nodes_alone,
-    a_lease_by_the_wall_clock_is_caught_when_that_is_wrong,
+    link_faults_are_observed,
+    cpu_and_memory_faults_are_observed,
+    partition_of_a_single_node_cluster_is_skipped,
+    clock_faults_are_observed_inside_nodes,
+    clock_jump_exposes_wall_clock_leases,
     mixes_of_faults_are_survived_over_a_wide_network,
-    a_power_cut_forgets_what_was_not_synced_and_nothing_else,
-    hosts_without_namespaces_have_the_faults_of_streams,
+    power_cut_loses_only_unsynced_data,
+    loopback_fabric_supports_stream_faults,
     the_kernel_carries_packets_and_drops_them,
-    plain_users_have_the_faults_of_streams,
-    a_target_file_names_its_leader_and_answers_to_faults,
-    a_node_that_does_not_end_holds_nobody_up,
-    nodes_run_another_program_for_a_while,
+    stream_faults_work_without_root,
+    leader_command_and_fault_hooks_are_run,
+    node_that_ignores_sigterm_does_not_delay_other_faults,
+    upgrade_runs_the_new_binary,
     a_new_member_takes_the_place_of_a_lost_one,
 ];
 
-/// Faults of links, strong enough to meet packets of a busy cluster within their second.
-const OF_LINKS: &[&str] = &[
+/// Link faults that are strong enough to hit a busy cluster's packets within one second.
+const LINK_FAULTS: &[&str] = &[
     "delay=20ms±5ms",
     "loss=20%x2",
     "duplicate=30%",
@@ -44,7 +44,7 @@ fn scheduled(lab: &Lab, schedule: &str, more: &[&str]) -> Ended {
     lab.run(&[&args[..], more].concat())
 }
 
-/// What was observed of each fault; fails for one that was not.
+/// Returns each fault's evidence. Panics if a fault was not observed.
 fn observed(run: &Ended) -> Vec<String> {
     let faults = run.results()["faults"].clone();
     let of = |fault: &Value| {
@@ -54,18 +54,18 @@ fn observed(run: &Ended) -> Vec<String> {
     faults.as_array().unwrap().iter().map(of).collect()
 }
 
-fn links_treat_packets_as_they_are_told() -> Outcome {
+fn link_faults_are_observed() -> Outcome {
     let lab = Lab::new()?;
     let entry = |(at, fault)| format!("{fault} on all at {at}s for 1s");
-    let schedule: Vec<String> = (1..).zip(OF_LINKS).map(entry).collect();
-    let limit = format!("{}s", OF_LINKS.len() + 2);
+    let schedule: Vec<String> = (1..).zip(LINK_FAULTS).map(entry).collect();
+    let limit = format!("{}s", LINK_FAULTS.len() + 2);
     let run = scheduled(&lab, &schedule.join("; "), &["--time-limit", &limit]);
     assert_eq!(run.code, Some(0), "{run}");
-    assert_eq!(observed(&run).len(), OF_LINKS.len());
+    assert_eq!(observed(&run).len(), LINK_FAULTS.len());
     Ok(())
 }
 
-fn nodes_get_less_of_the_machine_than_they_want() -> Outcome {
+fn cpu_and_memory_faults_are_observed() -> Outcome {
     let lab = Lab::new()?;
     let schedule = "cpu=1% on all at 1s for 2s; memory on n1 at 4s for 1s";
     let run = scheduled(&lab, schedule, &["--time-limit", "6s"]);
@@ -76,7 +76,7 @@ fn nodes_get_less_of_the_machine_than_they_want() -> Outcome {
     Ok(())
 }
 
-fn a_fault_that_strikes_nothing_is_no_fault() -> Outcome {
+fn partition_of_a_single_node_cluster_is_skipped() -> Outcome {
     let lab = Lab::new()?;
     let schedule = "partition:n1 at 1s for 1s";
     let run = scheduled(&lab, schedule, &["--nodes", "1", "--time-limit", "3s"]);
@@ -91,15 +91,15 @@ fn needs(lab: &Lab, name: &str) -> Outcome {
     let mut abilities = doctor["abilities"].as_array().unwrap().iter();
     let ability = abilities.find(|ability| ability["name"] == name).unwrap();
     if ability["state"]["can"] == "no" {
-        return skip(format!("this host cannot do it: {ability}"));
+        return skip(format!("unsupported on this host: {ability}"));
     }
     Ok(())
 }
 
-fn wall_clocks_are_wrong_inside_nodes_alone() -> Outcome {
+fn clock_faults_are_observed_inside_nodes() -> Outcome {
     let lab = Lab::new()?;
     needs(&lab, "clock")?;
-    // One that begins sets a clock anew, so each is over before the next.
+    // A new clock fault overrides the previous one, so they must not overlap.
     let schedule = "clock:jump=-2h on n1 at 1s for 1s; clock:drift=2 on n2+n3 at 3s for 1s; \
                     clock:strobe=1h on all at 5s for 1s";
     let run = scheduled(&lab, schedule, &["--time-limit", "7s"]);
@@ -117,14 +117,14 @@ fn wall_clocks_are_wrong_inside_nodes_alone() -> Outcome {
     Ok(())
 }
 
-fn a_lease_by_the_wall_clock_is_caught_when_that_is_wrong() -> Outcome {
+fn clock_jump_exposes_wall_clock_leases() -> Outcome {
     let lab = Lab::new()?;
     needs(&lab, "clock")?;
     let bug = ["--bug", "lease-by-wall-clock", "--time-limit", "8s"];
-    // Long enough for others to take over from a leader that is cut off.
+    // Long enough for a failover from an isolated leader.
     let run = scheduled(&lab, "partition 2500ms every 3500ms", &bug);
     assert_eq!(run.code, Some(0), "{run}");
-    // Cut off, they go on answering for as long as their clocks are behind.
+    // The isolated nodes keep responding for as long as their clocks are behind.
     let behind = "clock:jump=-10s on n1+n2 at 1s for 4s; partition on n1+n2 at 2s for 2s";
     let run = scheduled(&lab, behind, &bug);
     assert_eq!(run.code, Some(1), "{run}");
@@ -146,7 +146,7 @@ fn mixes_of_faults_are_survived_over_a_wide_network() -> Outcome {
     Ok(())
 }
 
-fn a_power_cut_forgets_what_was_not_synced_and_nothing_else() -> Outcome {
+fn power_cut_loses_only_unsynced_data() -> Outcome {
     let lab = Lab::new()?;
     needs(&lab, "fuse-device")?;
     let args = [
@@ -159,7 +159,7 @@ fn a_power_cut_forgets_what_was_not_synced_and_nothing_else() -> Outcome {
     ];
     let run = lab.run(&args);
     assert_eq!(run.results()["verdict"]["safety"], "valid", "{run}");
-    // Which of the nodes were between a write and its sync is chance.
+    // Whether a node had unsynced writes depends on timing.
     let seen = &run.results()["faults"][0]["evidence"];
     assert_ne!(seen["state"], "skipped", "{run}");
     let run = lab.run(&[&args[..], &["--bug", "lost-on-restart"]].concat());
@@ -168,20 +168,20 @@ fn a_power_cut_forgets_what_was_not_synced_and_nothing_else() -> Outcome {
 }
 
 /// Faults that need no namespaces.
-const OF_STREAMS: &str = "partition:leader at 1s for 3s; delay=20ms on all at 4s for 1s; \
+const STREAM_FAULTS: &str = "partition:leader at 1s for 3s; delay=20ms on all at 4s for 1s; \
                           reset=10% on all at 5s for 1s; hold on all at 6s for 1s; \
                           kill:one at 7s for 3s; pause:one at 10s for 3s";
 
 fn survives_without_namespaces(lab: &Lab) {
     let loopback = ["--fabric", "loopback", "--time-limit", "14s"];
-    let run = scheduled(lab, OF_STREAMS, &loopback);
+    let run = scheduled(lab, STREAM_FAULTS, &loopback);
     assert_eq!(run.code, Some(0), "{run}");
     assert_eq!(run.results()["network"], "loopback");
     assert_eq!(observed(&run).len(), 6, "{run}");
     lab.wait_until_no_process_is_left(Duration::from_secs(5));
 }
 
-fn hosts_without_namespaces_have_the_faults_of_streams() -> Outcome {
+fn loopback_fabric_supports_stream_faults() -> Outcome {
     let lab = Lab::new()?;
     survives_without_namespaces(&lab);
     let missing = "reorder=10% at 1s for 1s; power:all at 2s for 1s";
@@ -191,7 +191,7 @@ fn hosts_without_namespaces_have_the_faults_of_streams() -> Outcome {
     for fault in results["faults"].as_array().unwrap() {
         assert_eq!(fault["evidence"]["state"], "skipped", "{run}");
     }
-    // What cannot be had leaves the nodes as they were.
+    // Skipped faults must not affect the nodes.
     let availability = &results["statistics"]["overall"]["availability"];
     let calls = |name: &str| availability[name].as_f64().unwrap();
     assert!(calls("served") > 0.99 * calls("invoked"), "{run}");
@@ -203,13 +203,13 @@ fn hosts_without_namespaces_have_the_faults_of_streams() -> Outcome {
     Ok(())
 }
 
-/// Faults that the kernel's own network can have.
-const OF_THE_KERNEL: &str = "partition:leader at 1s for 3s; loss=20%x2 on all at 4s for 1s; \
+/// Faults that the kernel fabric supports.
+const KERNEL_FAULTS: &str = "partition:leader at 1s for 3s; loss=20%x2 on all at 4s for 1s; \
                              rate=2mbit on all at 5s for 1s; mtu=200 on all at 6s for 1s";
 
 fn survives_in_the_kernel(lab: &Lab) {
     let kernel = ["--fabric", "kernel", "--time-limit", "8s"];
-    let run = scheduled(lab, OF_THE_KERNEL, &kernel);
+    let run = scheduled(lab, KERNEL_FAULTS, &kernel);
     assert_eq!(run.code, Some(0), "{run}");
     assert_eq!(run.results()["network"], "kernel");
     assert_eq!(observed(&run).len(), 4, "{run}");
@@ -222,7 +222,7 @@ fn the_kernel_carries_packets_and_drops_them() -> Outcome {
     let run = scheduled(&lab, "delay=10ms at 1s for 1s", &["--fabric", "kernel"]);
     let fault = &run.results()["faults"][0]["evidence"];
     assert_eq!(fault["state"], "skipped", "{run}");
-    // One laboratory at a time.
+    // Use only one `Lab` at a time.
     drop(lab);
     if let Ok(user) = Lab::new().and_then(Lab::into_nobodys) {
         survives_in_the_kernel(&user);
@@ -230,14 +230,14 @@ fn the_kernel_carries_packets_and_drops_them() -> Outcome {
     Ok(())
 }
 
-fn plain_users_have_the_faults_of_streams() -> Outcome {
+fn stream_faults_work_without_root() -> Outcome {
     let lab = Lab::new()?;
     let user = lab.into_nobodys()?;
     survives_without_namespaces(&user);
     Ok(())
 }
 
-/// A target that says who leads, and what is to be done when its leader is killed.
+/// A target with a leader command and fault hooks.
 const LED: &str = r#"
 nodes = 3
 workloads = ["set"]
@@ -270,7 +270,7 @@ while read -r call; do
 done
 "#;
 
-fn a_target_file_names_its_leader_and_answers_to_faults() -> Outcome {
+fn leader_command_and_fault_hooks_are_run() -> Outcome {
     let lab = Lab::new()?;
     fs::write(lab.path("led.toml"), LED).unwrap();
     fs::write(lab.path("client.sh"), CLIENT).unwrap();
@@ -295,7 +295,7 @@ fn a_target_file_names_its_leader_and_answers_to_faults() -> Outcome {
     Ok(())
 }
 
-fn a_node_that_does_not_end_holds_nobody_up() -> Outcome {
+fn node_that_ignores_sigterm_does_not_delay_other_faults() -> Outcome {
     let lab = Lab::new()?;
     let stubborn = r#"command = ["sh", "-c", "trap '' TERM; exec sleep 1000"]"#;
     let target = LED.replace(r#"command = ["sleep", "1000"]"#, stubborn);
@@ -308,13 +308,13 @@ fn a_node_that_does_not_end_holds_nobody_up() -> Outcome {
     let run = lab.run(&[&args[..], &more].concat());
     let results = run.results();
     let begun = |fault: usize| results["faults"][fault]["begin_ns"].as_i64().unwrap();
-    // Who does not end when asked is killed ten seconds later.
+    // A node that ignores SIGTERM is killed after ten seconds.
     assert!(begun(0) > begun(1) + 5_000_000_000, "{run}");
     assert!(begun(2) < begun(1) + 5_000_000_000, "{run}");
     Ok(())
 }
 
-fn nodes_run_another_program_for_a_while() -> Outcome {
+fn upgrade_runs_the_new_binary() -> Outcome {
     let lab = Lab::new()?;
     let newer = lab.path("newer");
     fs::copy(env!("CARGO_BIN_EXE_faultbench"), &newer).unwrap();

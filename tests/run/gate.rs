@@ -1,4 +1,4 @@
-//! `faultbench gate`: what is expected, what is not, what is kept.
+//! End-to-end tests of `faultbench gate`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -7,15 +7,15 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    only_surprises_fail_a_gate_and_are_kept,
-    parts_that_ran_elsewhere_are_judged_as_one_gate,
-    pods_that_share_no_directory_tell_by_their_logs,
-    workers_that_die_are_told_of_with_their_last_words,
-    a_known_anomaly_that_does_not_show_is_a_surprise,
-    a_case_that_cannot_be_run_is_told_before_anything_is,
+    only_unexpected_results_fail_a_gate_and_are_kept,
+    shards_merge_into_one_verdict,
+    pod_journals_are_read_from_logs,
+    dead_workers_are_reported_with_their_output,
+    missing_expected_anomaly_fails_the_gate,
+    invalid_case_is_reported_before_any_run,
 ];
 
-/// A store that is right, and one that tears transfers apart.
+/// A correct store, and a store with non-atomic transfers.
 const GATE: &str = "\
 [run]
 workload = 'bank'
@@ -34,7 +34,7 @@ fn gate(lab: &Lab, text: &str, args: &[&str]) -> Ended {
     lab.faultbench(&[&["gate", "gate.toml", "--json"], args].concat())
 }
 
-fn only_surprises_fail_a_gate_and_are_kept() -> Outcome {
+fn only_unexpected_results_fail_a_gate_and_are_kept() -> Outcome {
     let lab = Lab::new()?;
     let as_expected = gate(
         &lab,
@@ -51,7 +51,7 @@ fn only_surprises_fail_a_gate_and_are_kept() -> Outcome {
     let page = fs::read_to_string(lab.path("gate.md")).unwrap();
     assert!(page.contains("2 runs, all as expected"), "{page}");
 
-    // What ran is not run again, but judged by what is expected now.
+    // Finished runs are not repeated, but are compared with the changed expectation.
     let bug_unknown = GATE.replace("expect = 'wrong-total'", "");
     let resumed = gate(&lab, &bug_unknown, &["--resume"]);
     assert_eq!(resumed.code, Some(1), "{resumed}");
@@ -65,7 +65,7 @@ fn only_surprises_fail_a_gate_and_are_kept() -> Outcome {
     Ok(())
 }
 
-fn parts_that_ran_elsewhere_are_judged_as_one_gate() -> Outcome {
+fn shards_merge_into_one_verdict() -> Outcome {
     let lab = Lab::new()?;
     let bug_unknown = GATE.replace("expect = 'wrong-total'", "");
     for part in ["1/2", "2/2"] {
@@ -86,7 +86,7 @@ fn parts_that_ran_elsewhere_are_judged_as_one_gate() -> Outcome {
     Ok(())
 }
 
-/// Stands in for a cluster with two pods, each of which does what its log is asked for.
+/// A fake cluster with two pods. Each pod runs its shard when its log is requested.
 const KUBECTL: &str = r#"#!/bin/sh
 case "$*" in
 create*) cat > created; echo configmap/gate; echo job.batch/gate ;;
@@ -101,14 +101,14 @@ create*) cat > created; echo configmap/gate; echo job.batch/gate ;;
 esac
 "#;
 
-/// Puts a shell script in the place of a program.
+/// Replaces a program with a shell script.
 fn stand_in(lab: &Lab, program: &str, script: &str) {
     let path = lab.path(program);
     fs::write(&path, script).unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-fn pods_that_share_no_directory_tell_by_their_logs() -> Outcome {
+fn pod_journals_are_read_from_logs() -> Outcome {
     let lab = Lab::new()?;
     stand_in(&lab, "kubectl", KUBECTL);
     let program = env!("CARGO_BIN_EXE_faultbench");
@@ -145,24 +145,24 @@ create*) cat > /dev/null; echo job.batch/gate ;;
 esac
 "#;
 
-fn workers_that_die_are_told_of_with_their_last_words() -> Outcome {
+fn dead_workers_are_reported_with_their_output() -> Outcome {
     let lab = Lab::new()?;
     stand_in(&lab, "sbatch", DEAD_SBATCH);
     stand_in(&lab, "squeue", "#!/bin/sh\n");
     stand_in(&lab, "kubectl", DEAD_KUBECTL);
-    // Without an end it is not the number of runs that tells.
+    // An open-ended gate has no planned run count to compare with.
     let endless = format!("{GATE}seeds = '1-'\n");
     for engine in ["slurm", "kubernetes"] {
         let args = ["--on", engine, "--image=faultbench", "--time-limit=8h"];
         let dead = gate(&lab, &endless, &args);
         assert_eq!(dead.code, Some(4), "{dead}");
-        let told = "4 of 4 parts ended before their last run. Part 1 said last:\n  cannot allocate";
+        let told = "4 of 4 shards ended early. Last output of shard 1:\n  cannot allocate";
         assert!(dead.stderr.contains(told), "{dead}");
     }
     Ok(())
 }
 
-fn a_known_anomaly_that_does_not_show_is_a_surprise() -> Outcome {
+fn missing_expected_anomaly_fails_the_gate() -> Outcome {
     let lab = Lab::new()?;
     let text = "[[case]]\nworkload = 'bank'\ntime-limit = '2s'\nexpect = 'wrong-total'\n";
     let missing = gate(&lab, text, &[]);
@@ -173,7 +173,7 @@ fn a_known_anomaly_that_does_not_show_is_a_surprise() -> Outcome {
     Ok(())
 }
 
-fn a_case_that_cannot_be_run_is_told_before_anything_is() -> Outcome {
+fn invalid_case_is_reported_before_any_run() -> Outcome {
     let lab = Lab::new()?;
     let wrong = gate(&lab, &format!("{GATE}\n[[case]]\nnodes = 'many'\n"), &[]);
     assert_eq!(wrong.code, Some(254), "{wrong}");

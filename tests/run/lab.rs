@@ -1,4 +1,4 @@
-//! A place to run faultbench in: a directory of its own.
+//! Runs faultbench in a temporary directory.
 
 use std::fmt;
 use std::fs;
@@ -12,7 +12,7 @@ use nix::unistd::{Pid, Uid};
 
 use crate::trials::{Skipped, skip};
 
-/// The user `nobody` of every Linux.
+/// The uid of `nobody` on Linux.
 const NOBODY: u32 = 65534;
 
 pub struct Lab {
@@ -21,7 +21,7 @@ pub struct Lab {
     uid: Option<u32>,
 }
 
-/// A faultbench that ended.
+/// The result of a faultbench process.
 pub struct Ended {
     pub code: Option<i32>,
     pub stdout: String,
@@ -30,12 +30,12 @@ pub struct Ended {
 }
 
 impl Lab {
-    /// Skips the test where the host cannot run a cluster.
+    /// Skips the test if the host cannot run a cluster.
     pub fn new() -> Result<Lab, Skipped> {
         Lab::anywhere().able()
     }
 
-    /// For what needs no cluster.
+    /// For tests that need no cluster.
     pub fn anywhere() -> Lab {
         Lab {
             dir: tempfile::tempdir().unwrap(),
@@ -44,12 +44,12 @@ impl Lab {
         }
     }
 
-    /// The same place for a plain user; skips the test unless that can be tried.
+    /// Switches to the user `nobody`. Skips the test if that is not possible.
     pub fn into_nobodys(mut self) -> Result<Lab, Skipped> {
         if !Uid::effective().is_root() {
             return skip("the tests already run as a plain user");
         }
-        // The build directory may be closed to others.
+        // Other users may not have access to the build directory.
         let program = self.dir.path().join("faultbench");
         fs::copy(&self.program, &program).unwrap();
         std::os::unix::fs::chown(self.dir.path(), Some(NOBODY), None).unwrap();
@@ -61,7 +61,7 @@ impl Lab {
     fn able(self) -> Result<Lab, Skipped> {
         let doctor = self.faultbench(&["doctor", "--json"]);
         let found = doctor.json();
-        // Without namespaces there are fewer kinds of faults than the tests have.
+        // The tests use faults that require namespaces.
         if found["can_run"] == true && found["fabric"]["backend"] != "loopback" {
             return Ok(self);
         }
@@ -82,7 +82,7 @@ impl Lab {
         let mut command = Command::new(&self.program);
         command
             .args(args)
-            // What a test puts beside its runs stands in for programs of that name.
+            // Lets a test override programs by putting scripts in this directory.
             .env("PATH", format!("{}:{path}", self.dir.path().display()))
             .current_dir(self.dir.path())
             .stdin(Stdio::null());
@@ -106,9 +106,9 @@ impl Lab {
         self.faultbench(&[&["run"], args].concat())
     }
 
-    /// Starts a run and returns while it goes on.
+    /// Starts a run in the background.
     pub fn start(&self, args: &[&str]) -> Child {
-        // A new run is told from the one before by its link.
+        // Remove the link, so that the previous run is not mistaken for the new one.
         let _ = fs::remove_file(Path::new(&self.store()).join("latest"));
         let mut command = self.command(&[&["run"], args].concat());
         command
@@ -134,7 +134,7 @@ impl Lab {
         });
     }
 
-    /// Every process of a run has its directory in the command line.
+    /// Finds a run's processes by the directory name in their command lines.
     pub fn wait_until_no_process_is_left(&self, within: Duration) {
         let name = self.dir.path().to_str().unwrap();
         wait("the end of every process", within, || {
@@ -144,7 +144,7 @@ impl Lab {
 }
 
 impl Ended {
-    /// What the run wrote to `results.json`.
+    /// Parses the run's `results.json`.
     pub fn results(&self) -> serde_json::Value {
         assert!(
             self.store.join("latest").exists(),
@@ -184,7 +184,7 @@ pub fn interfaces() -> Vec<String> {
 fn processes_naming(text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir("/proc").unwrap().flatten() {
-        // A process can end between the listing and the reading.
+        // The process may have exited since it was listed.
         let cmdline = fs::read(entry.path().join("cmdline")).unwrap_or_default();
         let cmdline = String::from_utf8_lossy(&cmdline).replace('\0', " ");
         if cmdline.contains(text) {
@@ -199,7 +199,7 @@ fn wait(what: &str, within: Duration, mut done: impl FnMut() -> bool) {
     while !done() {
         assert!(
             start.elapsed() < within,
-            "{what} did not come within {within:?}"
+            "timed out after {within:?} waiting for {what}"
         );
         std::thread::sleep(Duration::from_millis(20));
     }

@@ -1,4 +1,4 @@
-//! Runs of the embedded stores, judged from the recorded history.
+//! End-to-end tests of `faultbench run` with the embedded stores.
 
 use std::time::{Duration, Instant};
 
@@ -11,15 +11,15 @@ use crate::trials::{Outcome, Test, tests};
 pub const TESTS: &[Test] = tests![
     a_correct_store_survives_partitions,
     kills_and_pauses_overlapping_partitions_are_survived,
-    a_torn_transfer_is_caught_and_told,
-    the_history_of_a_run_is_judged_alike_afterwards,
-    results_are_as_their_schema_says,
-    an_interrupt_heals_judges_and_says_so,
+    a_torn_transfer_is_caught_and_reported,
+    check_and_replay_agree_with_the_run,
+    results_match_their_schema,
+    interrupted_run_is_healed_and_checked,
     killing_the_controller_leaves_nothing_but_a_readable_history,
     a_plain_user_needs_no_root,
 ];
 
-/// The main job, short.
+/// A short bank run under partitions.
 const BANK: &[&str] = &[
     "--workload",
     "bank",
@@ -84,7 +84,7 @@ fn kills_and_pauses_overlapping_partitions_are_survived() -> Outcome {
     Ok(())
 }
 
-fn a_torn_transfer_is_caught_and_told() -> Outcome {
+fn a_torn_transfer_is_caught_and_reported() -> Outcome {
     let lab = Lab::new()?;
     let run = lab.run(&[
         "--workload",
@@ -109,7 +109,7 @@ fn a_torn_transfer_is_caught_and_told() -> Outcome {
     Ok(())
 }
 
-fn the_history_of_a_run_is_judged_alike_afterwards() -> Outcome {
+fn check_and_replay_agree_with_the_run() -> Outcome {
     let lab = Lab::new()?;
     let run = lab.run(&["--workload", "set", "--time-limit", "2s"]);
     assert_eq!(run.code, Some(0), "{run}");
@@ -122,8 +122,8 @@ fn the_history_of_a_run_is_judged_alike_afterwards() -> Outcome {
     Ok(())
 }
 
-/// Every field that is written is described, and every one described as always there is.
-fn results_are_as_their_schema_says() -> Outcome {
+/// The schema must describe every field written, and every required field must be written.
+fn results_match_their_schema() -> Outcome {
     let lab = Lab::new()?;
     let run = lab.run(&[
         "--nemesis",
@@ -142,7 +142,7 @@ fn results_are_as_their_schema_says() -> Outcome {
     Ok(())
 }
 
-fn an_interrupt_heals_judges_and_says_so() -> Outcome {
+fn interrupted_run_is_healed_and_checked() -> Outcome {
     let lab = Lab::new()?;
     let mut child = lab.start(&[
         "--workload",

@@ -1,5 +1,5 @@
-//! A store of one's own on simulated time, with the workloads, faults and checkers of all others:
-//! the example of `docs/simulation.md`.
+//! Simulates a custom store with the standard workloads, faults and checkers. This is the example
+//! in `docs/simulation.md`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,12 +18,12 @@ use faultbench_stores::store::{
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
-pub const TESTS: &[Test] = tests![a_store_of_ones_own_is_judged_like_all_others,];
+pub const TESTS: &[Test] = tests![custom_store_can_be_simulated,];
 
-/// Who has all registers. The other nodes ask it.
+/// The node that holds all registers. The other nodes forward requests to it.
 const KEEPER: u64 = 1;
 
-/// A node. One that is `HASTY` answers before a write is on its disk.
+/// A `HASTY` node acknowledges a write before the write is durable.
 #[derive(Clone)]
 struct Node<const HASTY: bool> {
     id: u64,
@@ -33,7 +33,7 @@ struct Node<const HASTY: bool> {
     registers: Arc<Mutex<BTreeMap<i64, i64>>>,
 }
 
-/// What nodes say to each other: what their clients asked them.
+/// A client request forwarded between nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Asked(Op);
 
@@ -41,7 +41,7 @@ impl Message for Asked {
     type Reply = Reply;
 }
 
-/// What it can be told to do wrong, which is nothing.
+/// This store has no planted bugs.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 enum NoBug {}
 
@@ -95,7 +95,7 @@ impl<const HASTY: bool> Store for Node<HASTY> {
 
 impl<const HASTY: bool> Node<HASTY> {
     async fn serve(&self, op: Op) -> Reply {
-        // Held until the write is on the disk: nobody may read what could still be lost.
+        // Hold the lock until the write is durable, so no read sees data that could be lost.
         let mut registers = self.registers.lock().await;
         let (key, value) = match op {
             Op::Read { key } => {
@@ -130,7 +130,7 @@ impl<const HASTY: bool> Node<HASTY> {
     }
 }
 
-/// How runs with these seeds ended. It promises what `raft` does, the default target.
+/// The verdict for each seed. The store inherits the guarantees of `raft`, the default target.
 fn exits<const HASTY: bool>(seeds: std::ops::Range<u64>) -> Vec<Exit> {
     let store = StoreKind::of::<Node<HASTY>>("my-store");
     let args = [
@@ -148,7 +148,7 @@ fn exits<const HASTY: bool>(seeds: std::ops::Range<u64>) -> Vec<Exit> {
     seeds.map(exit).collect()
 }
 
-fn a_store_of_ones_own_is_judged_like_all_others() -> Outcome {
+fn custom_store_can_be_simulated() -> Outcome {
     assert_eq!(exits::<false>(0..10), [Exit::Valid; 10]);
     assert!(exits::<true>(0..10).contains(&Exit::Safety));
     Ok(())

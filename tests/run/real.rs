@@ -1,4 +1,4 @@
-//! Real databases, and a store of one's own by its target file.
+//! Tests real databases, and custom stores described by target files.
 //!
 //! A test whose database is not installed is ignored.
 
@@ -14,26 +14,26 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     etcd_keeps_its_promise,
     no_term_of_etcd_has_two_leaders,
-    clients_of_zookeeper_come_back_with_their_node,
+    zookeeper_clients_reconnect,
     a_serializable_read_of_etcd_is_caught_being_stale,
-    who_held_a_lock_learns_that_its_lease_is_over,
+    lock_holder_detects_lease_expiry,
     redis_loses_what_a_deposed_primary_acknowledged,
     every_node_of_a_redis_cluster_serves_every_workload,
-    nothing_of_a_database_outlives_a_killed_run,
-    a_store_of_ones_own_is_judged,
+    no_database_process_outlives_a_killed_run,
+    custom_target_is_checked,
     a_daemon_is_paused_with_its_node,
     a_node_that_answers_while_it_is_stopped_is_not_covered,
-    stores_of_documents_and_of_redis_commands_need_no_client,
-    a_missing_program_is_told_with_its_package,
+    http_and_resp_targets_use_built_in_clients,
+    a_missing_program_is_reported_with_its_package,
     a_node_that_does_not_come_up_shows_its_log,
 ];
 
-/// Faults in quick succession, the more of them in a short run.
+/// Short faults and gaps, to fit more faults into a short run.
 const QUICK: &[&str] = &["--fault-duration", "2500ms", "--fault-gap", "700ms"];
 
 const MYSTORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/mystore/mystore.toml");
 
-/// A place to run in, if these programs are there.
+/// Creates a `Lab`, or skips the test if one of `programs` is missing.
 pub fn lab(programs: &[&str]) -> Result<Lab, Skipped> {
     let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin";
     let there = |program: &str| {
@@ -54,7 +54,7 @@ fn args<'a>(target: &'a str, workload: &'a str, more: &[&'a str]) -> Vec<&'a str
 fn etcd_keeps_its_promise() -> Outcome {
     let lab = lab(&["etcd"])?;
     for workload in ["register", "list-append"] {
-        // Long enough for an election, as the target asks for.
+        // Use the target's default fault duration, which is long enough for an election.
         let run = lab.run(&[
             "--target",
             "etcd",
@@ -92,7 +92,7 @@ fn no_term_of_etcd_has_two_leaders() -> Outcome {
     Ok(())
 }
 
-fn clients_of_zookeeper_come_back_with_their_node() -> Outcome {
+fn zookeeper_clients_reconnect() -> Outcome {
     let lab = lab(&["java"])?;
     if !Path::new("/usr/share/java/zookeeper.jar").exists() {
         return skip("zookeeper is not installed");
@@ -100,7 +100,7 @@ fn clients_of_zookeeper_come_back_with_their_node() -> Outcome {
     let kill = ["--schedule", "kill:n2 at 2s for 1s", "--time-limit", "15s"];
     let run = lab.run(&args("zookeeper", "list-append", &kill));
     assert_eq!(run.code, Some(0), "{run}");
-    assert!(!run.stdout.contains("served a fresh one"), "{run}");
+    assert!(!run.stdout.contains("served a new client"), "{run}");
     let history = fs::read_to_string(lab.latest().join("history.jsonl")).unwrap();
     let ops = history
         .lines()
@@ -132,17 +132,17 @@ fn a_serializable_read_of_etcd_is_caught_being_stale() -> Outcome {
     Ok(())
 }
 
-fn who_held_a_lock_learns_that_its_lease_is_over() -> Outcome {
+fn lock_holder_detects_lease_expiry() -> Outcome {
     let lab = lab(&["etcd", "redis-server", "redis-sentinel", "redis-cli"])?;
     for target in ["etcd", "redis-sentinel"] {
-        // Now and then nobody holds the lock just when the nodes are paused.
+        // With some seeds, no client holds the lock when the pause starts.
         let mut runs = ["1", "2", "3", "4"].into_iter();
         assert!(runs.any(|seed| lets_go(&lab, target, seed)), "{target}");
     }
     Ok(())
 }
 
-/// Whether a client lets go of a lock while all nodes are paused.
+/// Whether a client gives up a lock while all nodes are paused.
 fn lets_go(lab: &Lab, target: &str, seed: &str) -> bool {
     let pause = [
         "--schedule",
@@ -159,7 +159,7 @@ fn lets_go(lab: &Lab, target: &str, seed: &str) -> bool {
     let mut ops = history
         .lines()
         .map(|line| serde_json::from_str(line).unwrap());
-    // No node answers then: it is the client that lets go.
+    // No node can respond during the pause, so the release must come from the client.
     ops.any(|op: serde_json::Value| {
         let time = op["time"].as_i64().unwrap();
         op["f"] == "release" && op["type"] == "ok" && begin + 500_000_000 < time && time < end
@@ -200,7 +200,7 @@ fn every_node_of_a_redis_cluster_serves_every_workload() -> Outcome {
     Ok(())
 }
 
-fn nothing_of_a_database_outlives_a_killed_run() -> Outcome {
+fn no_database_process_outlives_a_killed_run() -> Outcome {
     let lab = lab(&["redis-server", "redis-sentinel", "redis-cli"])?;
     for sent in [Signal::SIGKILL, Signal::SIGINT] {
         let more = ["--time-limit", "60s"];
@@ -213,7 +213,7 @@ fn nothing_of_a_database_outlives_a_killed_run() -> Outcome {
     Ok(())
 }
 
-fn a_store_of_ones_own_is_judged() -> Outcome {
+fn custom_target_is_checked() -> Outcome {
     let lab = lab(&["python3"])?;
     let faults = [
         "--nemesis",
@@ -231,7 +231,7 @@ fn a_store_of_ones_own_is_judged() -> Outcome {
     Ok(())
 }
 
-/// Documents over HTTP, in the memory of one node.
+/// A single-node, in-memory HTTP document store.
 const DOCUMENTS: &str = "
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -251,7 +251,7 @@ class Requests(BaseHTTPRequestHandler):
 ThreadingHTTPServer((sys.argv[1], 7000), Requests).serve_forever()
 ";
 
-/// Writes the store of documents and its target file, started by `start`.
+/// Writes the document store and its target file. `start` prefixes the server command.
 fn documents(lab: &Lab, start: &str) -> String {
     let dir = lab.latest().parent().unwrap().to_owned();
     fs::create_dir_all(&dir).unwrap();
@@ -275,19 +275,19 @@ fn a_daemon_is_paused_with_its_node() -> Outcome {
     Ok(())
 }
 
-/// A process in a UTS namespace of its own, as of a container, is not known to be of the node.
+/// A process in its own UTS namespace, as in a container, is not recognized as part of the node.
 fn a_node_that_answers_while_it_is_stopped_is_not_covered() -> Outcome {
     let lab = lab(&["python3", "unshare"])?;
     let file = documents(&lab, "unshare --uts");
     let pause = ["--nemesis", "pause", "--time-limit", "8s", "--seed", "1"];
     let run = lab.run(&args(&file, "register", &pause));
     assert_eq!(run.code, Some(4), "{run}");
-    let told = "clients of n1 got answers to calls made while it was stopped";
+    let told = "clients of n1 got responses while the node was stopped";
     assert!(run.stdout.contains(told), "{run}");
     Ok(())
 }
 
-fn stores_of_documents_and_of_redis_commands_need_no_client() -> Outcome {
+fn http_and_resp_targets_use_built_in_clients() -> Outcome {
     let lab = lab(&["python3", "redis-server"])?;
     let documents = documents(&lab, "exec");
     let redis = documents.replace("documents.toml", "redis.toml");
@@ -303,10 +303,10 @@ fn stores_of_documents_and_of_redis_commands_need_no_client() -> Outcome {
     Ok(())
 }
 
-/// What Redis's commands serve; documents only the first.
+/// The workloads of the Redis client. The HTTP client supports only the first.
 const WORKLOADS: &[&str] = &["register", "set", "counter", "queue", "list-append"];
 
-fn a_missing_program_is_told_with_its_package() -> Outcome {
+fn a_missing_program_is_reported_with_its_package() -> Outcome {
     let lab = lab(&[])?;
     let more = ["--binary", "etcd=/no/such/etcd"];
     let run = lab.run(&args("etcd", "register", &more));
@@ -334,7 +334,7 @@ fn a_node_that_does_not_come_up_shows_its_log() -> Outcome {
     Ok(())
 }
 
-/// A target file of one process.
+/// A target file with one process.
 fn target(command: &str, more: &str) -> String {
     format!(
         "nodes = 1\nport = 7000\nworkloads = {WORKLOADS:?}\nclient = \"resp\"\n\

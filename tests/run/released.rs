@@ -1,6 +1,6 @@
-//! What released versions wrote opens in this one, whole, by every command that reads it.
+//! Every command must still read the files that released versions wrote.
 //!
-//! `fixtures/released` has a folder for each version, made by the program of that version.
+//! `fixtures/released` has one directory per version, written by that version's binary.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,13 +16,13 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     plans_of_released_versions_are_run,
-    runs_of_released_versions_are_made_small,
-    gates_of_released_versions_go_on,
+    runs_of_released_versions_are_shrunk,
+    gates_of_released_versions_are_resumed,
     runs_of_released_versions_are_read,
     stores_of_released_versions_are_served,
 ];
 
-/// Does something in a copy of what each version wrote.
+/// Runs `test` on a copy of each version's files.
 fn with_each(lab: &Lab, test: impl Fn(&Lab, &Path)) {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/released");
     let mut versions = 0;
@@ -50,7 +50,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// The run that is kept: a bank whose transfers were torn.
+/// The saved run: a bank with non-atomic transfers.
 fn kept(version: &Path) -> PathBuf {
     let mut runs = fs::read_dir(version.join("store/raft-bank")).unwrap();
     runs.next().unwrap().unwrap().path()
@@ -64,7 +64,7 @@ fn assert_code(ended: &Ended, code: i32) {
     assert_eq!(ended.code, Some(code), "{ended}");
 }
 
-/// The fields of a document, and those of what is in it. What was found differs from run to run.
+/// Collects field paths recursively, except inside objects whose fields vary between runs.
 fn fields(value: &Value, place: &str, found: &mut BTreeSet<String>) {
     const OPEN_ENDED: [&str; 4] = ["details", "figures", "observed", "reason"];
     match value {
@@ -101,22 +101,22 @@ fn plans_of_released_versions_are_run() -> Outcome {
         fields(&serde_json::from_slice(&before).unwrap(), "", &mut then);
         fields(&results, "", &mut now);
         let gone: Vec<&String> = then.difference(&now).collect();
-        assert!(gone.is_empty(), "results had these fields: {gone:?}");
+        assert!(gone.is_empty(), "missing result fields: {gone:?}");
     });
     Ok(())
 }
 
-fn runs_of_released_versions_are_made_small() -> Outcome {
+fn runs_of_released_versions_are_shrunk() -> Outcome {
     let lab = Lab::new()?;
     with_each(&lab, |lab, version| {
         let shrunk = lab.faultbench(&["shrink", text(&kept(version)), "--within=4s", "--json"]);
-        // On a busy machine the time may be up before it is clear how often the anomaly comes.
+        // On a busy machine, time may run out before the reproduction rate is known.
         assert!(matches!(shrunk.code, Some(0 | 2)), "{shrunk}");
     });
     Ok(())
 }
 
-fn gates_of_released_versions_go_on() -> Outcome {
+fn gates_of_released_versions_are_resumed() -> Outcome {
     let lab = Lab::new()?;
     with_each(&lab, |lab, version| {
         let (gate, store) = (version.join("gate.toml"), version.join("store"));
@@ -160,7 +160,7 @@ fn runs_of_released_versions_are_read() -> Outcome {
     Ok(())
 }
 
-/// Paths below a store that links and scripts have.
+/// URLs that existing links and scripts depend on.
 const ROUTES: [&str; 6] = [
     "/",
     "/raft-bank/",

@@ -1,11 +1,11 @@
-//! Compares a document with its JSON schema, by the keywords that this project's schemas use.
+//! A minimal JSON Schema validator that supports only the keywords this project uses.
 
 use serde_json::Value;
 
-/// Fields that a report may have without being described: they differ by anomaly and fault.
+/// Fields that the schema need not describe, because they vary by anomaly and fault.
 const OPEN_ENDED: [&str; 3] = ["details", "observed", "reason"];
 
-/// The first difference, with its path. Panics on a keyword it does not know.
+/// Returns the first mismatch with its path. Panics on an unsupported keyword.
 pub fn compare(path: &str, document: &Value, schema: &Value, root: &Value) -> Result<(), String> {
     let unless = |kept: bool, rule: &str| match kept {
         true => Ok(()),
@@ -47,7 +47,7 @@ pub fn compare(path: &str, document: &Value, schema: &Value, root: &Value) -> Re
                     }
                 }
             }
-            _ => panic!("{path}: the schema's {keyword} is not known here"),
+            _ => panic!("{path}: unsupported schema keyword {keyword}"),
         }
     }
     Ok(())
@@ -62,6 +62,6 @@ fn is_a(document: &Value, name: &Value) -> bool {
         "string" => document.is_string(),
         "array" => document.is_array(),
         "object" => document.is_object(),
-        other => panic!("{other} is no type"),
+        other => panic!("unknown type {other}"),
     }
 }

@@ -1,4 +1,4 @@
-//! `faultbench selftest` and `faultbench fixture`: what is caught, told and kept.
+//! End-to-end tests of `faultbench selftest` and `faultbench fixture`.
 
 use std::fs;
 
@@ -6,11 +6,11 @@ use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    a_bug_is_caught_and_told,
-    what_a_run_showed_is_kept_as_a_small_history,
+    a_bug_is_caught_and_reported,
+    fixture_saves_a_minimal_history,
 ];
 
-fn a_bug_is_caught_and_told() -> Outcome {
+fn a_bug_is_caught_and_reported() -> Outcome {
     let lab = Lab::new()?;
     let caught = lab.faultbench(&["selftest", "--bug", "split-transfer"]);
     assert_eq!(caught.code, Some(0), "{caught}");
@@ -21,7 +21,7 @@ fn a_bug_is_caught_and_told() -> Outcome {
     Ok(())
 }
 
-fn what_a_run_showed_is_kept_as_a_small_history() -> Outcome {
+fn fixture_saves_a_minimal_history() -> Outcome {
     let lab = Lab::new()?;
     let torn = ["--bug", "split-transfer", "--time-limit", "3s"];
     let run = lab.run(&torn);

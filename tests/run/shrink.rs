@@ -1,11 +1,11 @@
-//! `faultbench shrink`: from a run that broke its promise to the little that does.
+//! End-to-end test of plan shrinking.
 
 use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![a_run_that_fails_ends_a_series_and_is_made_small,];
+pub const TESTS: &[Test] = tests![failing_run_ends_the_series_and_is_shrunk,];
 
-/// Identifiers are given out twice once all nodes forgot what they did.
+/// Ids are issued twice after all nodes restart and lose their state.
 const REUSED: &[&str] = &[
     "run",
     "--workload=unique-ids",
@@ -21,7 +21,7 @@ const REUSED: &[&str] = &[
     "--json",
 ];
 
-fn a_run_that_fails_ends_a_series_and_is_made_small() -> Outcome {
+fn failing_run_ends_the_series_and_is_shrunk() -> Outcome {
     let lab = Lab::new()?;
     let run = lab.faultbench(REUSED);
     assert_eq!(run.code, Some(1), "{run}");

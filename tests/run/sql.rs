@@ -1,4 +1,4 @@
-//! SQL databases of one's own, by the target file that `docs/targets.md` shows.
+//! Tests the example target file for SQL databases in `docs/targets.md`.
 
 use std::fs;
 
@@ -6,15 +6,15 @@ use crate::lab::{Ended, Lab};
 use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
 
-pub const TESTS: &[Test] = tests![the_page_has_what_judges_a_postgres_of_ones_own,];
+pub const TESTS: &[Test] = tests![documented_postgres_target_works,];
 
-/// What Debian's packages of a PostgreSQL server, not of its clients, have on PATH.
+/// Debian installs this program with the PostgreSQL server, but not with the client alone.
 const INSTALLED: &[&str] = &["pg_createcluster"];
 
-/// Lines of the target file at the most, so that nobody is put off.
+/// Keeps the example short enough to be inviting.
 const LINES_MAX: usize = 12;
 
-/// The indented texts of the page's part on SQL databases.
+/// The indented code blocks in the page's section on SQL databases.
 fn shown() -> Vec<String> {
     let page = include_str!("../../docs/targets.md");
     let (_, part) = page.split_once("## An SQL database\n").unwrap();
@@ -24,7 +24,7 @@ fn shown() -> Vec<String> {
         let last = shown.last_mut().expect("it begins with one");
         match line.strip_prefix("    ") {
             Some(code) => *last += &format!("{code}\n"),
-            // Empty lines are within a text too.
+            // A blank line does not end a code block.
             None if line.is_empty() => *last += "\n",
             None => shown.push(String::new()),
         }
@@ -33,7 +33,7 @@ fn shown() -> Vec<String> {
     shown
 }
 
-/// Transactions on the database that a target file describes, which is killed meanwhile.
+/// Runs transactions against the target in `file` while killing its nodes.
 fn run(lab: &Lab, file: &str) -> Ended {
     let path = lab.path("mydb.toml");
     fs::write(&path, file.trim()).unwrap();
@@ -51,7 +51,7 @@ fn run(lab: &Lab, file: &str) -> Ended {
     ])
 }
 
-fn the_page_has_what_judges_a_postgres_of_ones_own() -> Outcome {
+fn documented_postgres_target_works() -> Outcome {
     if !cfg!(feature = "databases") {
         return skip("its client needs --features databases");
     }

@@ -1,4 +1,4 @@
-//! Stores that do not start: told once, with the reason, and as soon as it is known.
+//! A startup failure must be reported promptly, exactly once, and with its reason.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -13,15 +13,15 @@ use crate::lab::{Ended, Lab, signal};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    a_store_that_is_too_slow_is_told_with_the_deadline_and_its_option,
-    a_store_that_ends_is_told_at_once_and_once,
+    a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option,
+    startup_crash_is_reported_promptly_and_once,
     an_interrupt_does_not_wait_for_a_store_to_serve,
     a_setup_that_lacks_its_program_is_not_tried_again,
-    a_store_that_never_answers_is_told_with_the_deadline,
-    a_restarted_node_has_as_long_as_the_cluster,
+    a_store_that_never_answers_is_reported_with_the_deadline,
+    recovery_deadline_applies_to_restarted_nodes,
 ];
 
-/// A store of one process on two nodes: a shell script, with what else is said of it.
+/// Writes a two-node target that runs `script`. `more` is appended to the target file.
 fn write(lab: &Lab, script: &str, more: &str) -> String {
     fs::write(lab.path("store.sh"), script).unwrap();
     let file = lab.path("store.toml");
@@ -33,20 +33,19 @@ fn write(lab: &Lab, script: &str, more: &str) -> String {
     file.display().to_string()
 }
 
-/// Runs it.
 fn start(lab: &Lab, script: &str, more: &str, args: &[&str]) -> Ended {
     let target = write(lab, script, more);
     lab.run(&[&["--target", &target, "--workload", "set"], args].concat())
 }
 
-/// How often something is told, whichever way.
-fn times_told(run: &Ended, text: &str) -> usize {
+/// Counts occurrences of `text` in stdout and stderr.
+fn occurrences(run: &Ended, text: &str) -> usize {
     (run.stdout.clone() + &run.stderr).matches(text).count()
 }
 
 const READY: &str = "ready = { tcp = \"{ip}:{port}\" }";
 
-fn a_store_that_is_too_slow_is_told_with_the_deadline_and_its_option() -> Outcome {
+fn a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option() -> Outcome {
     let lab = Lab::new()?;
     let slow = "echo '[ERROR] PT1S is out of range'; seq 50; exec sleep 1000";
     let run = start(&lab, slow, READY, &["--recovery-deadline", "1s"]);
@@ -56,19 +55,19 @@ fn a_store_that_is_too_slow_is_told_with_the_deadline_and_its_option() -> Outcom
             .contains("n1 did not serve within 1.0s (--recovery-deadline)"),
         "{run}"
     );
-    assert_eq!(times_told(&run, "PT1S is out of range"), 1, "{run}");
-    assert_eq!(times_told(&run, "did not serve within"), 1, "{run}");
+    assert_eq!(occurrences(&run, "PT1S is out of range"), 1, "{run}");
+    assert_eq!(occurrences(&run, "did not serve within"), 1, "{run}");
     Ok(())
 }
 
-fn a_store_that_ends_is_told_at_once_and_once() -> Outcome {
+fn startup_crash_is_reported_promptly_and_once() -> Outcome {
     let lab = Lab::new()?;
     let begun = Instant::now();
     let run = start(&lab, "echo the disk is full >&2; exit 3", READY, &[]);
     assert!(begun.elapsed() < Duration::from_secs(10), "{run}");
     assert_eq!(run.code, Some(3), "{run}");
-    assert_eq!(times_told(&run, "the disk is full"), 1, "{run}");
-    assert_eq!(times_told(&run, "ended by itself"), 1, "{run}");
+    assert_eq!(occurrences(&run, "the disk is full"), 1, "{run}");
+    assert_eq!(occurrences(&run, "ended by itself"), 1, "{run}");
     Ok(())
 }
 
@@ -101,14 +100,14 @@ fn a_setup_that_lacks_its_program_is_not_tried_again() -> Outcome {
     let run = start(&lab, "exec sleep 1000", setup, &[]);
     assert!(begun.elapsed() < Duration::from_secs(10), "{run}");
     assert_eq!(run.code, Some(3), "{run}");
-    assert_eq!(times_told(&run, "no-such-tool: not found"), 1, "{run}");
+    assert_eq!(occurrences(&run, "no-such-tool: not found"), 1, "{run}");
     Ok(())
 }
 
-/// With this argument the tests are the server of one of them.
+/// Makes the test binary act as the fake server below.
 pub const SERVE_IN_SILENCE: &str = "--serve-in-silence";
 
-/// A NATS server that says it is well, greets its clients, and answers nothing they ask.
+/// A fake NATS server that passes health checks and greets clients, but answers no requests.
 pub fn serve_in_silence() {
     let greet = |port: u16, greeting: &[u8]| {
         let mut open = Vec::new();
@@ -123,7 +122,7 @@ pub fn serve_in_silence() {
     greet(4222, b"INFO {}\r\nPONG\r\n");
 }
 
-fn a_store_that_never_answers_is_told_with_the_deadline() -> Outcome {
+fn a_store_that_never_answers_is_reported_with_the_deadline() -> Outcome {
     let lab = Lab::new()?;
     let server = lab.path("nats-server");
     let tests = std::env::current_exe().unwrap();
@@ -144,13 +143,13 @@ fn a_store_that_never_answers_is_told_with_the_deadline() -> Outcome {
         "1s",
     ]);
     assert_eq!(run.code, Some(3), "{run}");
-    assert_eq!(times_told(&run, "no answer came within 5s"), 1, "{run}");
+    assert_eq!(occurrences(&run, "no answer came within 5s"), 1, "{run}");
     Ok(())
 }
 
-fn a_restarted_node_has_as_long_as_the_cluster() -> Outcome {
+fn recovery_deadline_applies_to_restarted_nodes() -> Outcome {
     let lab = Lab::new()?;
-    // The second time it takes longer than any deadline of the cluster.
+    // After a restart, the node takes longer to start than any deadline allows.
     let slow = "[ -e up ] && sleep 30; touch up; exec redis-server --port 7000 --protected-mode no";
     let restart = [
         "--schedule",

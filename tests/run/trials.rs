@@ -1,16 +1,16 @@
-//! Tests that learn only when they run whether they can: some need a database, a privilege or data
-//! from elsewhere. Cargo's own harness would count them as passed.
+//! A harness for tests that may skip themselves at run time, because they lack a database, a
+//! privilege or external data. Cargo's own harness would count them as passed.
 
 use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Completion, Trial};
 
-/// A test passes unless it panics or says why it was not carried out.
+/// A test passes unless it panics or returns [`Skipped`].
 pub type Test = (&'static str, fn() -> Outcome);
 
 pub type Outcome = Result<(), Skipped>;
 
-/// Why a test was not carried out.
+/// The reason for skipping a test.
 #[derive(Debug)]
 pub struct Skipped(pub String);
 
@@ -18,7 +18,7 @@ pub fn skip<T>(reason: impl Into<String>) -> Result<T, Skipped> {
     Err(Skipped(reason.into()))
 }
 
-/// Tests of the module it is in: functions, or names with what they do.
+/// Lists the current module's tests, each as a function name or as `name => expression`.
 macro_rules! tests {
     ($($name:ident $(=> $body:expr)?),+ $(,)?) => {
         &[$((concat!(module_path!(), "::", stringify!($name)), tests!(@ $name $($body)?))),+]
@@ -28,8 +28,8 @@ macro_rules! tests {
 }
 pub(crate) use tests;
 
-/// Carries out the tests that the command line asks for, `threads` at once unless it says otherwise,
-/// and prints what `cargo test` prints. Skipped tests are ignored ones, with their reason.
+/// Runs the tests selected on the command line, with `threads` as the default parallelism. The
+/// output matches `cargo test`; skipped tests appear as ignored, with their reason.
 pub fn run(threads: usize, tests: &[&[Test]]) -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(threads);

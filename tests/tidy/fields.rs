@@ -1,5 +1,5 @@
-//! The fields of every document that users write or read, as the product names them: what it reads
-//! by what it says to an unknown field, what it writes by writing some.
+//! Collects the field names of all user-facing documents. Input fields come from the errors for
+//! unknown fields, and output fields from sample output.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::root;
 
-/// Objects whose fields are names of something else, or differ by what was found.
+/// Objects whose keys are data, or vary with the findings.
 const OPEN_ENDED: [&str; 3] = ["details", "figures", "statistics"];
 
 pub fn all(found: &mut BTreeSet<String>) {
@@ -27,11 +27,11 @@ pub fn all(found: &mut BTreeSet<String>) {
     printed(found);
 }
 
-/// Adds what an error says was expected.
+/// Adds the names that an error lists as expected.
 fn expected(place: &str, error: impl ToString, found: &mut BTreeSet<String>) {
     let error = error.to_string();
-    let (_, names) = error.rsplit_once("expected ").expect("it says so");
-    // A command that helps may follow.
+    let (_, names) = error.rsplit_once("expected ").expect("a list of names");
+    // Skip any suggested command after the names.
     let names = names.split('`').skip(1).step_by(2);
     let names: Vec<&str> = names.filter(|name| !name.contains(' ')).collect();
     assert!(!names.is_empty(), "{place}: {error}");
@@ -71,8 +71,8 @@ fn target_files(found: &mut BTreeSet<String>) {
     }
 }
 
-/// What a case has beside the options of `faultbench run`.
-const OF_A_CASE: [(&str, &str); 6] = [
+/// The fields of a case that are not `faultbench run` options.
+const CASE_FIELDS: [(&str, &str); 6] = [
     ("name", "'mine'"),
     ("seeds", "'1-3'"),
     ("expect", "'lost'"),
@@ -89,7 +89,7 @@ fn gate_files(found: &mut BTreeSet<String>) {
     ] {
         expected(place, file::parse(text).expect_err(text), found);
     }
-    for (name, value) in OF_A_CASE {
+    for (name, value) in CASE_FIELDS {
         let text = format!("[[case]]\nexpect = 'lost'\n{name} = {value}");
         let text = text.replacen("expect = 'lost'\nexpect", "expect", 1);
         let gate = file::parse(&text).expect("a case may have it");
@@ -132,7 +132,7 @@ fn plans(found: &mut BTreeSet<String>) {
             let op = serde_json::to_value(&call).expect("a call is plain data");
             let f = op["f"].as_str().expect("every call has a name");
             paths(&op, &format!("plan op {f}"), found);
-            // What a client in any language is asked for.
+            // The function name in the external client protocol.
             found.insert(format!("client-call {} {}", kind.name, call.f()));
         }
     }
@@ -140,9 +140,9 @@ fn plans(found: &mut BTreeSet<String>) {
 
 fn protocols(found: &mut BTreeSet<String>) {
     let unknown = json!({ "f": "quux" });
-    let op = serde_json::from_value::<Op>(unknown.clone()).expect_err("there is none");
+    let op = serde_json::from_value::<Op>(unknown.clone()).expect_err("an unknown name");
     expected("store-protocol op", op, found);
-    let step = serde_json::from_value::<MicroOp>(unknown).expect_err("there is none");
+    let step = serde_json::from_value::<MicroOp>(unknown).expect_err("an unknown name");
     expected("store-protocol step", step, found);
 }
 
@@ -171,7 +171,7 @@ fn described(schema: &Value, whole: &Value, place: &str, found: &mut BTreeSet<St
     }
 }
 
-/// What commands print with `--json`, but for those that start nodes.
+/// The `--json` fields of the commands that start no nodes.
 fn printed(found: &mut BTreeSet<String>) {
     let store = tempfile::tempdir().expect("a directory");
     let store = store.path().to_str().expect("a plain name").to_owned();
@@ -192,7 +192,7 @@ fn printed(found: &mut BTreeSet<String>) {
     }
 }
 
-/// The names of a document's fields, those of objects in it after its own.
+/// Collects a document's field paths recursively.
 fn paths(value: &Value, place: &str, found: &mut BTreeSet<String>) {
     match value {
         Value::Object(fields) => {

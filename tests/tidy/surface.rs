@@ -1,8 +1,7 @@
-//! What users rely on, name by name: commands and their options, fields of files, exit codes.
+//! Guards the public interface: commands, options, file fields and exit codes.
 //!
-//! `tests/tidy/surface.txt` has a line for each. What is new is added by
-//! `SURFACE=add cargo test --test tidy surface`, which takes no line out: whoever removes or renames
-//! one has to go on accepting the old name.
+//! `tests/tidy/surface.txt` lists every name. `SURFACE=add cargo test --test tidy surface` adds new
+//! names but never removes any. If you rename something, keep accepting the old name.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,7 +21,7 @@ use faultbench_workloads::WORKLOADS;
 use super::{fields, none, root};
 
 #[test]
-fn surface_has_all_that_was_there() {
+fn surface_is_backward_compatible() {
     let mut found = BTreeSet::new();
     options(&faultbench::cli::command(), "", &mut found);
     found.extend(Exit::TABLE.map(|(exit, _)| format!("exit {}", exit.code())));
@@ -34,7 +33,7 @@ fn surface_has_all_that_was_there() {
     let known: BTreeSet<String> = text.lines().map(str::to_owned).collect();
     let gone = known.difference(&found).cloned();
     none(
-        "users rely on these, and they are gone: accept them again, beside what took their place",
+        "these public names were removed; keep accepting them alongside their replacements",
         gone.collect(),
     );
     if std::env::var_os("SURFACE").is_some_and(|what| what == "add") {
@@ -44,12 +43,12 @@ fn surface_has_all_that_was_there() {
     }
     let new = found.difference(&known).cloned();
     none(
-        "new, and kept from now on: `SURFACE=add cargo test --test tidy surface` writes them down",
+        "these public names are new; record them with `SURFACE=add cargo test --test tidy surface`",
         new.collect(),
     );
 }
 
-/// Commands with their options, and what these can be set to.
+/// Collects commands, their options and the options' possible values.
 fn options(command: &Command, above: &str, found: &mut BTreeSet<String>) {
     for command in command
         .get_subcommands()
@@ -74,7 +73,7 @@ fn options(command: &Command, above: &str, found: &mut BTreeSet<String>) {
     }
 }
 
-/// Names that options and files take.
+/// Collects the names that options and files accept as values.
 fn names(found: &mut BTreeSet<String>) {
     let mut add = |kind: &str, name: &str| found.insert(format!("{kind} {name}"));
     for row in WORKLOADS {

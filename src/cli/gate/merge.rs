@@ -1,4 +1,4 @@
-//! `faultbench gate merge`: one verdict on a gate that ran in parts.
+//! `faultbench gate merge`: combines the shards of a gate into one verdict.
 
 use std::path::PathBuf;
 
@@ -12,19 +12,19 @@ use crate::gate::journal::Reader;
 use crate::gate::merge::{Part, merge};
 use crate::gate::summary::Summary;
 
-/// Judge a gate whose parts ran elsewhere, as if all had run here
+/// Combine the results of a gate's shards into one verdict
 ///
-/// Brings the stores of its parts together, with the runs that were kept. However often a run was
-/// carried out, it counts once. What is in the store already is a part if it is given as one.
+/// Copies each shard's results and saved runs into the --store directory. A run that was repeated
+/// counts once. Results already in --store count only if you also pass that directory as a DIR.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   faultbench gate merge artifacts/*/store --junit gate.xml
   faultbench gate merge store/gate/nightly
 
-Exit codes: as of gate.")]
+Exit codes: as for `gate`.")]
 pub struct MergeArgs {
-    /// Stores with which parts of the gate ran, or the gate's folder in one
+    /// The --store directory of each shard, or the gate's subdirectory in it
     #[arg(required = true, value_name = "DIR")]
     parts: Vec<PathBuf>,
 

@@ -1,4 +1,4 @@
-//! `faultbench gate --on`: an engine carries the parts of a gate out, and it is judged here.
+//! `faultbench gate --on`: runs a gate's shards on Slurm or Kubernetes and collects the results.
 
 use std::env;
 use std::fs;
@@ -23,22 +23,21 @@ use crate::gate::resources::Resources;
 use crate::gate::shard::Shard;
 use crate::gate::summary::{RunOutcome, Summary};
 
-/// Between two looks at how far the workers are.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Looks in a row at which an engine may say nothing before it is given up.
-const SILENT_LOOKS_MAX: u32 = 60;
+/// Consecutive failed polls before giving up on the engine.
+const FAILED_POLLS_MAX: u32 = 60;
 
-/// Lines that are told of what a worker said before it ended early.
-const LAST_WORDS_MAX: usize = 5;
+/// Log lines to show for a worker that ended early.
+const LOG_TAIL_LINES: usize = 5;
 
 #[derive(Args)]
 pub struct OnOptions {
-    /// Hand the runs to an engine, as an array of parts, and judge them here
+    /// Submit the runs to a cluster scheduler as a sharded job, and collect the results
     #[arg(long, value_enum, value_name = "ENGINE", conflicts_with_all = ["shard", "list"])]
-    on: Option<Which>,
+    on: Option<EngineKind>,
 
-    /// Print the job instead of handing it over
+    /// Print the job instead of submitting it
     #[arg(long, requires = "on")]
     print: bool,
 
@@ -47,14 +46,14 @@ pub struct OnOptions {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Which {
-    /// An array job; the store is on a directory that all nodes share
+enum EngineKind {
+    /// An array job; --store must be a directory that all nodes share
     Slurm,
     /// An Indexed Job, through kubectl
     Kubernetes,
 }
 
-/// A job that was handed over.
+/// A submitted job.
 struct Running<'a> {
     engine: &'a dyn Engine,
     id: String,
@@ -65,13 +64,13 @@ impl OnOptions {
     pub fn engine(&self) -> Option<Box<dyn Engine>> {
         self.on.map(|which| -> Box<dyn Engine> {
             match which {
-                Which::Slurm => Box::new(Slurm),
-                Which::Kubernetes => Box::new(Kubernetes),
+                EngineKind::Slurm => Box::new(Slurm),
+                EngineKind::Kubernetes => Box::new(Kubernetes),
             }
         })
     }
 
-    /// Has the engine carry the gate out, unless it is doing so already, and judges what comes.
+    /// Submits the gate, or reattaches to its running job, and waits for the verdict.
     pub fn carry_out(
         &self,
         engine: &dyn Engine,
@@ -82,7 +81,7 @@ impl OnOptions {
     ) -> Ended {
         let is_endless = gate.cases.iter().any(|case| case.seeds.count().is_none());
         if is_endless && matrix.time_limit.is_none() {
-            let problem = "a gate without an end needs --time-limit on an engine";
+            let problem = "an open-ended gate needs --time-limit when used with --on";
             return Err(Failure::usage(problem));
         }
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
@@ -110,7 +109,7 @@ impl OnOptions {
         let known = prepared.and_then(|()| Reader::all(&job.folder));
         let known = Summary::of(&gate.cases, &known.map_err(broken)?);
         if known.complete() && !is_endless {
-            // Nothing is left to hand over.
+            // Nothing is left to submit.
             matrix.tell(&known, &WORDS)?;
             return Ok(known.exit());
         }
@@ -120,21 +119,21 @@ impl OnOptions {
             let workers = job.resources.count();
             let cancel = engine.cancel(id);
             errln!(
-                "job {id} on {name}, in {workers} parts. Ctrl-C leaves it there: --resume looks \
-                 again, `{cancel}` ends it"
+                "job {id} on {name}, in {workers} shards. The job keeps running after Ctrl-C: \
+                 reattach with --resume, or cancel it with `{cancel}`"
             );
         }
         let mut teller = Teller::new(&WORDS, &gate.cases, matrix.output.quiet);
         let records = running.follow(&gate.cases, &mut teller)?;
         let summary = Summary::of(&gate.cases, &records);
         matrix.tell(&summary, &WORDS)?;
-        running.tell_what_ended_early(&gate.cases, &records, job.resources.count());
+        running.report_incomplete_shards(&gate.cases, &records, job.resources.count());
         Ok(summary.exit())
     }
 }
 
 impl<'a> Running<'a> {
-    /// Goes on with the job that the folder names if it is not over, or hands a new one over.
+    /// With `resume`, reattaches to the recorded job if it is still running. Otherwise submits one.
     fn begin(
         engine: &'a dyn Engine,
         described: &str,
@@ -152,35 +151,35 @@ impl<'a> Running<'a> {
         Ok(Running { engine, id, folder })
     }
 
-    /// Says how many parts ended before their last run, and what a worker of them said of it.
-    fn tell_what_ended_early(&self, cases: &[Case], records: &Records, parts: usize) {
+    /// Reports how many shards ended early, with the end of the first such shard's log.
+    fn report_incomplete_shards(&self, cases: &[Case], records: &Records, parts: usize) {
         let early = Shard::all(parts).filter(|part| ended_early(&part.of(cases.to_vec()), records));
         let early: Vec<usize> = early.map(Shard::number).collect();
         let Some(&first) = early.first() else { return };
         let log = self.engine.log(&self.id, self.folder, first);
-        let log = log.unwrap_or_else(|problem| format!("(nothing that can be read: {problem})"));
+        let log = log.unwrap_or_else(|problem| format!("(cannot read the log: {problem})"));
         let mut lines: Vec<&str> = log.lines().filter(|line| !line.is_empty()).collect();
         if lines.is_empty() {
-            lines.push("(nothing)");
+            lines.push("(empty)");
         }
-        let last = &lines[lines.len().saturating_sub(LAST_WORDS_MAX)..];
+        let last = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
         errln!(
-            "faultbench: {} of {parts} parts ended before their last run. Part {first} said last:\n  {}",
+            "faultbench: {} of {parts} shards ended early. Last output of shard {first}:\n  {}",
             early.len(),
             last.join("\n  ")
         );
     }
 
-    /// Reads what the workers write down until the job is over.
+    /// Reads the workers' journals until the job ends.
     fn follow(&self, cases: &[Case], teller: &mut Teller) -> Result<Records, Failure> {
         let broken = |error| matrix::broken(self.folder, error);
         let mut reader = Reader::new(self.folder);
         let mut records = Records::default();
-        let mut silent_looks = 0;
+        let mut failed_polls = 0;
         loop {
-            // Asked first: what ended after the last record was read would be missed otherwise.
-            let looked = self.engine.is_over(&self.id);
-            let looked = looked.and_then(|over| {
+            // Poll before reading, or records written just before the job ends could be missed.
+            let polled = self.engine.is_over(&self.id);
+            let polled = polled.and_then(|over| {
                 self.engine.fetch(&self.id, self.folder)?;
                 Ok(over)
             });
@@ -188,27 +187,28 @@ impl<'a> Running<'a> {
                 tell(cases, &records, &record, teller);
                 records.add(record);
             }
-            match looked {
+            match polled {
                 Ok(true) => return Ok(records),
-                Ok(false) => silent_looks = 0,
-                Err(problem) if silent_looks == SILENT_LOOKS_MAX => {
-                    return Err(Failure::harness(format!("{problem}; --resume looks again")));
+                Ok(false) => failed_polls = 0,
+                Err(problem) if failed_polls == FAILED_POLLS_MAX => {
+                    return Err(Failure::harness(format!(
+                        "{problem}; use --resume to reattach"
+                    )));
                 }
-                Err(_) => silent_looks += 1,
+                Err(_) => failed_polls += 1,
             }
-            sleep(LOOK_EVERY);
+            sleep(POLL_INTERVAL);
         }
     }
 }
 
-/// Whether something of a part is missing. Without an end there is no telling how much it should
-/// have been, but that it is nothing.
+/// Whether a shard is missing runs. An open-ended shard only needs to have finished one run.
 fn ended_early(part: &[Case], records: &Records) -> bool {
     let summary = Summary::of(part, records);
     !summary.complete() || !part.is_empty() && summary.ended() == 0
 }
 
-/// Tells of a run, unless it was told of before.
+/// Prints a run's result unless it has already been printed.
 fn tell(cases: &[Case], known: &Records, record: &Record, teller: &mut Teller) {
     let case = cases
         .iter()

@@ -1,16 +1,15 @@
-//! The options of a run as they were given, so that it can be told later how it was made.
+//! Records the options a run was given, so that reports can show the command to reproduce it.
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
 use super::PlanOptions;
 
-/// Arguments of `faultbench run` that somebody gave, an option each; what has its default is left
-/// out.
+/// The explicit arguments of `faultbench run`, one string per option. Defaults are omitted.
 #[derive(Clone, Default)]
 pub struct Asked(pub Vec<String>);
 
-/// It has no options of its own, but looks at those it stands among.
+/// Adds no options. It only inspects the other fields of `PlanOptions`.
 impl Args for Asked {
     fn augment_args(command: Command) -> Command {
         command
@@ -37,7 +36,7 @@ impl FromArgMatches for Asked {
     }
 }
 
-/// An option with its values, as often as it was given.
+/// Formats each occurrence of an option with its values.
 fn words(arg: &Arg, matches: &ArgMatches) -> Vec<String> {
     let name = format!("--{}", arg.get_long().unwrap_or_default());
     if matches!(arg.get_action(), ArgAction::SetTrue) {
@@ -56,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_given_is_told_and_gives_the_same_plan() {
+    fn recorded_options_reproduce_the_plan() {
         let parse = |args: &[String]| {
             let command = PlanOptions::augment_args(Command::new("run").no_binary_name(true));
             let matches = command.try_get_matches_from(args).unwrap();
@@ -69,7 +68,7 @@ mod tests {
                      --overlap --consistency=causal --time-limit 20s";
         let given: Vec<String> = given.split_whitespace().map(str::to_owned).collect();
         let plan = parse(&given);
-        let told = &plan.setting.asked;
+        let recorded = &plan.setting.asked;
         for word in [
             "--workload=set",
             "--with=r=1",
@@ -77,11 +76,11 @@ mod tests {
             "--overlap",
         ] {
             assert!(
-                told.iter().any(|told| told == word),
-                "no {word} in {told:?}"
+                recorded.iter().any(|recorded| recorded == word),
+                "no {word} in {recorded:?}"
             );
         }
-        assert_eq!(told.len(), 8, "{told:?}");
-        assert_eq!(parse(told), plan);
+        assert_eq!(recorded.len(), 8, "{recorded:?}");
+        assert_eq!(parse(recorded), plan);
     }
 }

@@ -1,5 +1,4 @@
-//! The same run for several stores: one schedule of faults, the same calls, and every consistency
-//! model there is an answer about.
+//! Plans for `compare`: the same faults, operations and consistency models for every store.
 
 use faultbench_checkers::consistency::{MODELS, Model};
 use faultbench_checkers::registry::{ModelKind, model_named};
@@ -12,8 +11,7 @@ use crate::targets;
 use crate::targets::description::Description;
 
 impl PlanOptions {
-    /// A plan for each of these targets. They differ in their faults only where no number of nodes
-    /// suits all.
+    /// Generates a plan per target. All share one fault schedule unless their node counts differ.
     pub fn plans_to_compare(
         &self,
         names: &[String],
@@ -26,12 +24,12 @@ impl PlanOptions {
             .map_err(Failure::usage)?;
         let mut common = self.clone();
         common.run.nodes = common.run.nodes.or_else(|| nodes_for_all(&described));
-        // Who is slowest to notice a fault says how long all of them last.
+        // The target with the slowest failure detection sets the fault duration.
         common.notices = described.iter().filter_map(|target| target.notices).max();
         let plans = names.iter().zip(&described);
         let plans = plans.map(|(name, target)| common.plan_to_compare(name, target, seed, cannot));
         let mut plans: Vec<Plan> = plans.collect::<Result<_, _>>()?;
-        // Where nobody says who leads, no fault needs to know: such a schedule suits all.
+        // A leaderless target's schedule never refers to a leader, so it works for all targets.
         let suits_all = plans.iter().find(|plan| plan.setting.leaderless);
         let Some(shared) = suits_all.or(plans.first()).cloned() else {
             return Ok(plans);
@@ -58,7 +56,7 @@ impl PlanOptions {
         let model =
             workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
         let options = PlanOptions {
-            // No single run was asked for.
+            // No `run` command reproduces this plan.
             asked: Asked::default(),
             target: name.to_owned(),
             workload: Some(workload.to_owned()),
@@ -76,7 +74,7 @@ impl PlanOptions {
     }
 }
 
-/// The default of the smallest cluster, if all can have as many nodes.
+/// The smallest default node count, clamped to the range that all targets support, if any.
 fn nodes_for_all(targets: &[Description]) -> Option<usize> {
     let least = targets.iter().map(|target| target.nodes.min).max()?;
     let most = targets.iter().map(|target| target.nodes.max).min()?;
@@ -84,9 +82,9 @@ fn nodes_for_all(targets: &[Description]) -> Option<usize> {
     (least <= most).then(|| usual.clamp(least, most))
 }
 
-/// Every consistency model there is an answer about.
+/// The consistency models to check in a comparison.
 fn judged(model: Option<&ModelKind>) -> Vec<String> {
-    // Whether an order keeps that of each process may take longer to find out than the runs.
+    // Checking sequential consistency can take longer than the runs themselves.
     let is_judged = |consistency| {
         consistency != Model::Sequential && model.is_some_and(|model| model.judges(consistency))
     };
@@ -94,7 +92,7 @@ fn judged(model: Option<&ModelKind>) -> Vec<String> {
     all.map(|kind| kind.name.to_owned()).collect()
 }
 
-/// What the target promises of a workload: of one that claims nothing weaker, the strongest model.
+/// The models the target promises. Falls back to the workload's models, then to the strongest.
 fn promised(target: &Description, workload: &str, model: Option<&ModelKind>) -> Vec<String> {
     let promised = target.promised(workload).map(<[String]>::to_vec);
     promised.unwrap_or_else(|| match claimed(workload) {

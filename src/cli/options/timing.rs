@@ -1,33 +1,33 @@
-//! How long faults and the load last, by default as the target needs it.
+//! Durations of faults and load. The defaults depend on the target.
 
 use std::time::Duration;
 
 use clap::Args;
 
-/// Times of a run.
+/// Timing options of a run.
 #[derive(Args, Clone, Copy)]
 pub(super) struct TimingOptions {
-    /// Mean length of a fault [default: 3s, or twice what the target takes to notice one]
+    /// Mean duration of a fault [default: 3s, or twice the target's failure detection time]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     fault_duration: Option<Duration>,
 
-    /// Mean calm between two faults [default: 1500ms, or what the target takes to notice one]
+    /// Mean time between faults [default: 1500ms, or the target's failure detection time]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     fault_gap: Option<Duration>,
 
-    /// How long clients work [default: 30s, or what a fault of each kind takes]
+    /// How long clients send operations [default: 30s, or longer if a slow target needs that for
+    /// one fault of each kind]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     time_limit: Option<Duration>,
 }
 
-/// The times of one run.
 pub(super) struct Times {
     pub fault: Duration,
     pub calm: Duration,
     pub load: Duration,
 }
 
-/// What most stores need: they notice within a second or so that a node is away.
+/// Suits most stores, which detect a failed node within about a second.
 const USUAL: Times = Times {
     fault: Duration::from_secs(3),
     calm: Duration::from_millis(1500),
@@ -35,11 +35,11 @@ const USUAL: Times = Times {
 };
 
 impl TimingOptions {
-    /// For faults that come `in_turn`, of a target that takes so long to notice that a node is
-    /// away: a fault that is over by then is not felt.
+    /// Chooses durations for `in_turn` kinds of faults that take turns. A fault has an effect only
+    /// if it outlasts `notices`, the target's failure detection time.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
-        // Drawn times differ from their mean by up to 40 %.
+        // Generated durations differ from their mean by up to 40%.
         let all = |fault: Duration, calm: Duration| {
             (fault + calm).mul_f64(1.4) * in_turn.try_into().unwrap_or(u32::MAX)
         };
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn faults_outlast_what_the_target_takes_to_notice_them() {
+    fn faults_outlast_failure_detection() {
         let given = TimingOptions {
             fault_duration: None,
             fault_gap: None,

@@ -1,4 +1,4 @@
-//! What is run, kept and told.
+//! Tests which runs a gate executes, keeps and shrinks.
 
 use std::cell::RefCell;
 use std::fs;
@@ -34,8 +34,7 @@ impl Bench {
         seeds.filter(|seed| self.dir(*seed).exists()).collect()
     }
 
-    /// Runs seeds 1 to 3, each leaving a directory and ending as `exits` says; `None` where the
-    /// user stops it.
+    /// Fakes runs for seeds 1 to 3, each with a directory. `None` in `exits` is an interrupt.
     fn gate(&mut self, anomalies: &[&str], exits: [Option<Exit>; 3], resume: bool) -> Summary {
         let exit = |seed| exits[seed as usize - 1];
         self.seeds("1-3", anomalies, &exit, resume)
@@ -91,7 +90,7 @@ const VALID: Option<Exit> = Some(Exit::Valid);
 const LOST: Option<Exit> = Some(Exit::Safety);
 
 #[test]
-fn only_surprises_are_kept() {
+fn only_unexpected_runs_are_kept() {
     let mut bench = Bench::new();
     let summary = bench.gate(&[], [VALID, LOST, VALID], false);
     assert_eq!(summary.exit(), Exit::Safety);
@@ -112,7 +111,7 @@ fn runs_without_their_anomaly_are_kept() {
 }
 
 #[test]
-fn a_stopped_gate_goes_on_where_it_was() {
+fn stopped_gate_resumes() {
     let mut bench = Bench::new();
     let summary = bench.gate(&[], [VALID, None, VALID], false);
     assert_eq!(bench.ran, [1, 2]);
@@ -126,7 +125,7 @@ fn a_stopped_gate_goes_on_where_it_was() {
 }
 
 #[test]
-fn when_the_time_is_over_no_run_begins() {
+fn no_run_starts_after_the_deadline() {
     let mut bench = Bench::new();
     bench.until = Some(Instant::now());
     let summary = bench.gate(&[], [VALID; 3], false);
@@ -134,18 +133,18 @@ fn when_the_time_is_over_no_run_begins() {
     assert_eq!(summary.exit(), Exit::Coverage);
     assert_eq!(
         summary.headline(),
-        "gate: 0 runs, no surprise so far; stopped before 3 more"
+        "gate: 0 runs, nothing unexpected so far; stopped with 3 left"
     );
 }
 
 #[test]
-fn time_that_is_left_makes_each_new_surprise_small_once() {
+fn spare_time_shrinks_each_new_violation_once() {
     let mut bench = Bench::new();
     bench.gate(&[], [VALID, LOST, LOST], false);
     assert_eq!(
         bench.shrunk,
         [""; 0].map(PathBuf::from),
-        "nobody gave it time"
+        "shrinking requires a time limit"
     );
     bench.until = Some(Instant::now() + Duration::from_secs(3600));
     bench.gate(&[], [VALID, LOST, LOST], false);
@@ -153,7 +152,7 @@ fn time_that_is_left_makes_each_new_surprise_small_once() {
 }
 
 #[test]
-fn without_an_end_it_goes_on_until_the_user_stops_it_and_keeps_little() {
+fn open_ended_gate_runs_until_interrupted_and_keeps_few_runs() {
     let mut bench = Bench::new();
     let exit = |seed| match seed {
         100 => None,

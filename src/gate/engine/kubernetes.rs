@@ -1,7 +1,7 @@
-//! Kubernetes: an Indexed Job, one pod for each part of the gate.
+//! Kubernetes: an Indexed Job with one pod per shard.
 //!
-//! Pods share no directory with this machine. Each prints its journal when it ends, and the journal
-//! is taken from its log.
+//! Pods share no directory with this machine. Each pod prints its journal before it exits, and we
+//! read the journal from the pod's log.
 
 use std::fs;
 
@@ -11,10 +11,10 @@ use super::{Engine, Job, ask};
 use crate::gate::journal::Folder;
 use crate::gate::record::{Record, quote};
 
-/// How often the part of a lost pod is begun again.
+/// Retries per shard after a pod is lost.
 const RETRIES: u32 = 3;
 
-/// Where a pod has the gate file, and keeps runs.
+/// Mount points for the gate file and the runs.
 const GATE: &str = "/gate";
 const STORE: &str = "/store";
 
@@ -25,12 +25,12 @@ impl Engine for Kubernetes {
         "kubernetes"
     }
 
-    /// A stream of YAML for `kubectl create`: the gate file, and the job that has it mounted.
+    /// A YAML stream for `kubectl create`: the gate file and the job that mounts it.
     fn describe(&self, job: &Job) -> Result<String, String> {
         let resources = &job.resources;
         let image = resources.image.as_ref().ok_or(
             "a Kubernetes worker needs an image: --image NAME, or `image` under [on] in the gate \
-             file; ci/Containerfile makes one",
+             file; ci/Containerfile builds one",
         )?;
         let name = format!("faultbench-{}-{}", label(&job.name), job.began_s);
         let limits = [
@@ -80,7 +80,7 @@ impl Engine for Kubernetes {
                 "template": {"spec": pod}
             }
         });
-        // JSON is YAML, but what begins with a brace kubectl takes for JSON to its end.
+        // JSON is valid YAML. The leading `---` stops kubectl from parsing the stream as JSON.
         Ok(format!("---\n{file:#}\n---\n{job:#}\n"))
     }
 
@@ -93,7 +93,7 @@ impl Engine for Kubernetes {
         let job = made
             .lines()
             .find_map(|line| line.strip_prefix("job.batch/"));
-        let job = job.ok_or_else(|| format!("kubectl made no job, but {made:?}"))?;
+        let job = job.ok_or_else(|| format!("kubectl created no job; it printed {made:?}"))?;
         Ok(job.to_owned())
     }
 
@@ -122,7 +122,7 @@ impl Engine for Kubernetes {
             let log = ask("kubectl", &["logs", name], "")?;
             let records = log.lines().filter(|line| is_record(line));
             let records: String = records.map(|line| format!("{line}\n")).collect();
-            // In one step, or half of it would be taken for all there is.
+            // Write atomically, or a partial journal would be treated as complete.
             let half = journal.with_extension("half");
             let written = fs::write(&half, records).and_then(|()| fs::rename(&half, &journal));
             written.map_err(|error| format!("{}: {error}", journal.display()))?;
@@ -144,7 +144,6 @@ impl Engine for Kubernetes {
     }
 }
 
-/// Whether a line of a pod's log is one of its journal.
 fn is_record(line: &str) -> bool {
     serde_json::from_str::<Record>(line).is_ok()
 }
@@ -154,8 +153,7 @@ fn get(what: &[&str]) -> Result<Value, String> {
     serde_json::from_str(&text).map_err(|error| format!("kubectl get {}: {error}", what.join(" ")))
 }
 
-/// What a pod does. Where runs are kept in a claim, a pod that replaces a lost one goes on after
-/// what its journal has.
+/// A pod's shell script. With a volume claim, a replacement pod resumes from the journal.
 fn script(job: &Job) -> String {
     let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
     let count = job.resources.count();
@@ -169,7 +167,7 @@ fn script(job: &Job) -> String {
     )
 }
 
-/// A name as Kubernetes allows them.
+/// Converts `name` to a valid Kubernetes name.
 fn label(name: &str) -> String {
     let allowed = |c: char| {
         if c.is_ascii_alphanumeric() {

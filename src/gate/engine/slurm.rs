@@ -1,4 +1,4 @@
-//! Slurm: an array job, one task for each part of the gate.
+//! Slurm: an array job with one task per shard.
 
 use std::fs;
 
@@ -13,8 +13,7 @@ impl Engine for Slurm {
         "slurm"
     }
 
-    /// A script for `sbatch`. A task whose node is lost is queued again, and goes on after the runs
-    /// in its journal.
+    /// An `sbatch` script. A task whose node is lost is requeued and resumes from its journal.
     fn describe(&self, job: &Job) -> Result<String, String> {
         let resources = &job.resources;
         let count = resources.count();
@@ -50,7 +49,7 @@ impl Engine for Slurm {
 
     fn submit(&self, described: &str) -> Result<String, String> {
         let answer = ask("sbatch", &["--parsable"], described)?;
-        // With several clusters the name of one follows.
+        // With several clusters, the id is followed by `;` and the cluster name.
         let id = answer.trim().split(';').next().unwrap_or_default();
         Ok(id.to_owned())
     }
@@ -58,7 +57,7 @@ impl Engine for Slurm {
     fn is_over(&self, id: &str) -> Result<bool, String> {
         match ask("squeue", &["--noheader", "--jobs", id], "") {
             Ok(tasks) => Ok(tasks.trim().is_empty()),
-            // Some minutes after its end it is forgotten.
+            // Slurm forgets a job a few minutes after it ends.
             Err(problem) if problem.contains("Invalid job id") => Ok(true),
             Err(problem) => Err(problem),
         }

@@ -1,4 +1,4 @@
-//! What gate files come to.
+//! Tests parsing and expansion of gate files.
 
 use super::*;
 
@@ -56,7 +56,7 @@ fn lists_multiply() {
 }
 
 #[test]
-fn a_known_anomaly_is_expected_of_every_seed_unless_said() {
+fn at_least_defaults_to_all_seeds() {
     let gate = |extra: &str| {
         let text = format!("[[case]]\nseeds = [4, 9]\nexpect = 'lost'\n{extra}");
         cases(&text).remove(0).expectation
@@ -72,7 +72,7 @@ fn a_known_anomaly_is_expected_of_every_seed_unless_said() {
 }
 
 #[test]
-fn given_names_tell_only_what_differs() {
+fn named_cases_append_only_varying_options() {
     let text = "[[case]]\nname = 'pairs'\nworkload = ['bank', 'set']\nnodes = [3, 5]\nrate = 9";
     let cases = cases(text);
     let mut found = names(&cases);
@@ -89,7 +89,7 @@ fn a_table_is_an_option_given_several_times() {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_place() {
+fn errors_name_the_problem_and_its_location() {
     for (text, part) in [
         ("", "no [[case]]"),
         ("[[case]]\nnodes = ", "line 2"),
@@ -97,19 +97,16 @@ fn what_is_wrong_is_told_with_its_place() {
         ("[[case]]\nseeds = []", "there are no seeds"),
         ("[[case]]\nseeds = '5-3'", "there are no seeds"),
         ("[[case]]\nseeds = [1, 1]", "given twice"),
-        ("[[case]]\nseeds = 'many'", "no range such as"),
+        ("[[case]]\nseeds = 'many'", "a range such as"),
         ("[[case]]\nseeds = -1", "expected seeds such as"),
         ("[[case]]\nseeds = '0-18446744073709551615'", "100000 runs"),
         ("[[case]]\nexpect = ['valid', 'lost']", "not both"),
         ("[[case]]\nat-least = 1", "names none"),
-        (
-            "[[case]]\nexpect = 'lost'\nat-least = 2",
-            "and 1 at the most",
-        ),
+        ("[[case]]\nexpect = 'lost'\nat-least = 2", "and at most 1"),
         ("[[case]]\nminimum = { okay = 1 }", "unknown field `okay`"),
         ("[[case]]\nnodes = []", "empty list"),
-        ("[[case]]\nnodes = { a = [1] }", "nodes.a holds: array"),
-        ("[[case]]\nnodes = [[1]]", "nodes holds: array"),
+        ("[[case]]\nnodes = { a = [1] }", "nodes.a has type array"),
+        ("[[case]]\nnodes = [[1]]", "nodes has type array"),
         ("[[case]]\n[[case]]\n", "another case has the same name"),
     ] {
         let refusal = refusal(text);
@@ -118,7 +115,7 @@ fn what_is_wrong_is_told_with_its_place() {
 }
 
 #[test]
-fn a_matrix_beyond_the_limit_is_refused_before_it_is_made() {
+fn oversized_matrix_is_rejected_before_expansion() {
     let list = |option: char| {
         let values: Vec<String> = (0..200).map(|n| n.to_string()).collect();
         format!("{option} = [{}]\n", values.join(","))

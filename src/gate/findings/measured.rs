@@ -1,4 +1,4 @@
-//! What the runs of a finding came to, as data that outlives them.
+//! Saved measurements of the findings gate.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,33 +12,31 @@ use crate::gate::summary::CaseOutcome;
 use crate::report::text::plain_word;
 use crate::verdict::Exit;
 
-/// What the runs of one case came to, with one version of its database.
+/// The results of one case with one version of its database.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
     /// The name of the case.
     pub case: String,
-    /// What `--binary` said, if anything.
+    /// The value of `--binary`, if given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binary: Option<String>,
-    /// What the database says its version is.
+    /// The version that the database reports.
     pub version: Option<String>,
     pub violations: usize,
     pub valid: usize,
-    /// Runs that show neither that a promise was kept nor that it was broken, by how they ended.
+    /// Number of inconclusive runs, by verdict.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub others: BTreeMap<String, usize>,
-    /// Names of all that was found.
     pub anomalies: Vec<String>,
-    /// The median of when the first finding shows, in seconds since the start of a run.
+    /// Median time of the first finding, in seconds since the start of the run.
     pub shows_at_s: Option<f64>,
-    /// Of acknowledged elements: the median share that was lost, in percent, and the most that any
-    /// run lost.
+    /// Lost acknowledged elements: the median percentage, and the largest count in any run.
     pub lost_percent: Option<f64>,
     pub lost_max: Option<u64>,
 }
 
 impl Measured {
-    /// Sums up the runs of a case. `None` if it has none, or was cut short.
+    /// Summarizes a case. `None` if it has no runs or is incomplete.
     pub fn of(outcome: &CaseOutcome) -> Option<Measured> {
         let runs: Vec<&Record> = outcome.runs.iter().map(|run| &run.record).collect();
         let first = runs.first().filter(|_| !outcome.cut_short)?;
@@ -74,12 +72,11 @@ impl Measured {
         })
     }
 
-    /// Runs there were.
     pub fn runs(&self) -> usize {
         self.violations + self.valid + self.others.values().sum::<usize>()
     }
 
-    /// What the runs say of the promise, in a few words.
+    /// Says briefly whether the database kept its guarantee.
     pub fn answer(&self) -> String {
         match (self.violations, self.valid) {
             (0, 0) => "undecided".to_owned(),
@@ -97,15 +94,11 @@ fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
     Some(f64::midpoint(lower, upper))
 }
 
-/// All that was ever measured.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measurements(pub Vec<Measured>);
 
 impl Measurements {
-    /// Reads them from a file; there are none yet if it is not there.
-    ///
-    /// # Errors
-    /// It cannot be read, or holds something else.
+    /// Reads measurements from a file. A missing file counts as empty.
     pub fn read(path: &Path) -> io::Result<Measurements> {
         match fs::read(path) {
             Ok(text) => Ok(serde_json::from_slice(&text)?),
@@ -114,16 +107,13 @@ impl Measurements {
         }
     }
 
-    /// # Errors
-    /// The file cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let mut text = serde_json::to_vec_pretty(self)?;
         text.push(b'\n');
         fs::write(path, text)
     }
 
-    /// Takes new ones in, each in the place of what was measured of the same before, and drops
-    /// those of cases that there are no more. They are in the order of the cases.
+    /// Adds or replaces measurements, drops those of removed cases, and sorts them in case order.
     pub fn renew(&mut self, new: Vec<Measured>, cases: &[Case]) {
         let same = |a: &Measured, b: &Measured| a.case == b.case && a.binary == b.binary;
         for measured in new {

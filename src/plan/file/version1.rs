@@ -1,5 +1,5 @@
-//! Plans of version 1, whose faults were written by family: partitions as shapes, and process
-//! faults with their victims. Every one of them can be said in the version of today.
+//! Converts version 1 plans, which stored partitions by shape and process faults by victim. Every
+//! version 1 fault has an equivalent in the current format.
 
 use serde::Deserialize;
 
@@ -10,7 +10,6 @@ use crate::link::{Link, between};
 use crate::node::NodeId;
 use crate::plan::schedule::PlannedFault;
 
-/// A fault as version 1 wrote it.
 #[derive(Deserialize)]
 pub struct OldFault {
     id: u32,
@@ -72,7 +71,7 @@ enum Partition {
 }
 
 impl OldFault {
-    /// The same fault in a cluster of `nodes`, as plans have it today.
+    /// Converts the fault to the current format, for a cluster of `nodes`.
     pub fn converted(self, nodes: usize) -> PlannedFault {
         let (family, on) = match self.fault {
             Family::Partition(partition) => ("partition", partition.links(nodes)),
@@ -104,7 +103,7 @@ impl Victims {
 impl Partition {
     fn links(self, nodes: usize) -> Whom {
         match self {
-            // A side is cut off from all the rest, unless somebody edited the sides.
+            // The two sides cover all nodes unless the file was edited.
             Partition::Halves { sides: [a, b] } => {
                 match NodeId::all(nodes).all(|node| a.contains(&node) != b.contains(&node)) {
                     true => Whom::Nodes(a),
@@ -126,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_fault_of_version_1_has_its_like() {
+    fn every_version_1_fault_converts() {
         for (old, on, told) in [
             (
                 r#""partition","shape":"halves","sides":[["n1","n5"],["n2","n3","n4"]]"#,

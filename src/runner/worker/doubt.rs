@@ -1,9 +1,7 @@
-//! Clients that go on failing while their node serves others: then the client is at fault, and not
-//! the store.
+//! Detects clients that fail to reconnect, so that their failures are not blamed on the store.
 //!
-//! A client connects again after an error. Whether it did cannot be seen from its failures alone,
-//! so one that has only failed for a while is compared with a fresh one: both make the same call,
-//! one after the other.
+//! Failures alone do not show whether a client has reconnected. A client that keeps failing is
+//! therefore compared with a new client: both make the same call, one after the other.
 
 use std::time::Duration;
 
@@ -11,23 +9,22 @@ use tokio::time::Instant;
 
 use super::{Unserved, Worker};
 
-/// How long a client may do nothing but fail before it is compared, and between two comparisons at
-/// one node.
-const DOUBTED_AFTER: Duration = Duration::from_secs(1);
+/// How long a client must fail before a comparison, and the time between comparisons per node.
+const COMPARE_AFTER: Duration = Duration::from_secs(1);
 
-/// How a client fails, without any success in between.
+/// A streak of failed calls.
 #[derive(Debug, Clone, Copy)]
 pub struct Failing {
     since: Instant,
-    /// The best that it got.
+    /// The best result during the streak.
     service: Service,
 }
 
-/// What a client got of its node, worst first.
+/// The result of a call, ordered from worst to best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Service {
     None,
-    /// The store declined the call by the rules of the data, or so the client says.
+    /// The client reported a rejection for an application reason.
     Declined,
     Full,
 }
@@ -43,7 +40,7 @@ impl Service {
 }
 
 impl Failing {
-    /// How it is after another call.
+    /// Updates the streak after a call. A success ends it.
     pub fn after(before: Option<Failing>, served: &Result<(), Unserved>) -> Option<Failing> {
         let service = Service::of(served);
         let now = Failing {
@@ -60,22 +57,21 @@ impl Failing {
 }
 
 impl Worker {
-    /// Replaces the client if it does nothing but fail where a fresh one is served, and tells of
-    /// it.
+    /// Replaces and reports the client if it keeps failing while a new client is served.
     pub(super) async fn doubt_client(&mut self) {
         let Some(failing) = self.failing else {
             return;
         };
-        // A node that is behind cannot serve a session that has seen more.
+        // A lagging node is right to refuse a session that has seen newer data.
         if self.client.has_seen_more() {
             return;
         }
-        // Whoever holds a lock would lose it with its client.
-        if failing.since.elapsed() < DOUBTED_AFTER || self.holds.is_some() {
+        // Replacing a client would drop the lock it holds.
+        if failing.since.elapsed() < COMPARE_AFTER || self.holds.is_some() {
             return;
         }
         let node = self.caller.node;
-        if !self.scene.trouble.may_compare(node, DOUBTED_AFTER) {
+        if !self.scene.trouble.may_compare(node, COMPARE_AFTER) {
             return;
         }
         let call = self.scene.workload.probe();
@@ -84,12 +80,12 @@ impl Worker {
         if before <= failing.service {
             return;
         }
-        // The node serves, for all that is known since a moment ago.
+        // The node has just served a call, so its other clients can be compared immediately.
         self.scene.trouble.compare_at_once(node);
         let process = self.caller.process;
         let own = Service::of(&self.call(&call).await);
         let after = Service::of(&fresh.call(&call).await);
-        // One that did not answer has been replaced already.
+        // A client that timed out has already been replaced.
         if own < before.min(after) && process == self.caller.process {
             self.scene.trouble.stuck(node);
             *self = fresh;

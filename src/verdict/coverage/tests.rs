@@ -1,4 +1,4 @@
-//! Runs in which nothing went wrong, for want of anything that could have.
+//! Tests runs that have no violation only because too little happened.
 
 use faultbench_checkers::history::Pairing;
 use faultbench_checkers::statistics::Collector;
@@ -15,11 +15,11 @@ const MS: i64 = 1_000_000;
 
 /// A history with an event each millisecond.
 #[derive(Default)]
-struct Told {
+struct History {
     ops: Vec<Op>,
 }
 
-impl Told {
+impl History {
     fn event(&mut self, process: Process, kind: OpType, f: &'static str, value: Value) -> &mut Op {
         let index = self.ops.len() as u64;
         self.ops.push(Op {
@@ -34,7 +34,7 @@ impl Told {
         self.ops.last_mut().expect("it was just added")
     }
 
-    /// Calls to a node that end like this, each by a client of its own.
+    /// Adds `count` calls to a node, each from a new process and completing with `end`.
     fn calls(&mut self, count: u64, node: usize, f: &'static str, end: OpType) {
         for _ in 0..count {
             let process = Process::Client(self.ops.len() as i64);
@@ -70,7 +70,7 @@ impl Told {
         collector.finish()
     }
 
-    /// What is missing of a run with one fault that cut this node off.
+    /// The coverage problems of this history, given one fault that isolated node `cut_off`.
     fn problems(&self, cut_off: usize) -> Vec<String> {
         let mut fault = fault_between(0, 1);
         fault.minority_side = vec![NodeId(cut_off)];
@@ -88,17 +88,17 @@ impl Told {
     }
 }
 
-/// A write, then so many reads under a partition, by clients of two nodes.
-fn partitioned(reads: [u64; 2], end: OpType) -> Told {
-    let mut told = Told::default();
-    told.calls(1, 0, "write", OpType::Ok);
-    told.calls(OBSERVATIONS_MIN, 0, "read", OpType::Ok);
-    told.fault("begin");
-    told.calls(reads[0], 0, "read", end);
-    told.calls(reads[1], 1, "read", OpType::Info);
-    told.fault("end");
-    told.calls(OBSERVATIONS_AFTER_FAULT_MIN, 0, "read", OpType::Ok);
-    told
+/// A write, then a partition during which clients read from two nodes.
+fn partitioned(reads: [u64; 2], end: OpType) -> History {
+    let mut history = History::default();
+    history.calls(1, 0, "write", OpType::Ok);
+    history.calls(OBSERVATIONS_MIN, 0, "read", OpType::Ok);
+    history.fault("begin");
+    history.calls(reads[0], 0, "read", end);
+    history.calls(reads[1], 1, "read", OpType::Info);
+    history.fault("end");
+    history.calls(OBSERVATIONS_AFTER_FAULT_MIN, 0, "read", OpType::Ok);
+    history
 }
 
 #[test]
@@ -107,10 +107,10 @@ fn a_run_that_served_on_both_sides_is_covered() {
 }
 
 #[test]
-fn reads_that_no_update_went_before_show_nothing() {
-    let mut told = Told::default();
-    told.calls(100, 0, "read", OpType::Ok);
-    let problems = told.problems(1);
+fn reads_before_any_update_do_not_count() {
+    let mut history = History::default();
+    history.calls(100, 0, "read", OpType::Ok);
+    let problems = history.problems(1);
     assert!(
         problems[0].contains("only 0 values were read after an update"),
         "{problems:?}"
@@ -118,7 +118,7 @@ fn reads_that_no_update_went_before_show_nothing() {
 }
 
 #[test]
-fn a_partition_wants_questions_on_both_sides() {
+fn partition_needs_calls_on_both_sides() {
     for (reads, cut_off) in [([5, 0], 1), ([0, 5], 0)] {
         let problems = partitioned(reads, OpType::Ok).problems(cut_off);
         assert!(problems[0].contains("one side"), "{problems:?}");
@@ -126,7 +126,7 @@ fn a_partition_wants_questions_on_both_sides() {
 }
 
 #[test]
-fn a_fault_that_was_over_before_anybody_took_over_tests_nothing() {
+fn fault_that_ends_before_failover_is_not_covered() {
     let problems = partitioned([5, 5], OpType::Info).problems(1);
     assert!(
         problems[0].contains("none of 10 calls was served"),
@@ -135,17 +135,17 @@ fn a_fault_that_was_over_before_anybody_took_over_tests_nothing() {
 }
 
 #[test]
-fn a_few_calls_that_were_written_down_need_not_be_many() {
-    let mut told = Told::default();
-    told.calls(1, 0, "write", OpType::Ok);
-    told.calls(1, 0, "read", OpType::Ok);
+fn explicit_call_lists_have_no_minimum() {
+    let mut history = History::default();
+    history.calls(1, 0, "write", OpType::Ok);
+    history.calls(1, 0, "read", OpType::Ok);
     let written = Setting {
         time_limit_ms: crate::plan::TIME_MS_MAX,
         ..setting()
     };
     let problems = problems(&Findings {
         ok_ops: 2,
-        statistics: Some(&told.statistics()),
+        statistics: Some(&history.statistics()),
         setting: Some(&written),
         ..Findings::default()
     });
@@ -153,15 +153,15 @@ fn a_few_calls_that_were_written_down_need_not_be_many() {
 }
 
 #[test]
-fn faults_that_nobody_felt_are_told() {
-    let mut told = Told::default();
-    told.fault("begin");
-    told.calls(3, 0, "read", OpType::Ok);
-    told.fault("end");
-    assert!(unfelt(&told.statistics()).is_some_and(|warning| warning.contains("1 faults")));
-    told.fault("begin");
-    told.calls(200, 0, "read", OpType::Info);
-    told.calls(1, 0, "read", OpType::Ok);
-    assert_eq!(unfelt(&told.statistics()), None);
-    assert_eq!(unfelt(&Told::default().statistics()), None);
+fn faults_without_effect_are_reported() {
+    let mut history = History::default();
+    history.fault("begin");
+    history.calls(3, 0, "read", OpType::Ok);
+    history.fault("end");
+    assert!(unfelt(&history.statistics()).is_some_and(|warning| warning.contains("1 faults")));
+    history.fault("begin");
+    history.calls(200, 0, "read", OpType::Info);
+    history.calls(1, 0, "read", OpType::Ok);
+    assert_eq!(unfelt(&history.statistics()), None);
+    assert_eq!(unfelt(&History::default().statistics()), None);
 }
