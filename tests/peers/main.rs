@@ -1,7 +1,8 @@
-//! Histories that other projects recorded, against their own checkers' verdicts.
+//! Compares verdicts with other checkers, on histories that their projects recorded.
 //!
-//! They are data beside the project: `FAULTBENCH_PEER_HISTORIES` names the folder, without which
-//! these tests are ignored.
+//! The corpus is not part of this repository. Set `FAULTBENCH_PEER_HISTORIES` to a directory that
+//! contains `elle`, `elle-cli`, `knossos`, `peer-tests`, `plume`, `porcupine-jepsen`,
+//! `porcupine-kv` and `wild`. If the variable is unset or empty, the tests are reported as ignored.
 
 mod elle;
 mod field;
@@ -36,20 +37,26 @@ fn main() -> ExitCode {
     trials::run(cores, &tests)
 }
 
-/// A folder of recorded histories; skips the test without it.
+/// Returns a subdirectory of the corpus, or skips the test if no corpus is configured.
+///
+/// Panics if the directory is missing, so that a mistyped path cannot disable the tests.
 fn folder(name: &str) -> Result<PathBuf, Skipped> {
-    let all: PathBuf = match std::env::var_os("FAULTBENCH_PEER_HISTORIES") {
-        Some(folder) => folder.into(),
-        None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/histories"),
+    const VARIABLE: &str = "FAULTBENCH_PEER_HISTORIES";
+    let Some(corpus) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else {
+        return skip(format!(
+            "set {VARIABLE} to the corpus directory (layout: tests/peers/main.rs)"
+        ));
     };
-    let folder = all.join(name);
-    if !folder.is_dir() {
-        return skip("no recorded histories: FAULTBENCH_PEER_HISTORIES may name their folder");
-    }
+    let folder = Path::new(&corpus).join(name);
+    assert!(
+        folder.is_dir(),
+        "{} is not a directory; check {VARIABLE}",
+        folder.display()
+    );
     Ok(folder)
 }
 
-/// Two threads of the test.
+/// Two worker threads.
 struct Two;
 
 impl Workers for Two {
@@ -65,7 +72,7 @@ impl Workers for Two {
     }
 }
 
-/// The report on a file, or why it is refused.
+/// Checks a history file.
 fn check(path: &Path, model: &str, params: &Params) -> Result<Report, String> {
     let mut checker = model_named(model).expect("a model").checker(params);
     let options = ReadOptions {
