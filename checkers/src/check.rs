@@ -1,5 +1,5 @@
-//! What all checkers share, and the way of a history to its checker, the same for every model: keys
-//! are told from values, calls are paired, and what is odd is noted.
+//! Types shared by all checkers, and the pipeline that feeds a history to a checker: it splits keys
+//! from values, pairs invocations with completions, and collects warnings.
 
 mod assume;
 pub(crate) mod attempts;
@@ -31,17 +31,17 @@ use report::{NOTHING_ASKED, NOTHING_SHOWN, NOTHING_TESTED, Report, Validity};
 /// A check of one history, fed an event at a time in the order it was recorded.
 pub struct Check {
     functions: &'static [&'static str],
-    /// Where values are pairs of a key and the value proper.
+    /// Set if values are `[key value]` pairs.
     separator: Option<Separator>,
     is_lenient: bool,
     pairing: Pairing,
     succeeded: u64,
     observer: Observer,
-    /// Some call asked for the store's state.
+    /// Whether any operation queried the store's state.
     is_asked: bool,
-    /// An answer showed something of it.
+    /// Whether any completion revealed some of that state.
     has_observation: bool,
-    /// Events refused, and lines that nobody could read.
+    /// The number of rejected events and unreadable lines.
     left_out: u64,
     checker: Box<dyn Checker>,
 }
@@ -66,18 +66,17 @@ impl Check {
         }
     }
 
-    /// Takes the next event, and says which call it is of.
+    /// Adds the next event and returns the operation it belongs to.
     ///
-    /// # Errors
-    /// An event the checker cannot read, or one that cannot follow those before it. A caller may
-    /// leave it out and go on; the answer is then `unknown`.
+    /// Fails if the event is malformed or out of sequence. The caller may skip it and continue, but
+    /// the verdict will be `unknown`.
     pub fn push(&mut self, op: &Op) -> Result<Paired, OpError> {
         let taken = self.take(op);
         self.left_out += u64::from(taken.is_err());
         taken
     }
 
-    /// Tells what a register held before the history, as if somebody had written it then.
+    /// Sets a register's initial value by recording a write before the start of the history.
     pub fn hold(&mut self, key: Value, value: Value) {
         for kind in [OpType::Invoke, OpType::Ok] {
             let op = Op {
@@ -99,7 +98,7 @@ impl Check {
         }
     }
 
-    /// Tells of lines of the history that could not be read.
+    /// Records that `lines` lines of the history could not be read.
     pub fn leave_out(&mut self, lines: u64) {
         self.left_out += lines;
     }
@@ -116,7 +115,7 @@ impl Check {
             self.pairing.take(op, paired);
             return Ok(paired);
         };
-        // A completion has the function of its invocation.
+        // A completion's function was already checked with its invocation.
         if !matches!(paired, Paired::Completed(_)) && !self.functions.contains(&op.f.as_ref()) {
             return Err(OpError::unknown_function(op, self.functions));
         }
@@ -131,30 +130,29 @@ impl Check {
         Ok(paired)
     }
 
-    /// Whether a completion may stand without its invocation.
+    /// Fails unless a completion without an invocation is allowed.
     fn allow_alone(&self, op: &Op) -> Result<(), OpError> {
         let expected = match self.checker.takes_ends_alone() {
             true if self.is_lenient => return Ok(()),
-            true => "its invocation before; if the history holds completions only, pass --lenient",
+            true => "an earlier invocation; if the history has only completions, pass --lenient",
             false => {
-                "its invocation before: this check needs to know when calls begin, and with what"
+                "an earlier invocation: this checker needs each operation's start and arguments"
             }
         };
         let problem = format!(
-            "process {} completes `{}` but has nothing open",
+            "process {} completes `{}` without invoking it",
             op.process, op.f
         );
         Err(OpError::new(op, problem, expected))
     }
 
-    /// Whether events may come with [`Value::Packed`](crate::Value::Packed) transactions, which are
-    /// faster.
+    /// Whether the checker accepts the faster [`Value::Packed`](crate::Value::Packed) transactions.
     pub fn takes_packed(&self) -> bool {
         self.checker.takes_packed()
     }
 
-    /// Decides, within the budget. Nothing is decided of a history of which a part was left out: it
-    /// may have held the write behind a read, or the read of what seems lost.
+    /// Computes the verdict within the budget. The verdict is `unknown` if any part of the history
+    /// was skipped, because that part may hold the operation that explains an apparent anomaly.
     pub fn finish(self, budget: &Budget) -> Report {
         let mut report = self.checker.finish(budget);
         report.warn(self.pairing.warnings());
@@ -173,8 +171,7 @@ impl Check {
         }
         if self.left_out > 0 {
             report.withdraw(format!(
-                "{} lines or operations could not be used and were left out: what was found may \
-                 rest on what is missing",
+                "{} unusable lines or operations were left out, and they could change the verdict",
                 self.left_out
             ));
         }
@@ -182,7 +179,7 @@ impl Check {
     }
 }
 
-/// A compare-and-set that answered `false`, as one that failed: it did not swap.
+/// Converts a compare-and-set that returned `false` into a failed operation.
 fn declined(op: &Op) -> Option<Op> {
     let is_declined = op.kind == OpType::Ok && op.f == "cas" && op.value == Value::Bool(false);
     is_declined.then(|| Op {

@@ -1,12 +1,12 @@
-//! The file formats of histories: streaming readers, and writers.
+//! Streaming readers and writers for history files.
 //!
-//! Each format is a file and a row of [`FORMATS`]: how to know it by its first bytes, and a
-//! [`Grammar`] that finds one operation at the start of a text. Everything else is shared: the
-//! sliding [`window`], gzip and zstd, positions, the words of errors, skipping and torn lines.
+//! Each format has a module and an entry in [`FORMATS`], with a function that detects the format
+//! and a [`Grammar`] that parses one operation. All formats share the sliding [`window`],
+//! decompression, error reporting, and the handling of bad or truncated lines.
 //!
-//! A reader hands out operations one at a time and holds only its window, so that histories of any
-//! length are read in constant memory. Inputs are hostile: [`DEPTH_MAX`], [`OP_BYTES_MAX`] and
-//! [`OP_VALUES_MAX`] bound what one operation may cost.
+//! A reader yields one operation at a time and buffers only its window, so memory use does not
+//! depend on the length of the history. Input is untrusted: [`DEPTH_MAX`], [`OP_BYTES_MAX`] and
+//! [`OP_VALUES_MAX`] limit the cost of one operation.
 
 pub mod cobra;
 pub mod edn;
@@ -70,24 +70,23 @@ use fields::Context;
 
 use crate::history::Op;
 
-/// A file format of histories.
+/// A history file format.
 pub struct Format {
-    /// The name to ask for it by.
+    /// The name that selects this format.
     pub name: &'static str,
-    /// One line for a list.
+    /// A one-line description.
     pub about: &'static str,
-    /// Whether it tells the order of sessions and no times.
+    /// Whether the format records session order but no times.
     pub sessions_only: bool,
-    /// The consistency model that its histories are of, by name, where it is not the usual one.
+    /// The name of the consistency model to check, if the format overrides the default.
     pub promise: Option<&'static str>,
-    /// Whether a text, without blanks before it, begins like one of this format.
+    /// Whether the text looks like this format. Leading whitespace is already trimmed.
     detect: fn(&str) -> bool,
     grammar: fn() -> Box<dyn Grammar>,
-    /// For formats that are also written.
     writer: Option<fn() -> Box<dyn OpWriter>>,
 }
 
-/// Every format; the first to recognise an input reads it.
+/// All formats, in detection order.
 pub static FORMATS: [&Format; 14] = [
     &jepsen_log::JEPSEN_LOG,
     &jepsen_log::HISTORY_TXT,
@@ -110,7 +109,7 @@ impl Format {
         FORMATS.into_iter().find(|format| format.name == name)
     }
 
-    /// A writer of the format, `None` if it is only read.
+    /// Creates a writer, or returns `None` if the format is read-only.
     pub fn writer(&self) -> Option<Box<dyn OpWriter>> {
         self.writer.map(|make| make())
     }
@@ -122,41 +121,44 @@ impl fmt::Debug for Format {
     }
 }
 
-/// What a grammar found at the start of a text.
+/// The result of one parsing step. `used` is the number of bytes consumed.
 enum Step {
-    /// An operation, and the bytes of text it took.
-    Op { used: usize },
-    /// No operation, such as a comment or the bracket around all of them.
-    Nothing { used: usize },
-    /// The history ends here, as it should.
+    Op {
+        used: usize,
+    },
+    /// Text that is not an operation, such as a comment or an enclosing bracket.
+    Nothing {
+        used: usize,
+    },
+    /// The normal end of the history.
     End,
 }
 
-/// How a format writes operations one after another.
+/// An incremental parser for one format.
 trait Grammar {
-    /// Reads what stands at the start of `text`, which begins with no blank; an operation goes
-    /// into `op`, whose earlier value is taken apart for its room.
+    /// Parses the start of `text`, which has no leading whitespace. Stores an operation in `op`,
+    /// reusing its allocations.
     ///
-    /// The text may end anywhere, unless [`Context::at_end`]; then an incomplete fault makes the
-    /// reader call again with more text. It is empty only at the end.
+    /// Unless [`Context::at_end`] is set, `text` may stop anywhere. Returning an incomplete fault
+    /// makes the reader retry with more text. `text` is empty only at the end of the input.
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step>;
 
-    /// A line that could not be read is passed over.
+    /// Called when the reader skips an unreadable line.
     fn skipped_line(&mut self) {}
 
-    /// The last operation may be torn where the process that wrote it was killed, and is the last
-    /// that happened: not so where a file has one session after the other.
+    /// Whether a truncated last operation can be dropped, as when the writer was killed. False for
+    /// formats grouped by session, where the last operation in the file need not be the latest.
     fn tears(&self) -> bool {
         true
     }
 
-    /// A text that ends in an operation, and without a line end, may have been cut in its value.
+    /// Whether a last operation that parses but lacks a newline may have a truncated value.
     fn may_go_on(&self, _text: &str) -> bool {
         false
     }
 }
 
-/// The first line without its end, and whether it has one.
+/// Returns the first line without its newline, and whether it had a newline.
 fn first_line(text: &str, context: Context) -> Parsed<(&str, bool)> {
     match memchr::memchr(b'\n', text.as_bytes()) {
         Some(length) => Ok((&text[..length], true)),

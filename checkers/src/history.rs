@@ -1,5 +1,4 @@
-//! What is judged: operations with their values, the calls they pair up to, and the other events of
-//! a run.
+//! Histories: operations, their values, and the other events of a run.
 
 pub(crate) mod by_int;
 pub mod events;

@@ -1,9 +1,8 @@
-//! Histories of concurrent operations, the formats they are recorded in, and the checkers that
-//! decide whether a store kept its promise.
+//! Histories of concurrent operations, their file formats, and consistency checkers.
 //!
-//! The crate is pure: it starts no thread, reads no clock and does no I/O outside [`formats`].
-//! A history is read by [`formats::open`], judged by the [`check::Check`] that a row of
-//! [`registry::MODELS`] makes, and answered with a [`check::report::Report`]:
+//! The crate spawns no threads, reads no clock and does no I/O outside [`formats`]. Read a history
+//! with [`formats::open`], feed it to a [`check::Check`] created from one of the
+//! [`registry::MODELS`], and get a [`check::report::Report`]:
 //!
 //! ```
 //! use faultbench_checkers::check::{Params, budget::Budget, report::Validity};
@@ -15,7 +14,7 @@
 //! {"process": 1, "type": "invoke", "f": "read", "value": null}
 //! {"process": 1, "type": "ok", "f": "read", "value": 2}"#;
 //! let reader = formats::open(Box::new(&history[..]), "history", ReadOptions::default())?;
-//! let model = model_named("register").expect("a row of the table");
+//! let model = model_named("register").expect("a known model");
 //! let mut check = model.checker(&Params::default());
 //! for op in reader {
 //!     check.push(&op?)?;
@@ -26,21 +25,21 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Rooms import one way, each only from those above it:
+//! Each module imports only from the modules listed above it:
 //!
-//! | room | what is in it |
+//! | module | contents |
 //! |---|---|
-//! | [`history`] | operations, values, and which completion answers which invocation |
+//! | [`history`] | operations, values, and pairing of completions with invocations |
 //! | [`formats`] | readers and writers of histories |
 //! | [`statistics`] | counts, rates, latencies, availability |
-//! | [`consistency`] | consistency models, anomalies, and what implies what |
-//! | [`check`] | what all checkers share: their trait, settings, budget and report |
+//! | [`consistency`] | consistency models, anomalies, and the implications between them |
+//! | [`check`] | the checker trait, settings, budget and report |
 //! | `graph` | cycles in graphs of millions of edges |
 //! | [`sessions`] | session guarantees and causality |
-//! | [`linearizable`] | single objects, by searching an order of the calls |
+//! | [`linearizable`] | single objects, by searching for a valid order of operations |
 //! | [`transactions`] | isolation of transactions |
 //! | `invariants` | one property each: a bank, a queue, a lock |
-//! | [`registry`] | the table of all checkers, and the choice of one |
+//! | [`registry`] | the table of all checkers, and automatic selection |
 #![forbid(unsafe_code)]
 
 pub mod check;

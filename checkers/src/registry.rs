@@ -1,4 +1,4 @@
-//! The table of all checkers, what each may be asked, and the choice of one for a history.
+//! The table of checkers, the options each supports, and automatic selection for a history.
 
 mod claims;
 mod clock;

@@ -1,8 +1,7 @@
-//! What was asked of the store and how it answered: counts, rates, latencies and availability,
-//! overall and by phase, fault window and node.
+//! Operation counts, rates, latencies and availability, overall and by phase, fault and node.
 //!
-//! A call counts where it was invoked: a call begun under a partition that fails after it was
-//! healed is the partition's. The time it stands for counts where it passed.
+//! An operation is counted by its invocation: if it starts during a partition and fails after
+//! healing, it counts toward the partition. Its client time counts toward the faults it overlaps.
 
 pub mod availability;
 pub mod observations;
@@ -28,14 +27,14 @@ use staleness::Staleness;
 use tally::Tally;
 pub use tally::{FunctionStatistics, Latency};
 
-/// A part of the run: all of it, a phase, a fault window or a node.
+/// Statistics for the whole run, a phase, a fault window or a node.
 #[derive(Debug, Clone, Serialize)]
 pub struct Scope {
     pub name: String,
-    /// Nanoseconds since the start of the run; `None` where the history has no times.
+    /// Nanoseconds since the start of the run, or `None` if the history has no times.
     pub begin: Option<i64>,
     pub end: Option<i64>,
-    /// By name of the function.
+    /// Sorted by name.
     pub functions: Vec<FunctionStatistics>,
     pub availability: Availability,
 }
@@ -45,51 +44,51 @@ pub struct Scope {
 pub struct Statistics {
     pub overall: Scope,
     pub phases: Vec<Scope>,
-    /// One for each fault that was in place, in the order of their begins.
+    /// One entry per injected fault, by start time.
     pub faults: Vec<Scope>,
     pub windows: Vec<FaultWindow>,
-    /// The longest times without service under each of them.
+    /// The longest outages for each fault.
     pub outages: Vec<Outages>,
-    /// Empty where the history names no nodes.
+    /// Empty if the history names no nodes.
     pub nodes: Vec<Scope>,
-    /// The nodes that led, one after another; empty where nobody said so.
+    /// The successive leaders, if the history records any.
     pub leaders: Vec<Leader>,
-    /// See [`observations`]: those of calls that were answered after an update had succeeded.
+    /// The number of [`observations`] made after the first successful update.
     pub observations: u64,
-    /// For each fault, what was asked and shown since it began.
+    /// One entry per injected fault.
     pub exposure: Vec<Exposure>,
-    /// Where it was asked for.
+    /// Present only if requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staleness: Option<Staleness>,
-    /// Planned faults that could not be put in place.
+    /// Planned faults that could not be injected.
     pub faults_skipped: u64,
     /// Completions without invocation.
     pub unmatched: u64,
-    /// Events of the nemesis and harness that had no time and so bound nothing.
+    /// Nemesis and harness events that were ignored because they had no time.
     pub events_untimed: u64,
 }
 
-/// How far a violation that a fault brings about could have shown.
+/// How much opportunity clients had to observe a violation caused by a fault.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Exposure {
-    /// Observations since it began, up to the end of the history.
+    /// The number of observations from the start of the fault to the end of the history.
     pub observations: u64,
-    /// Nodes whose clients asked for something while it was in place.
+    /// The nodes whose clients sent requests while the fault was active.
     pub nodes: Vec<String>,
 }
 
-/// Counts a history as it goes by.
+/// Collects statistics in a single pass over a history.
 #[derive(Default)]
 pub struct Collector {
     timeline: Timeline,
     open: ByInt<Option<Call>>,
     functions: Names,
-    /// By phase; the first is what came before any. Together they are all there is.
+    /// One tally per phase, preceded by one for earlier operations. They sum to the overall tally.
     phases: Vec<Tally>,
     faults: Vec<Tally>,
     nodes: Names,
     by_node: Vec<Tally>,
-    /// The faults that were in place together: a new row for each change.
+    /// Sets of simultaneously active faults. Each change adds an entry.
     active: Vec<Vec<usize>>,
     first: Option<i64>,
     last: Option<i64>,
@@ -103,18 +102,18 @@ pub struct Collector {
     exposure: Vec<Exposed>,
 }
 
-/// What is known of an [`Exposure`] so far.
+/// An [`Exposure`] under construction.
 #[derive(Default)]
 struct Exposed {
     observations_before: u64,
     nodes: Vec<NameId>,
 }
 
-/// An open call and the scopes it counts in.
+/// A pending call and the scopes it counts toward.
 #[derive(Debug, Clone, Copy)]
 struct Call {
     begin: Option<i64>,
-    /// Since when it stands for its client's time.
+    /// The start of the call's [`ClientTime`].
     since: Option<i64>,
     phase: u32,
     /// Position in [`Collector::active`].
@@ -128,7 +127,7 @@ impl Collector {
         Collector::default()
     }
 
-    /// Measures how stale reads of registers are as well: `read`, `write` and `cas`.
+    /// Also measures the staleness of register reads, based on `read`, `write` and `cas`.
     pub fn with_staleness() -> Collector {
         Collector {
             staleness: Some(staleness::Recorder::default()),
@@ -136,7 +135,7 @@ impl Collector {
         }
     }
 
-    /// Counts observations in a history of these functions.
+    /// Sets the model's functions, which determine what counts as an observation.
     pub fn observing(self, functions: &[&str]) -> Collector {
         Collector {
             observer: Observer::of(functions),
@@ -144,7 +143,7 @@ impl Collector {
         }
     }
 
-    /// Takes the next operation, of whatever process, as it was paired.
+    /// Adds the next event, from any process.
     pub fn push(&mut self, op: &Op, paired: Paired) {
         self.first = self.first.or(op.time);
         self.last = self.last.max(op.time);
@@ -224,7 +223,7 @@ impl Collector {
         });
     }
 
-    /// Counts the time that a call stood for until now.
+    /// Records the client time of a call that completes at `now`.
     fn spend(&mut self, call: &Call, now: i64, served: bool) {
         let Some(since) = call.since else { return };
         let ns = now.saturating_sub(since).max(0).unsigned_abs();
@@ -308,7 +307,7 @@ impl Collector {
     }
 }
 
-/// The tally at a position, with empty ones up to it.
+/// The tally at `position`, growing the vector if needed.
 #[inline]
 fn at(tallies: &mut Vec<Tally>, position: usize) -> &mut Tally {
     if tallies.len() <= position {
@@ -318,8 +317,7 @@ fn at(tallies: &mut Vec<Tally>, position: usize) -> &mut Tally {
 }
 
 impl Statistics {
-    /// A few lines of text: each function, and the availability overall and under each family of
-    /// faults.
+    /// A text summary: each function, then availability overall, by fault family and by node.
     pub fn lines(&self) -> Vec<String> {
         let mut lines: Vec<String> = self
             .overall
@@ -344,8 +342,8 @@ impl Statistics {
         lines
     }
 
-    /// Who led before another node took over, while the fault at this position was in place or
-    /// after it, before the next began; and that node.
+    /// The old and new leader, if leadership changed during the fault at index `fault` or between
+    /// its end and the next fault.
     pub fn takeover(&self, fault: usize) -> Option<(&str, &str)> {
         let window = self.windows.get(fault)?;
         let over = window.end.unwrap_or(i64::MAX);

@@ -1,20 +1,20 @@
-//! What a store is known to do with single registers, beside what a history shows: from this
-//! checkers infer which of two written values is the newer.
+//! Per-key guarantees that the user knows the store provides. Checkers use them to infer which of
+//! two written values is newer.
 
-/// Stated properties of each key.
+/// Guarantees assumed for every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Assume {
     /// Each key is sequentially consistent: versions follow the order of each process.
     pub sequential_keys: bool,
     /// Each key is linearizable: versions follow real time.
     pub linearizable_keys: bool,
-    /// A transaction's write follows what it read of the key before, even where not even reads of
-    /// committed values are promised.
+    /// Writes follow reads: a transaction's write is newer than the version it read earlier from
+    /// the same key, even if the store does not promise read committed.
     pub wfr_keys: bool,
-    /// Writes of a key are linearizable, whatever reads are: one that was acknowledged is older
-    /// than one that began afterwards. True wherever one leader orders them.
+    /// Writes to a key are linearizable, even if reads are not: an acknowledged write is older than
+    /// any write invoked afterwards. This holds if a single leader orders all writes.
     pub linearizable_writes: bool,
-    /// All sessions agree on one order of the writes of a key, whatever it is.
+    /// All sessions observe the writes to a key in the same order.
     pub one_order: bool,
 }
 
@@ -28,7 +28,7 @@ impl Assume {
         "one-order",
     ];
 
-    /// Each assumption, in the order of the names.
+    /// The flags, in the order of [`Assume::NAMES`].
     fn flags(&mut self) -> [&mut bool; 5] {
         [
             &mut self.sequential_keys,
@@ -39,18 +39,18 @@ impl Assume {
         ]
     }
 
-    /// Adds an assumption by name; false if there is none of that name.
+    /// Adds an assumption by name. Returns false if the name is unknown.
     pub fn add(&mut self, name: &str) -> bool {
         let at = Assume::NAMES.iter().position(|known| *known == name);
         at.map(|at| *self.flags()[at] = true).is_some()
     }
 
-    /// Whether any of it is about real time.
+    /// Whether any assumption depends on real time.
     pub fn needs_times(self) -> bool {
         self.linearizable_keys || self.linearizable_writes
     }
 
-    /// The names of what is assumed.
+    /// The names of the enabled assumptions.
     pub fn names(mut self) -> Vec<&'static str> {
         let flags = self.flags().map(|flag| *flag);
         let named = Assume::NAMES.into_iter().zip(flags);

@@ -1,5 +1,5 @@
-//! Who tried to write what. A value may be written again after a write of it failed, so what is
-//! shown of it is an effect of the failed one only if no other had begun.
+//! Tracks attempted writes by value. A failed write may be retried, so an observed value is blamed
+//! on the failed write only if no other write of that value had started.
 
 use std::hash::Hash;
 
@@ -8,10 +8,10 @@ use rustc_hash::FxHashMap;
 use super::words::Refusal;
 use crate::{Op, OpType};
 
-/// The writes of a history, by what they write.
+/// The writes of a history, indexed by value.
 #[derive(Debug)]
 pub(crate) struct Attempts<K> {
-    /// By number of the open call: what it writes, and the index of its invocation.
+    /// The value and invocation index of each pending write, by call ID.
     open: FxHashMap<usize, (K, u64)>,
     of: FxHashMap<K, Writes>,
 }
@@ -19,20 +19,20 @@ pub(crate) struct Attempts<K> {
 /// All writes of one value.
 #[derive(Debug, Default)]
 struct Writes {
-    /// When the first began that may have taken effect, by its index.
+    /// The invocation index of the earliest write that may have taken effect.
     begun: Option<u64>,
-    /// The first that failed.
+    /// The first failed write.
     refused: Option<Refusal>,
 }
 
-/// Where a value comes from that was shown.
+/// The source of an observed value.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Origin<'a> {
-    /// A write that may have taken effect by then.
+    /// A write that may have taken effect before the observation.
     Write,
-    /// All that had begun by then failed, say their clients.
+    /// Every write that had started by then was reported as failed.
     Refused(&'a Refusal),
-    /// Nobody had tried to write it.
+    /// No client had tried to write the value.
     Nobody,
 }
 
@@ -50,18 +50,18 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         self.open.insert(call, (value, op.index));
     }
 
-    /// What an open call writes.
+    /// The value of a pending write.
     pub fn asked(&self, call: usize) -> Option<K> {
         self.open.get(&call).map(|(value, _)| *value)
     }
 
-    /// Ends a call; one whose invocation was not recorded may have begun at any time.
+    /// Completes a write. Without a recorded invocation, it may have started at any time.
     pub fn end(&mut self, call: usize, op: &Op, value: K) {
         let (value, begun) = self.open.remove(&call).unwrap_or((value, 0));
         self.ended(value, begun, op);
     }
 
-    /// A write that began at this index ended so.
+    /// Records the completion `op` of a write invoked at index `begun`.
     pub fn ended(&mut self, value: K, begun: u64, op: &Op) {
         match op.kind {
             OpType::Fail => {
@@ -72,20 +72,20 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         }
     }
 
-    /// A write that began at this index may have taken effect.
+    /// Records that a write invoked at index `begun` may have taken effect.
     pub fn may_write(&mut self, value: K, begun: u64) {
         let first = &mut self.of.entry(value).or_default().begun;
         *first = Some(first.map_or(begun, |first| first.min(begun)));
     }
 
-    /// Calls that never ended may have written.
+    /// Treats all pending writes as possibly applied.
     pub fn finish(&mut self) {
         for (value, begun) in std::mem::take(&mut self.open).into_values() {
             self.may_write(value, begun);
         }
     }
 
-    /// Where a value comes from that was shown by the event of this index.
+    /// The source of a value observed by the event at index `shown`.
     pub fn origin(&self, value: K, shown: u64) -> Origin<'_> {
         match self.of.get(&value) {
             Some(Writes {
@@ -99,7 +99,7 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         }
     }
 
-    /// How many values were in writes that failed.
+    /// The number of distinct values with a failed write.
     pub fn refused(&self) -> usize {
         let writes = self.of.values();
         writes.filter(|writes| writes.refused.is_some()).count()
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_of_a_write_that_may_have_taken_effect() {
+    fn origin_prefers_a_write_that_may_have_taken_effect() {
         let op = |index, kind| Op {
             index,
             kind,

@@ -1,12 +1,12 @@
-//! What a search may spend, and the meter its inner loop reads.
+//! Time, step and memory limits for searches.
 //!
-//! The crate reads no clock, so the caller hands one in as a function. A search that runs out says
-//! so ([`Exhausted`]) and its checker answers `unknown` with what it had found by then.
+//! This crate never reads a clock, so the caller supplies one. A search that reaches a limit
+//! returns [`Exhausted`], and its checker reports `unknown` along with any findings so far.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// How often the clock is looked at: a power of two of steps, so that the test is a mask.
+/// Must be a power of two, so that the test is a bit mask.
 const STEPS_PER_CLOCK_READ: u64 = 1 << 8;
 
 /// Limits on one check. A zero-cost `unlimited` exists for tests and tools.
@@ -16,31 +16,31 @@ pub struct Budget<'a> {
     pub wall: Duration,
     /// Elementary steps of each search (states visited, edges relaxed).
     pub steps: u64,
-    /// Bytes that all searches may hold together beside their input.
+    /// The memory that all searches may use together, excluding their input.
     pub bytes: u64,
-    /// Time spent so far: the caller's clock.
+    /// Returns the time spent so far.
     pub clock: &'a (dyn Fn() -> Duration + Sync),
-    /// The caller's threads: a checker starts none of its own.
+    /// The caller's threads. Checkers never spawn threads.
     pub workers: &'a dyn Workers,
 }
 
-/// Threads to work on.
+/// A pool of worker threads.
 pub trait Workers: Sync {
-    /// How many there are, at least 1.
+    /// The number of threads, at least 1.
     fn count(&self) -> usize;
 
-    /// Runs `job` on each of them and waits for all. The job shares its work out by itself.
+    /// Runs `job` on every thread and waits for all of them. The job divides the work itself.
     fn run(&self, job: &(dyn Fn() + Sync));
 
-    /// Whether there is time left to make the examples of a violation smaller: asked before each
-    /// try, for the first time when a violation was found.
+    /// Whether there is time left to shrink counterexamples. Called before each attempt, and never
+    /// before a violation is found.
     fn may_shrink(&self) -> bool {
         true
     }
 }
 
 impl dyn Workers + '_ {
-    /// Calls `make` with every number below `count`, each once, on whichever thread is free.
+    /// Calls `make` once for each number in `0..count`, on whichever thread is free.
     pub fn share(&self, count: usize, make: &(dyn Fn(usize) + Sync)) {
         if count < 2 {
             return (0..count).for_each(make);
@@ -51,7 +51,7 @@ impl dyn Workers + '_ {
     }
 }
 
-/// The calling thread alone.
+/// Runs all work on the calling thread.
 #[derive(Debug, Clone, Copy)]
 pub struct Alone;
 
@@ -97,14 +97,14 @@ pub enum Exhausted {
     Bytes(u64),
 }
 
-/// Counts one search's spending against its budget.
+/// Tracks one search's usage against its budget.
 pub struct Meter<'a> {
     budget: Budget<'a>,
     steps: u64,
 }
 
 impl<'a> Meter<'a> {
-    /// Counts a step. `bytes` is what the search holds now.
+    /// Counts a step. `bytes` is the search's current memory use.
     #[inline]
     pub fn step(&mut self, bytes: u64) -> Result<(), Exhausted> {
         self.steps += 1;
@@ -120,7 +120,7 @@ impl<'a> Meter<'a> {
         Ok(())
     }
 
-    /// Looks at the clock now: for loops whose single step is long.
+    /// Checks the time limit immediately. Use this in loops with slow steps.
     pub fn check_clock(&self) -> Result<(), Exhausted> {
         if (self.budget.clock)() > self.budget.wall {
             return Err(Exhausted::Wall(self.budget.wall));
@@ -133,12 +133,12 @@ impl<'a> Meter<'a> {
         self.budget.workers.may_shrink()
     }
 
-    /// A meter of the same budget for another search, with no more steps than these.
+    /// Creates a meter for another search, with the same budget but at most `steps` steps.
     pub fn fresh(&self, steps: u64) -> Meter<'a> {
         self.smaller(steps, u64::MAX)
     }
 
-    /// The same, with no more bytes than these either.
+    /// Like [`Meter::fresh`], but also limits memory to `bytes`.
     pub fn smaller(&self, steps: u64, bytes: u64) -> Meter<'a> {
         let mut budget = self.budget;
         budget.steps = budget.steps.min(steps);

@@ -1,4 +1,4 @@
-//! What a checker is, and what it may be told beside the history.
+//! The checker interface and its parameters.
 
 use super::assume::Assume;
 use super::budget::Budget;
@@ -8,65 +8,61 @@ use crate::consistency::Model;
 use crate::history::op::OpError;
 use crate::history::{CallId, Value};
 
-/// Judges one history of calls, which [`Check`](super::Check) pairs for it.
+/// Checks one history. [`Check`](super::Check) pairs the events before passing them on.
 pub trait Checker: Send {
-    /// Takes the beginning or the end of a call, as [`Op::kind`] tells, of one of the model's
-    /// functions.
+    /// Accepts an invocation or completion of one of the model's functions.
     ///
-    /// # Errors
-    /// An event this checker cannot read. The checker is as it was before the call, so a caller
-    /// that skips bad events may go on.
+    /// Fails on a malformed event without changing the checker, so the caller may continue.
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError>;
 
-    /// Whether it can use a call of which only the end was recorded. Not if it needs to know when
-    /// calls begin, or with what.
+    /// Whether the checker accepts a completion without an invocation. False if it needs the start
+    /// time or the arguments of each operation.
     fn takes_ends_alone(&self) -> bool {
         false
     }
 
-    /// Takes an event of a named process: the nemesis, the harness.
+    /// Accepts an event from a named process, such as the nemesis or the harness.
     fn event(&mut self, _op: &Op) {}
 
-    /// Whether events may come with [`Value::Packed`] transactions, which are faster.
+    /// Whether the checker accepts the faster [`Value::Packed`] transactions.
     fn takes_packed(&self) -> bool {
         false
     }
 
-    /// Decides, within the budget.
+    /// Computes the verdict within the budget.
     fn finish(self: Box<Self>, budget: &Budget) -> Report;
 }
 
-/// What a check may be told beside the history.
+/// Options for a check.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Params {
-    /// Value of every register before the history begins; nil where `None`.
+    /// The initial value of every register. Defaults to nil.
     pub init: Option<Value>,
-    /// Money in the bank; taken from an `open` operation or the first read where `None`.
+    /// The bank's total balance. By default, an `open` operation or the first read supplies it.
     pub total: Option<i64>,
     /// Whether an account may be overdrawn.
     pub negative_balances: bool,
-    /// Whether a set must show an element to every read begun after its add was acknowledged;
-    /// otherwise late appearance is reported but allowed.
+    /// Whether every read of a set must include all elements acknowledged before the read started.
+    /// If false, late elements are reported but allowed.
     pub linearizable: bool,
     /// Whether a failed compare-and-set proves that the register did not hold the expected value.
-    /// Only sound where the store answers failures with the same consistency as reads.
+    /// This is sound only if the store's failures are as consistent as its reads.
     pub failed_cas_informs: bool,
-    /// Models that transactions are claimed to keep; strict serializability where empty.
+    /// The consistency models to check transactions against. Empty means strict serializability.
     pub consistency: Vec<Model>,
-    /// What is known of single registers, to order the values written to them.
+    /// Per-key guarantees, used to order the values written to each key.
     pub assume: Assume,
-    /// Whether a read that returned nil tells nothing, as in Knossos; otherwise it found nil.
+    /// Whether a read of nil means "result unknown", as in Knossos, rather than "the value is nil".
     pub nil_read_is_unknown: bool,
-    /// Whether values are pairs `[key value]` of independent objects; not where `None`. Some
-    /// operations tell: see [`keys`](super::keys).
+    /// Whether values are `[key value]` pairs for independent objects. `None` is treated as false.
+    /// [`keys`](super::keys) can infer this from some operations.
     pub independent: Option<bool>,
-    /// Whether a completion without an invocation is a call of its own, whose beginning nobody
-    /// knows.
+    /// Whether to accept a completion without an invocation, as an operation with an unknown start.
     pub lenient: bool,
-    /// Whether the history tells the order of each session but no times. Models of transactions
-    /// all keep session order then, as those define them who write such histories.
+    /// Whether the history records session order but no times. If so, every transactional model
+    /// includes session order, as it does in the tools that write such histories.
     pub sessions_only: bool,
-    /// Whether a valid answer comes with an order of the operations that explains it.
+    /// Whether a valid verdict includes an order of the operations that satisfies the model.
     pub witness: bool,
 }
 

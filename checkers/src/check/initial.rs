@@ -1,4 +1,4 @@
-//! What registers hold before anybody writes them.
+//! The initial values of registers.
 
 use std::collections::HashSet;
 
@@ -6,13 +6,13 @@ use super::{Params, keys};
 use crate::history::Value;
 use crate::{Op, OpType};
 
-/// What is known of it before the history was read.
+/// The initial value, as far as it is known before reading the history.
 #[derive(Debug, Clone, PartialEq)]
 pub struct InitialValue {
-    /// As the user says.
+    /// The value given by the user.
     stated: Option<Value>,
-    /// What it is taken for otherwise, unless somebody writes that. Those who write histories of
-    /// sessions alone begin with zeros.
+    /// The default, used unless the history writes this value. Tools that record only session order
+    /// initialize registers to zero.
     usual: Value,
 }
 
@@ -27,12 +27,12 @@ impl InitialValue {
         }
     }
 
-    /// Every value by which a read tells that nobody had written the register, the one it holds
-    /// first.
+    /// Returns every value that a read of an unwritten register may return, starting with the
+    /// actual initial value.
     ///
-    /// Nil is always one of them, as clients return it for a key that does not exist yet, and zero
-    /// where nobody says what registers begin with, unless somebody wrote them. `is_written`
-    /// answers for the whole history.
+    /// Nil is included because clients return it for missing keys. Zero is included if the user
+    /// gave no initial value. Neither is added if `is_written`, which covers the whole history,
+    /// returns true for it.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {
@@ -47,8 +47,8 @@ impl InitialValue {
     }
 }
 
-/// What each register held before the history, as far as that shows: the first value found in it
-/// that nobody had begun to write. With its key, which is nil where there is one register only.
+/// Infers each register's initial value: the first value observed before any client started to
+/// write it. Returns `(key, value)` pairs. The key is nil if there is only one register.
 pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
     let mut written: HashSet<String> = HashSet::new();
     let mut known: HashSet<String> = HashSet::new();
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_before_it_is_written_was_there() {
+    fn a_value_read_before_it_is_written_is_initial() {
         let mut recording = Recording::default();
         recording.call(0, "write", 1);
         recording.call(0, "read", 1);

@@ -1,11 +1,10 @@
-//! What a checker finds, all of it counted and a little of it kept: a broken store can show an
-//! anomaly millions of times.
+//! Counts all findings but stores only a few, since a broken store can produce millions.
 
 use std::collections::BTreeMap;
 
 use super::report::Report;
 
-/// Things found, by kind, of which the first `EACH` of every kind are kept.
+/// Counts items by kind and keeps the first `EACH` of each kind.
 #[derive(Debug)]
 pub(crate) struct Kept<K, T, const EACH: usize = { Report::FINDINGS_MAX }> {
     counts: BTreeMap<K, u64>,
@@ -22,7 +21,7 @@ impl<K, T, const EACH: usize> Default for Kept<K, T, EACH> {
 }
 
 impl<K: Ord + Copy, T, const EACH: usize> Kept<K, T, EACH> {
-    /// Counts one more, which is only made if it is kept.
+    /// Counts an item. Calls `make` only if the item will be kept.
     pub fn add(&mut self, kind: K, make: impl FnOnce() -> T) {
         let count = self.counts.entry(kind).or_default();
         *count += 1;
@@ -31,12 +30,11 @@ impl<K: Ord + Copy, T, const EACH: usize> Kept<K, T, EACH> {
         }
     }
 
-    /// Counts what is not worth keeping.
+    /// Counts items without keeping any.
     pub fn count(&mut self, kind: K, more: u64) {
         *self.counts.entry(kind).or_default() += more;
     }
 
-    /// How many there were of each kind that was counted.
     pub fn counts(&self) -> impl Iterator<Item = (K, u64)> {
         self.counts.iter().map(|(kind, count)| (*kind, *count))
     }
@@ -45,7 +43,7 @@ impl<K: Ord + Copy, T, const EACH: usize> Kept<K, T, EACH> {
         self.counts.get(&kind).copied().unwrap_or(0)
     }
 
-    /// What was kept, in the order in which it was found.
+    /// The kept items, in insertion order.
     pub fn first(&self) -> &[(K, T)] {
         &self.first
     }

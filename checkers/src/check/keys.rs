@@ -1,23 +1,22 @@
-//! Independent keys in plain vectors: whether `[1 2]` is the value 2 of key 1, or a pair.
+//! Detects independent keys: does `[1 2]` mean key 1 with value 2, or is the pair itself the value?
 //!
-//! Jepsen prints the tuples of its independent keys as plain vectors in some formats. What asks for
-//! something and brings nothing tells the two apart soundly, whatever is asked: a read, a dequeue
-//! or an acquire has nothing to carry but its key, so `[k nil]` is a tuple and nil is none. The
-//! arguments of a compare-and-set are a pair already, so a tuple is `[k [old new]]`, or flat,
-//! `[k old new]`; those of a transaction are a list of micro-operations. What is written or added
-//! tells nothing.
+//! In some formats, Jepsen prints its key-value tuples as plain vectors. Operations without
+//! arguments settle the question: a read, dequeue or acquire is invoked with `[k nil]` if the
+//! history has keys and with nil otherwise. A compare-and-set with a key is `[k [old new]]` or `[k
+//! old new]`, and a transaction with a key is `[k [micro-operations]]`. Writes and adds are
+//! ambiguous.
 
 use std::collections::{BTreeMap, HashMap};
 
 use super::OpError;
 use crate::{Op, OpType, Value};
 
-/// The key of an operation; nil where there is one object only.
+/// The key of an operation, or nil if there is only one object.
 pub(crate) fn of(op: &Op) -> &Value {
     op.key.as_ref().unwrap_or(&Value::Nil)
 }
 
-/// The value of an operation and its key as one, for objects that are told apart by nothing else.
+/// Combines the operation's key, if any, with `value`, so that values of different keys differ.
 pub(crate) fn with<'o>(op: &'o Op, value: &'o Value) -> std::borrow::Cow<'o, Value> {
     match &op.key {
         None => std::borrow::Cow::Borrowed(value),
@@ -25,9 +24,9 @@ pub(crate) fn with<'o>(op: &'o Op, value: &'o Value) -> std::borrow::Cow<'o, Val
     }
 }
 
-/// Whether operations show that their values are tuples; `None` if they do not tell.
+/// Whether the values are key-value tuples, or `None` if the operations are ambiguous.
 pub(crate) fn told<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<bool> {
-    /// By function: whether all of its invocations bring nothing but a key.
+    /// For each function, whether all of its invocations carry only a key.
     type Asking<'o> = BTreeMap<&'o str, bool>;
     let mut asking = Asking::new();
     let mut is_told = false;
@@ -65,7 +64,6 @@ fn is_swap(f: &str) -> bool {
     f == "cas" || crate::formats::plain_name(f).starts_with("compareand")
 }
 
-/// Whether this is a list of micro-operations.
 fn is_transaction(value: &Value) -> bool {
     let is_micro_op = |item: &Value| match item.as_items() {
         Some([f, _, ..]) => f.as_name().is_some(),
@@ -75,15 +73,15 @@ fn is_transaction(value: &Value) -> bool {
     !items.is_empty() && items.iter().all(is_micro_op)
 }
 
-/// Takes keys out of values, event by event. An answer may lack the key that was asked with.
+/// Splits keys from values. A completion may omit the key of its invocation.
 #[derive(Debug, Default)]
 pub(crate) struct Separator {
-    /// By process: the key of its last invocation.
+    /// The key of each process's last invocation.
     asked: HashMap<i64, Value>,
 }
 
 impl Separator {
-    /// The operation with its key taken out of its value.
+    /// Returns the operation with its key split from its value.
     pub fn separated(&mut self, op: &Op) -> Result<Op, OpError> {
         let Some(process) = op.process.client() else {
             return Ok(op.clone());
@@ -109,7 +107,7 @@ impl Separator {
                 None if op.kind != OpType::Invoke && op.value.is_nil() => return Ok(op.clone()),
                 None => {
                     let problem = format!("the value {} has no key", op.value);
-                    let expected = "a pair [key value], as the operations before it";
+                    let expected = "a pair [key value], as in the earlier operations";
                     return Err(OpError::new(op, problem, expected));
                 }
             },
@@ -143,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_and_compare_and_sets_tell_and_writes_do_not() {
+    fn reads_and_cas_reveal_keys_but_writes_do_not() {
         let mut recording = Recording::default();
         recording.call(0, "write", pair(7, 1));
         assert_eq!(told(&recording), None);
@@ -160,7 +158,7 @@ mod tests {
         assert_eq!(told(&recording), Some(false));
     }
 
-    /// Two keys with a value each: one register would have lost a write.
+    /// Writes two keys. Read as a single register, this history would have a lost write.
     fn two_keys() -> Recording {
         let mut recording = Recording::default();
         for key in [7, 8] {
@@ -172,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_separated_where_that_was_said() {
+    fn keys_are_separated_on_request() {
         for (independent, validity) in [(Some(true), Validity::Valid), (None, Validity::Invalid)] {
             let params = Params {
                 independent,

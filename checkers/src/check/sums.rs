@@ -1,8 +1,8 @@
-//! Sums of what goes up and of what goes down.
+//! Separate totals of increments and decrements.
 
 use std::ops::{Add, Neg, Sub};
 
-/// Amounts added up, those above nothing and those below apart.
+/// The sum of the positive amounts and the sum of the negative amounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Sums {
     pub plus: i128,
@@ -22,7 +22,7 @@ impl Sums {
         self.plus + self.minus
     }
 
-    /// 1 where versions only grow, -1 where they only fall, else 0.
+    /// Returns 1 if no amount is negative, -1 if amounts only decrease the total, and 0 if mixed.
     pub fn direction(self) -> i128 {
         match (self.plus, self.minus) {
             (_, 0) => 1,

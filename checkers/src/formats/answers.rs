@@ -1,5 +1,4 @@
-//! Answers that do not name the function they are of, as in logs of calls and returns: function and
-//! key are those of the call that the process has open.
+//! Fills in the function and key of completions that omit them, as call/return logs do.
 
 use std::borrow::Cow;
 
@@ -9,14 +8,14 @@ use crate::history::{Op, OpType, Process, Value};
 
 use super::fields::UNNAMED;
 
-/// The open call of each process.
+/// The pending invocation of each process.
 #[derive(Default)]
 pub(super) struct Answers {
     open: FxHashMap<Process, (Cow<'static, str>, Option<Value>)>,
 }
 
 impl Answers {
-    /// Notes a call, or completes an answer.
+    /// Remembers an invocation, or fills in a completion from its invocation.
     pub fn pass(&mut self, op: &mut Op) {
         if op.kind == OpType::Invoke {
             let asked = (op.f.clone(), op.key.clone());

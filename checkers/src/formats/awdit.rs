@@ -1,5 +1,5 @@
-//! AWDIT's text: `r key value` or `w key value` a line, `-----` between transactions and `=====`
-//! between sessions. All of them committed.
+//! AWDIT's text format: one `r key value` or `w key value` per line, `-----` between transactions
+//! and `=====` between sessions. All transactions are committed.
 //!
 //! Source: the test histories of AWDIT (PLDI 2025).
 
@@ -12,7 +12,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static AWDIT: Format = Format {
     name: "awdit",
-    about: "AWDIT's text of transactions: `r key value` a line, `-----` between them",
+    about: "AWDIT's text: one `r key value` per line, `-----` between transactions",
     sessions_only: true,
     promise: None,
     detect: |text| {
@@ -23,12 +23,12 @@ pub(super) static AWDIT: Format = Format {
     writer: None,
 };
 
-const LINE: &str = "`r key value` or `w key value` of integers, `-----` or `=====`";
+const LINE: &str = "`r key value` or `w key value` with integers, `-----` or `=====`";
 
 #[derive(Default)]
 struct Text {
     transaction: Transaction,
-    /// Sessions that have ended.
+    /// The number of completed sessions.
     sessions: i64,
 }
 
@@ -56,7 +56,7 @@ impl Grammar for Text {
                 (Some(_), _) => {}
                 (None, Some(micro_op)) => self.transaction.push(micro_op, used)?,
                 (None, None) if line.trim().is_empty() => {}
-                // Found bad when its turn comes, after the transaction before it.
+                // Yield the pending transaction first. The next call reports the bad line.
                 (None, None) if !self.transaction.is_empty() => break,
                 (None, None) if !has_end => return Err(Fault::cut(used, LINE)),
                 (None, None) => return Err(Fault::bad(used, LINE)),

@@ -1,5 +1,5 @@
-//! The first operations of a text, looked at before it is read: whether it is of the format that it
-//! begins like, and whether its answers name their functions.
+//! Parses the first few operations to confirm the format and to see whether completions name their
+//! function.
 
 use crate::history::Op;
 
@@ -8,15 +8,15 @@ use super::{FORMATS, Format, Step};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Beginning {
-    /// There is no operation, as far as the text goes.
+    /// The text contains no readable operation.
     Unreadable,
     Readable,
-    /// The first answer does not name its function. To remember what is open takes time that other
-    /// histories should not pay for.
+    /// The first completion does not name its function, so the reader must track pending
+    /// invocations. Other histories avoid that cost.
     Unnamed,
 }
 
-/// The format of a text whose first operation can be read: `asked` if that is given.
+/// Finds a format that can parse the first operation. Tries only `asked`, if given.
 pub(super) fn recognised(text: &str, asked: Option<&'static Format>) -> Option<&'static Format> {
     FORMATS.into_iter().find(|format| {
         asked.is_none_or(|asked| asked.name == format.name)
@@ -25,7 +25,7 @@ pub(super) fn recognised(text: &str, asked: Option<&'static Format>) -> Option<&
     })
 }
 
-/// How the text begins if it is of this format.
+/// Parses the start of `text` as `format`.
 pub(super) fn of(format: &Format, text: &str) -> Beginning {
     let context = Context {
         position: 0,
@@ -50,7 +50,8 @@ pub(super) fn of(format: &Format, text: &str) -> Beginning {
                 is_held |= used > 1;
                 used
             }
-            // Some hold all they read until the end, where the text is cut.
+            // Some grammars yield nothing until the end of the input, and this text is only a
+            // prefix.
             Err(fault) if fault.incomplete && is_held => return Beginning::Readable,
             Ok(Step::End) | Err(_) => return beginning,
         };

@@ -1,10 +1,9 @@
-//! Calls as Porcupine's operations are: an object each, with client, input, output, and the times
-//! of call and return, `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Output":"1","Return":9}`.
+//! Porcupine-style operations: one object per operation, with client, input, output and both times.
+//! `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Output":"1","Return":9}`
 //!
-//! Those who write such files choose the names of the fields and what input and output are, so both
-//! are looked for by the names in use ([`other_names`]). An input may also stand among the fields
-//! themselves. Numbers for functions are those of Porcupine's key-value model: 0 gets, 1 puts, 2
-//! appends. What the output says of the outcome is told by [`outcome`].
+//! Each project picks its own field names, so the reader accepts the common ones ([`other_names`]).
+//! Input fields may also appear at the top level. Numeric functions follow Porcupine's key-value
+//! model: 0 is get, 1 is put, 2 is append. [`outcome`] derives the outcome from the output.
 //!
 //! Source: Porcupine's `Operation` (github.com/anishathalye/porcupine), and histories of its users.
 
@@ -21,7 +20,7 @@ use super::{Format, Grammar, Step, times};
 
 pub(super) static CALLS: Format = Format {
     name: "calls",
-    about: "calls with both their times, as Porcupine's: `{\"ClientId\":0,\"Input\":…,\"Call\":3,…}`",
+    about: "Porcupine-style calls with start and end: `{\"ClientId\":0,\"Input\":…,\"Call\":3,…}`",
     sessions_only: false,
     promise: None,
     detect: |text| objects::first(text).is_some_and(|object| span(&object).is_some()),
@@ -29,11 +28,11 @@ pub(super) static CALLS: Format = Format {
     writer: None,
 };
 
-const TIMES: &str = "a call with the times at which it began and returned, as integers";
+const TIMES: &str = "a call with integer start and return times";
 const FUNCTION: &str =
-    "a call that names its function, as {\"Op\":\"get\",\"Key\":\"x\"} for its input";
+    "a call whose input names a function, such as {\"Op\":\"get\",\"Key\":\"x\"}";
 
-/// Names in lower case, without what stands between their words.
+/// These names are lowercase and have no word separators.
 const BEGINS: [&str; 8] = [
     "call",
     "calltime",
@@ -57,7 +56,7 @@ const ENDS: [&str; 9] = [
 ];
 const INPUTS: [&str; 5] = ["input", "in", "request", "req", "args"];
 const OUTPUTS: [&str; 3] = ["output", "out", "result"];
-/// Names that may also stand for the time of the return.
+/// Names used for either the output or the return time.
 const RESPONSES: [&str; 2] = ["response", "resp"];
 
 #[derive(Default)]
@@ -80,7 +79,7 @@ impl Grammar for Calls {
     }
 }
 
-/// The value of the first entry that others call this field.
+/// The value of the first entry whose key is an alias of `field`.
 fn field(object: &Value, field: Field) -> Option<&Value> {
     let Value::Map(entries) = object else {
         return None;
@@ -90,14 +89,14 @@ fn field(object: &Value, field: Field) -> Option<&Value> {
     named.map(|(_, value)| value)
 }
 
-/// When a call began and returned; `None` for what is no call.
+/// The call and return times, or `None` if the object is not a call.
 fn span(object: &Value) -> Option<(Stamp, Option<Stamp>)> {
     let begin = time(object, &BEGINS)??;
     Some(((begin, 0), time(object, &ENDS)?.map(|end| (end, 0))))
 }
 
-/// The time of the first member that goes by one of these names, perhaps with a unit after them:
-/// `None` if there is none, or another value; `Some(None)` if it is null.
+/// The time in the first member that has one of `names`, with an optional unit suffix. Returns
+/// `None` if there is no such time, and `Some(None)` if it is null.
 fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
     let Value::Map(members) = object else {
         return None;
@@ -133,7 +132,7 @@ fn call(object: &Value) -> Parsed<Call> {
     })
 }
 
-/// What a call answered, which may be the result itself or an object with it.
+/// Builds the completion. The output is either the result or an object that contains it.
 fn answer(at: Stamp, f: &str, object: &Value) -> End {
     let response = named(object, &RESPONSES).filter(|value| matches!(value, Value::Map(_)));
     let output = named(object, &OUTPUTS).or(response).unwrap_or(&Value::Nil);

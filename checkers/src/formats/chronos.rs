@@ -1,11 +1,9 @@
-//! Chronos' JSON of transactions with the timestamps their database gave them:
-//! `{"tid":1,"sid":0,"sts":{"p":12,"l":0},"cts":{"p":15,"l":0},"ops":[{"t":"w","k":7,"v":2}]}`, in
-//! an array.
+//! Chronos' JSON: an array of transactions with timestamps assigned by the database.
+//! `{"tid":1,"sid":0,"sts":{"p":12,"l":0},"cts":{"p":15,"l":0},"ops":[{"t":"w","k":7,"v":2}]}`
 //!
-//! A transaction becomes an invocation at its start timestamp and an `ok` at its commit timestamp,
-//! of the process that is its session. So what real time is elsewhere is here the order in which
-//! the database says it worked, and what it promises is a snapshot of all that had committed by the
-//! start.
+//! A transaction becomes an invocation at its start timestamp and an `ok` at its commit timestamp.
+//! Its session becomes the process. Timestamp order therefore replaces real time: each transaction
+//! must read a snapshot of everything that committed before it started.
 //!
 //! Source: the README of Chronos (github.com/FertileFragrance/TimeKiller).
 
@@ -23,7 +21,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static CHRONOS: Format = Format {
     name: "chronos",
-    about: "Chronos' JSON of transactions with the timestamps of their database",
+    about: "Chronos' JSON: transactions with database timestamps",
     sessions_only: false,
     promise: Some("strong-snapshot-isolation"),
     detect: |text| {
@@ -86,7 +84,7 @@ fn transaction(object: &Value) -> Option<Parsed<Call>> {
     }))
 }
 
-/// A hybrid timestamp: its physical and its logical part.
+/// Parses a hybrid timestamp into its physical and logical parts.
 fn stamp(value: &Value) -> Option<Stamp> {
     match value {
         Value::Int(at) => Some((*at, 0)),
@@ -94,7 +92,7 @@ fn stamp(value: &Value) -> Option<Stamp> {
     }
 }
 
-/// A micro-operation as an event of this kind tells it: what a read returned is known at the end.
+/// Converts a micro-operation for an event of type `kind`. Invocations omit the results of reads.
 fn micro_op(op: &Value, kind: OpType) -> Option<Value> {
     let name = match op.get("t")?.as_name()?.to_ascii_lowercase().as_str() {
         "r" | "read" => "r",

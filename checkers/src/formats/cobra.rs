@@ -1,13 +1,12 @@
-//! Cobra's logs: binary, a file a session, a directory of them a history.
+//! Cobra's binary logs: one file per session, one directory per history.
 //!
-//! On the way in each record becomes a line ([`decode`]), so that places in errors count records:
+//! [`decode`] turns each record into a line, so line numbers in errors count records. The lines are
 //! `S transaction`, `W write key`, `R transaction write key`, `C transaction`, and `=====` between
-//! the logs of two sessions.
+//! sessions.
 //!
-//! A value is the id of its write, which cobra makes unique; the stored value itself, a hash, tells
-//! nothing more. A read of the initial state, or of a key that is missing, is of nil. Reads of the
-//! marks of cobra's own garbage collection are left out. A transaction without its `C` is one whose
-//! client never heard: `info`.
+//! Cobra's unique write IDs serve as values; the stored hash adds no information. Reads of the
+//! initial state or of a missing key return nil. Reads of Cobra's garbage collection markers are
+//! dropped. A transaction without a `C` record has an unknown outcome (`info`).
 //!
 //! Source: Cobra (Tan et al., OSDI 2020), and PolySI, which reads its logs.
 
@@ -26,7 +25,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static COBRA: Format = Format {
     name: "cobra",
-    about: "Cobra's binary logs: a directory with a log a session",
+    about: "Cobra's binary logs: a directory with one log per session",
     sessions_only: true,
     promise: None,
     detect: |text| text.starts_with("S ") || text.starts_with(SESSION_END),
@@ -34,10 +33,9 @@ pub(super) static COBRA: Format = Format {
     writer: None,
 };
 
-/// What stands between two sessions.
 const SESSION_END: &str = "=====";
 
-/// Transactions and writes that stand for the state before all others, and for a missing key.
+/// Reserved transaction and write IDs for the initial state and for a missing key.
 const INITIAL: i64 = 0xbebe_ebee;
 const MISSING: i64 = 0xdead_beef;
 /// Writes of the garbage collector.
@@ -49,7 +47,7 @@ const RECORD: &str = "a record of the transaction: a read R, a write W, or the c
 #[derive(Default)]
 struct Records {
     transaction: Transaction,
-    /// Sessions that have ended.
+    /// The number of completed sessions.
     sessions: i64,
 }
 
@@ -80,7 +78,7 @@ impl Grammar for Records {
             })?;
             match words(line) {
                 Some(["C", committed]) if committed == id => kind = OpType::Ok,
-                // The log goes on with another transaction.
+                // The next transaction starts before this one has committed.
                 Some(["S", _]) => break,
                 None if line == SESSION_END => break,
                 None => match micro_op(line) {
@@ -105,13 +103,13 @@ impl Grammar for Records {
     }
 }
 
-/// The words of a line of two.
+/// Splits a line of exactly two words.
 fn words(line: &str) -> Option<[&str; 2]> {
     let (record, id) = line.split_once(' ')?;
     (!id.contains(' ')).then_some([record, id])
 }
 
-/// A read or write; `Some(None)` for one that is not a client's.
+/// Parses a read or write. Returns `Some(None)` for a read of a garbage collection marker.
 fn micro_op(line: &str) -> Option<Option<MicroOp>> {
     let mut words = line.split(' ');
     let record = words.next()?;

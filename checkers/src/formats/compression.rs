@@ -1,7 +1,7 @@
 //! Compressed inputs, recognised by their first bytes.
 //!
-//! A few kilobytes may unpack to more than any disk holds. Recorded histories become 10 to 40 times
-//! as large, so one that goes on far beyond that is no history, and reading it ends.
+//! A few kilobytes can expand to more than any disk holds. Real histories expand 10 to 40 times, so
+//! reading stops if the ratio is far higher.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read};
@@ -12,12 +12,12 @@ use crate::formats::zstd;
 
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
-/// How many times its packed size an input may have, beyond [`UNPACKED_FREE_BYTES`].
+/// The maximum compression ratio, enforced once the output exceeds [`UNPACKED_FREE_BYTES`].
 pub const UNPACKED_RATIO_MAX: u64 = 100;
-/// Unpacked bytes that are read whatever their packed size was.
+/// The decompressed size that is allowed regardless of the ratio.
 pub const UNPACKED_FREE_BYTES: u64 = 512 << 20;
 
-/// The same input, unpacked if it begins like gzip or zstd.
+/// Decompresses gzip or zstd input, and returns other input unchanged.
 pub(super) fn unpacked(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, zstd::MAGIC.len())?;
     let packed = Rc::new(Cell::new(0));
@@ -35,7 +35,7 @@ pub(super) fn unpacked(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> 
     }
 }
 
-/// Counts what is taken from an input.
+/// Counts the bytes read from an input.
 struct Counted {
     input: Box<dyn BufRead>,
     bytes: Rc<Cell<u64>>,
@@ -60,7 +60,7 @@ impl BufRead for Counted {
     }
 }
 
-/// What a decoder makes of an input, up to the limit.
+/// Enforces the ratio limit on a decoder.
 struct Bounded<R> {
     decoder: R,
     packed: Rc<Cell<u64>>,
@@ -80,8 +80,8 @@ impl<R: Read> Read for Bounded<R> {
         let packed = self.packed.get();
         if self.unpacked > UNPACKED_FREE_BYTES.max(packed.saturating_mul(UNPACKED_RATIO_MAX)) {
             let problem = format!(
-                "{} MiB were unpacked from {} KiB, more than {UNPACKED_RATIO_MAX} times as much, as \
-                 from no recorded history",
+                "{} MiB were unpacked from {} KiB, which exceeds the compression ratio limit of \
+                 {UNPACKED_RATIO_MAX}",
                 self.unpacked >> 20,
                 packed >> 10
             );
@@ -97,7 +97,7 @@ impl<R: Read> Read for Bounded<R> {
 mod tests {
     use super::*;
 
-    /// Reads what unpacks to 1 GiB from as many bytes.
+    /// Reads 1 GiB that was supposedly decompressed from `packed` bytes.
     fn read(packed: u64) -> io::Result<u64> {
         let endless = Bounded {
             decoder: io::repeat(b'1').take(1 << 30),
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_grows_beyond_all_histories_is_not_read_on() {
+    fn reading_stops_at_the_compression_ratio_limit() {
         assert_eq!(read(20 << 20).ok(), Some(1 << 30));
         let error = read(1 << 20).expect_err("a limit");
         assert!(

@@ -4,8 +4,8 @@
 //! A transaction is `{"events": […], "committed": true}` with events
 //! `{"Write": {"variable": 0, "version": 1}}` or `Read`; in files of 2019,
 //! `{"write": true, "variable": 0, "value": 1, "success": true}` and `success` for `committed`. A
-//! version of null was read where nothing had been written. Events that did not succeed did not
-//! happen; a transaction that did not commit is an aborted one.
+//! null version is a read of an unwritten variable. Unsuccessful events are dropped, and
+//! uncommitted transactions are treated as aborted.
 //!
 //! Source: dbcop's `docs/history-format.md` (Biswas & Enea, OOPSLA 2019).
 
@@ -26,7 +26,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static DBCOP: Format = Format {
     name: "dbcop",
-    about: "dbcop's JSON: an array of sessions of transactions; or its history.bincode",
+    about: "dbcop's JSON: an array of sessions of transactions (also history.bincode)",
     sessions_only: true,
     promise: None,
     detect,
@@ -43,7 +43,7 @@ fn detect(text: &str) -> bool {
     }
 }
 
-/// What follows an opening bracket.
+/// The text after an opening bracket.
 fn after(text: &str, bracket: char) -> Option<&str> {
     text.strip_prefix(bracket).map(str::trim_start)
 }
@@ -58,12 +58,12 @@ struct Sessions {
     scratch: Scratch,
 }
 
-/// Where the reader stands; `First` is right after an opening bracket.
+/// The parser's position. `first` is true right after an opening bracket or a comma.
 #[derive(Default, Clone, Copy, PartialEq)]
 enum Place {
     #[default]
     Opening,
-    /// Among the members of the describing object.
+    /// Inside the object that describes the run.
     Description {
         first: bool,
     },
@@ -78,7 +78,7 @@ enum Place {
     End,
 }
 
-const EVENT: &str = r#"an event such as {"Write":{"variable":0,"version":1}}, of integers"#;
+const EVENT: &str = r#"an event such as {"Write":{"variable":0,"version":1}}, with integers"#;
 const TRANSACTION: &str = r#"a transaction: {"events":[…],"committed":true}"#;
 
 impl Grammar for Sessions {
@@ -146,14 +146,14 @@ fn expected(place: Place) -> &'static str {
 
 impl Sessions {
     fn end(&mut self) -> Parsed<Step> {
-        // Said once: a reader that skips errors comes back here.
+        // Report this only once, because a reader that skips errors calls again.
         match std::mem::replace(&mut self.place, Place::End) {
             Place::End => Ok(Step::End),
             place => Err(Fault::cut(0, expected(place))),
         }
     }
 
-    /// Steps over a member of the description, or to the value of `data`.
+    /// Skips a member of the description, or enters the value of `data`.
     fn description(&mut self, text: &str) -> Parsed<Step> {
         let mut json = Json::new(text, &mut self.scratch);
         let is_data = json.key()? == "data" && self.place != Place::Tail;

@@ -9,8 +9,8 @@
 //!     success:    true
 //! ```
 //!
-//! A transaction begins a session with two dashes and follows in one with a single dash. Its own
-//! `success` is the one after that of its last event. Only what dbcop writes is read, not YAML.
+//! Two dashes start a session, and one dash starts its next transaction. A transaction's `success`
+//! follows its last event. This parser reads only dbcop's output, not general YAML.
 //!
 //! Source: the histories of dbcop (Biswas & Enea, OOPSLA 2019).
 
@@ -38,7 +38,7 @@ const LINE: &str = "`write:`, `variable:`, `value:` or `success:` of an event, o
 #[derive(Default)]
 struct Text {
     transaction: Transaction,
-    /// Sessions that have begun.
+    /// The number of sessions started.
     sessions: i64,
 }
 
@@ -48,7 +48,7 @@ enum Begins {
     Transaction,
 }
 
-/// What a first line of a transaction begins.
+/// Whether the line starts a session, a transaction, or neither.
 fn begins(line: &str) -> Option<Begins> {
     let inner = line.trim().strip_prefix('-')?.trim_start();
     let (begins, events) = match inner.strip_prefix('-') {
@@ -59,7 +59,7 @@ fn begins(line: &str) -> Option<Begins> {
     (rest.is_empty() || rest == "[]").then_some(begins)
 }
 
-/// An event as far as it was read.
+/// A partially parsed event.
 #[derive(Default)]
 struct Event {
     writes: Option<bool>,
@@ -69,7 +69,7 @@ struct Event {
 }
 
 impl Event {
-    /// Takes a member of the event. `None` if it is none, or there twice.
+    /// Sets a field. Returns `None` if it is unknown, invalid or repeated.
     fn take(&mut self, name: &str, value: &str) -> Option<()> {
         let is_new = match name {
             "write" => self.writes.replace(truth(value)?).is_none(),
@@ -81,7 +81,7 @@ impl Event {
         is_new.then_some(())
     }
 
-    /// The micro-operation, if it is whole; none of an event that did not succeed.
+    /// Returns `None` if a field is missing, and `Some(None)` if the event did not succeed.
     fn micro_op(&self) -> Option<Option<MicroOp>> {
         let micro_op = MicroOp {
             writes: self.writes?,
@@ -96,7 +96,7 @@ fn truth(text: &str) -> Option<bool> {
     text.parse().ok()
 }
 
-/// An integer, or nothing that was found.
+/// Parses an integer or null.
 fn number(text: &str) -> Option<Option<i64>> {
     match text {
         "~" | "null" => Some(None),
@@ -105,8 +105,8 @@ fn number(text: &str) -> Option<Option<i64>> {
 }
 
 impl Text {
-    /// The first `used` bytes begin the transaction that is read on; how many it takes, and whether
-    /// it succeeded.
+    /// Parses the rest of a transaction from offset `used`. Returns the end offset and whether the
+    /// transaction succeeded.
     fn events(&mut self, text: &str, mut used: usize, context: Context) -> Parsed<(usize, bool)> {
         let mut event: Option<Event> = None;
         let mut success = None;
@@ -148,12 +148,12 @@ impl Text {
         }
     }
 
-    /// Adds an event that is read.
+    /// Adds a parsed event to the transaction.
     fn finish(&mut self, event: Option<Event>, at: usize) -> Parsed<()> {
         let Some(event) = event else {
             return Ok(());
         };
-        let lacks = || Fault::found(at, "an event that ends before it is whole", EVENT);
+        let lacks = || Fault::found(at, "an incomplete event", EVENT);
         let micro_op = event.micro_op().ok_or_else(lacks)?;
         micro_op.map_or(Ok(()), |micro_op| self.transaction.push(micro_op, at))
     }
@@ -167,7 +167,7 @@ impl Grammar for Text {
         let (line, has_end) = super::first_line(text, context)?;
         let begins = begins(line).ok_or_else(|| Fault::bad(0, BEGIN))?;
         let used = line.len() + usize::from(has_end);
-        // Only the next transaction, or the end, says that this one is whole.
+        // A transaction is known to be complete only at the next one or at the end of the input.
         let (used, success) = match self.events(text, used, context) {
             Ok((used, _)) if used == text.len() && !context.at_end => {
                 return Err(Fault::cut(used, LINE));

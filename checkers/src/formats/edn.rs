@@ -1,12 +1,12 @@
-//! Jepsen's EDN: a map of an operation after another, bare or in one vector or list.
+//! Jepsen's EDN: a sequence of operation maps, optionally enclosed in a vector or list.
 //!
-//! Both `{:type :invoke, …}` and the record `#jepsen.history.Op{…}` are operations. An independent
-//! tuple as `:value`, `#jepsen.independent.Tuple[k v]`, becomes key and value; a plain vector stays
-//! one, since nothing tells it from a cas. Values lose two things: a character `\a` is read as a
-//! string, and metadata `^{…}` is dropped.
+//! Both `{:type :invoke, …}` and the record `#jepsen.history.Op{…}` are operations. A `:value` of
+//! `#jepsen.independent.Tuple[k v]` is split into key and value. A plain vector is not split, since
+//! it could be the arguments of a cas. A character such as `\a` is read as a string, and metadata
+//! (`^{…}`) is dropped.
 //!
-//! Sources: the EDN specification (github.com/edn-format/edn) and, where it is silent, what
-//! Clojure's own reader takes: hexadecimal integers, ratios, octal string escapes, metadata.
+//! Sources: the EDN specification (github.com/edn-format/edn), plus these extensions from Clojure's
+//! reader: hexadecimal integers, ratios, octal string escapes and metadata.
 
 mod chars;
 mod number;
@@ -28,7 +28,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static EDN: Format = Format {
     name: "edn",
-    about: "Jepsen's history.edn: an operation map a line, or a vector of them",
+    about: "Jepsen's history.edn: one operation map per line, or a vector of them",
     sessions_only: false,
     promise: None,
     detect,
@@ -42,7 +42,7 @@ pub(super) fn history() -> Box<dyn Grammar> {
 
 fn detect(text: &str) -> bool {
     match text.as_bytes() {
-        // A tag or a discard; what else begins so is the heading of some text.
+        // Accept a tag or a discard, but not a Markdown-style heading.
         [b'#', next, ..] => !next.is_ascii_whitespace() && *next != b'#',
         [b'{' | b'(' | b'[' | b';' | b'^' | b',', ..] => true,
         _ => false,
@@ -56,13 +56,13 @@ struct History {
     scratch: Scratch,
 }
 
-/// Whether the operations stand in a vector or list.
+/// Whether the operations are enclosed in a vector or list.
 #[derive(Default, Clone, Copy, PartialEq)]
 enum Opening {
     #[default]
     Unknown,
     Bare,
-    /// Inside, with the byte that closes it.
+    /// Inside the collection. Holds the closing bracket.
     Inside(u8),
     Closed,
 }
@@ -108,7 +108,7 @@ impl Grammar for History {
     }
 
     fn skipped_line(&mut self) {
-        // The line may have held the bracket.
+        // The skipped line may have contained the opening bracket.
         if self.opening == Opening::Unknown {
             self.opening = Opening::Bare;
         }
@@ -124,7 +124,7 @@ impl History {
     fn end(&mut self) -> Parsed<Step> {
         match self.opening {
             Opening::Inside(close) => {
-                // Said once: a reader that skips errors comes back here.
+                // Report this only once, because a reader that skips errors calls again.
                 self.opening = Opening::Closed;
                 Err(Fault::cut(
                     0,

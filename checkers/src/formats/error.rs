@@ -1,4 +1,4 @@
-//! What can be wrong with a history file, told with its place and the way out.
+//! Errors in history files, with their position and a suggested fix.
 
 use std::borrow::Cow;
 use std::io;
@@ -9,18 +9,18 @@ use thiserror::Error;
 /// byte.
 #[derive(Debug, Error)]
 pub enum ReadError {
-    /// The text is not what the format says it should be.
+    /// The text does not match the format.
     #[error("{file}:{line}:{column}: {found}, expected {expected}; {advice}")]
     Malformed {
         file: String,
         line: u64,
         column: u64,
-        /// What is there instead, shortened and escaped.
+        /// The offending text, shortened and escaped.
         found: String,
         expected: String,
         advice: String,
     },
-    /// The bytes could not be had: a disk error, a damaged or cut compressed stream.
+    /// A disk error, or a corrupted or truncated compressed stream.
     #[error("{file}:{line}:{column}: reading stopped here: {cause}; {advice}")]
     Io {
         file: String,
@@ -30,15 +30,15 @@ pub enum ReadError {
         cause: io::Error,
         advice: &'static str,
     },
-    /// The file is known, and no history.
+    /// The file is of a known type that is not a history.
     #[error("{file}:1:1: this is {what}, not a history; {advice}")]
     Stranger {
         file: String,
         what: &'static str,
         advice: &'static str,
     },
-    /// No row of [`FORMATS`](super::FORMATS) knows the first bytes.
-    #[error("{file}:1:1: {found} begins no known history, expected one of {known}; {advice}")]
+    /// No entry in [`FORMATS`](super::FORMATS) recognizes the first bytes.
+    #[error("{file}:1:1: {found} matches no known format, expected one of {known}; {advice}")]
     UnknownFormat {
         file: String,
         found: String,
@@ -60,20 +60,20 @@ impl ReadError {
     }
 }
 
-/// A complaint of a parser, before the reader gives it a file and a line.
+/// A parse error, before the reader adds the file name and line number.
 #[derive(Debug)]
 pub(super) struct Fault {
     /// Byte offset in the text the parser was given.
     pub at: usize,
-    /// What is there; `None` lets the reader quote the text at `at`.
+    /// Describes the offending input. If `None`, the reader quotes the text at `at`.
     pub found: Option<String>,
     pub expected: Cow<'static, str>,
     pub advice: Option<&'static str>,
-    /// The text ended before the operation did: more text may cure it.
+    /// The text ended in the middle of an operation, so parsing may succeed with more text.
     pub incomplete: bool,
 }
 
-/// Boxed, because the good path should not carry the weight of the bad one.
+/// The error is boxed to keep the result small on the success path.
 pub(super) type Parsed<T> = Result<T, Box<Fault>>;
 
 impl Fault {
@@ -97,20 +97,20 @@ impl Fault {
         fault
     }
 
-    /// The text ends at `at`, too early.
+    /// The text ends prematurely at `at`.
     pub fn cut(at: usize, expected: impl Into<Cow<'static, str>>) -> Box<Fault> {
         let mut fault = Fault::bad(at, expected);
         fault.incomplete = true;
         fault
     }
 
-    /// The same fault in a last line that has no end, and so may be cut.
+    /// Marks the fault as incomplete: the last line has no newline and may be truncated.
     pub fn cut_off(mut self: Box<Fault>) -> Box<Fault> {
         self.incomplete = true;
         self
     }
 
-    /// The same fault in a text that goes on: more text cannot cure it.
+    /// Marks the fault as final: the line has ended, so more text cannot help.
     pub fn ended_by_line(mut self: Box<Fault>) -> Box<Fault> {
         if self.incomplete {
             self.incomplete = false;

@@ -1,12 +1,12 @@
-//! What etcd's robustness tests leave of a run: a folder with one of each client, of its requests
-//! (`operations.json`) and of what it watched (`watch.json`), an object a line. Joined they are one
-//! history.
+//! Reports from etcd's robustness tests. A report has one directory per client, containing its
+//! requests (`operations.json`) and watches (`watch.json`), one object per line. These files are
+//! concatenated into one history.
 //!
-//! Requests are calls of functions such as `etcd/txn`, in short forms that [`value`] describes.
-//! What is watched is an event of the process `watch` each, `[[revision [:put key value]] …]`.
+//! Requests become operations such as `etcd/txn`, in the compact forms described in [`value`]. Each
+//! watch becomes an event of the process `watch`: `[[revision [:put key value]] …]`.
 //!
-//! Source: `tests/robustness` of etcd (github.com/etcd-io/etcd), whose names have changed over
-//! time: `range-operation` was `range`, with its arguments beside the type.
+//! Source: `tests/robustness` in etcd (github.com/etcd-io/etcd). Older versions write `range`
+//! instead of `range-operation` and put its arguments next to the type.
 
 mod value;
 
@@ -24,7 +24,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static ETCD_REPORT: Format = Format {
     name: "etcd-report",
-    about: "the report folder of etcd's robustness tests: `client-N/operations.json`, `watch.json`",
+    about: "an etcd robustness test report directory: `client-N/operations.json`, `watch.json`",
     sessions_only: false,
     promise: None,
     detect,
@@ -32,13 +32,12 @@ pub(super) static ETCD_REPORT: Format = Format {
     writer: None,
 };
 
-/// The process that watches.
 const WATCH: Process = Process::Named(Cow::Borrowed("watch"));
 
-const LINE: &str = "a request of etcd's robustness tests, or what one of their clients watched";
+const LINE: &str = "a request or a watch from etcd's robustness tests";
 
 fn detect(text: &str) -> bool {
-    /// Without blanks: later versions write every member on a line of its own.
+    /// Excludes whitespace, because newer versions pretty-print their JSON.
     const BEGINNING_CHARS: usize = 100;
     let inked = text.chars().filter(|c| !c.is_ascii_whitespace());
     let beginning: String = inked.take(BEGINNING_CHARS).collect();
@@ -51,7 +50,7 @@ fn detect(text: &str) -> bool {
 #[derive(Default)]
 struct Report {
     in_order: InOrder,
-    /// Hashes of the events that somebody watched.
+    /// Hashes of the watch events seen so far.
     watched: HashSet<u64>,
     scratch: Scratch,
 }
@@ -81,7 +80,7 @@ impl Grammar for Report {
         })?;
         let used = json.cursor.at;
         if let Some((seen, hashes)) = seen {
-            // Only now: the line may have been tried before it was read to its end.
+            // Record the hashes only after a full parse, since a partial line is parsed again.
             self.watched.extend(hashes);
             *op = Op {
                 index: context.position,

@@ -1,4 +1,4 @@
-//! The fields of an operation, gathered while its map is read and checked when it ends.
+//! Collects the fields of an operation while its map is parsed, then validates them.
 
 use std::borrow::Cow;
 use std::mem;
@@ -15,8 +15,7 @@ use super::error::{Fault, Parsed};
 use super::names::interned;
 use super::{other_names, times};
 
-/// The keys of an operation's map that mean something; all others are passed over, for Jepsen's
-/// operations carry many.
+/// The recognized keys of an operation map. Jepsen adds many others, which are ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Field {
     Index,
@@ -28,11 +27,11 @@ pub(super) enum Field {
     Value,
     Key,
     Error,
-    /// Jepsen's stack trace: stands for the error where there is none.
+    /// Jepsen's stack trace, used as the error if there is no `error` field.
     Exception,
     /// Written by our EDN writer: `value` is a pair of independent key and value.
     Keyed,
-    /// Jepsen's and Maelstrom's mark of what is done in the end.
+    /// Marks the final operations of a Jepsen or Maelstrom test.
     Final,
 }
 
@@ -56,8 +55,8 @@ impl Field {
         })
     }
 
-    /// The usual field whose name and then the byte `END` begin the text, and the bytes both take:
-    /// what [`Field::from_name`] answers, without looking for the name's end first.
+    /// A fast path for [`Field::from_name`] that does not scan for the end of the name. Matches a
+    /// common field name followed by the byte `END`, and returns the field and the length matched.
     #[inline]
     pub fn at_start<const END: u8>(text: &[u8]) -> Option<(Field, usize)> {
         let word = u64::from_le_bytes(*text.first_chunk()?);
@@ -81,7 +80,7 @@ impl Field {
 /// A set of fields.
 pub(super) type Seen = u16;
 
-/// A field's name and the byte after it, as the first bytes of a word.
+/// A field name and its terminator, packed into the low bytes of a word.
 #[derive(Clone, Copy)]
 struct Usual {
     field: Field,
@@ -92,7 +91,7 @@ struct Usual {
 
 const SLOTS: usize = 32;
 
-/// Where the usual name that begins a word would be: its first two bytes tell them all apart.
+/// A perfect hash of the common field names, computed from their first two bytes.
 #[inline]
 const fn slot_of(word: u64) -> usize {
     (word ^ (word >> 8)) as usize % SLOTS
@@ -108,7 +107,7 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
         (Field::Value, b"value"),
         (Field::Key, b"key"),
     ];
-    // No word has a byte outside the mask.
+    // Empty slots never match, because `word` has a bit outside `mask`.
     let mut slots = [Usual {
         field: Field::Index,
         length: 0,
@@ -140,39 +139,39 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
 /// The tag Jepsen prints independent tuples with.
 const TUPLE_TAG: &str = "jepsen.independent.Tuple";
 
-/// The process of operations that have none, where that is allowed.
+/// The process assigned in lenient mode to operations that have none.
 pub const MISSING_PROCESS: Process = Process::Client(-1);
 
-/// The function of an answer that names none: no history can have this one.
+/// A placeholder for a completion's missing function. No real function has this name.
 pub(super) const UNNAMED: &str = "\0unnamed";
 
 /// The context in which a format reads its next operation.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
-    /// Operations before this one in the file.
+    /// The number of earlier operations in the file.
     pub position: u64,
     /// No more text follows.
     pub at_end: bool,
-    /// Operations without a process are taken.
+    /// Accept operations without a process.
     pub lenient: bool,
-    /// Transactions are packed where they can be.
+    /// Pack transactions when possible.
     pub packs: bool,
 }
 
-/// The operation being read. Whatever the last one left in it is overwritten or taken away.
+/// The operation being parsed. Data left by the previous operation is overwritten or cleared.
 pub(super) struct Fields<'o> {
     op: &'o mut Op,
     seen: Seen,
-    /// Fields that were told by another name than their own.
+    /// Fields that were set through an alias.
     guessed: Seen,
-    /// Where it is said that `value` is a pair of independent key and value.
+    /// The offset of the marker that declares `value` to be a key-value tuple.
     tuple: Option<usize>,
     packs: bool,
     others: Option<Box<Guessed>>,
 }
 
 impl<'o> Fields<'o> {
-    /// An operation without fields. Its value should have been taken for its room before.
+    /// Clears `op`. Callers should recycle its value first to reuse the allocation.
     #[inline]
     pub fn of(op: &'o mut Op, context: Context) -> Fields<'o> {
         op.index = context.position;
@@ -181,7 +180,7 @@ impl<'o> Fields<'o> {
         if let Some(key) = op.key.take() {
             key.discard();
         }
-        // Assigned only where something is to be dropped, which is rare.
+        // These fields are rarely set, and testing is cheaper than assigning.
         if op.node.is_some() {
             op.node = None;
         }
@@ -210,27 +209,23 @@ impl<'o> Fields<'o> {
         (self.seen | self.guessed) & field.bit() != 0
     }
 
-    /// Notes that a field's key stands at `at`; a second one is a fault.
+    /// Records the field's key at offset `at`. Fails on a duplicate.
     #[inline]
     pub fn claim(&mut self, field: Field, at: usize) -> Parsed<()> {
         if self.seen & field.bit() != 0 {
-            return Err(Fault::found(
-                at,
-                "a second key of the same name",
-                "each key once",
-            ));
+            return Err(Fault::found(at, "a duplicate key", "each key once"));
         }
         self.seen |= field.bit();
         Ok(())
     }
 
-    /// Notes the keys of an operation that was read before.
+    /// Reuses the set of keys from an earlier operation.
     #[inline]
     pub fn claim_again(&mut self, seen: Seen) {
         self.seen = seen;
     }
 
-    /// What is at `at` is no value for the field.
+    /// The error for an invalid value of `field` at offset `at`.
     #[cold]
     pub fn wrong(&self, field: Field, at: usize) -> Box<Fault> {
         Fault::bad(at, expectation(field))
@@ -246,7 +241,7 @@ impl<'o> Fields<'o> {
         self.op.f = Cow::Borrowed(name);
     }
 
-    /// The function, if it is one of the usual.
+    /// The function, if it is one of the built-in names.
     pub fn usual_function(&self) -> Option<&'static str> {
         match self.op.f {
             Cow::Borrowed(name) => Some(name),
@@ -254,7 +249,6 @@ impl<'o> Fields<'o> {
         }
     }
 
-    /// Sets a field to a number.
     #[inline(always)]
     pub fn set_int(&mut self, field: Field, int: i64, at: usize) -> Parsed<()> {
         match field {
@@ -280,7 +274,7 @@ impl<'o> Fields<'o> {
                 Some(kind) => self.op.kind = kind,
                 None => return self.set_other_kind(name, at),
             },
-            // Most operations call what the one before them called.
+            // Most operations have the same function as the previous one.
             Field::F if self.op.f == name => {}
             Field::F => self.op.f = interned(name),
             Field::Process => {
@@ -306,7 +300,7 @@ impl<'o> Fields<'o> {
         Ok(())
     }
 
-    /// Sets a number that is written as text, or a time that is a date.
+    /// Sets a field from a quoted number or a date.
     #[cold]
     fn set_text(&mut self, field: Field, text: &str, at: usize) -> Parsed<()> {
         let number = match field {
@@ -326,7 +320,7 @@ impl<'o> Fields<'o> {
                 Some(time) => self.set_int(field, time, at),
                 None => Err(self.wrong(field, at)),
             },
-            // Programs that know numbers with fractions alone write 0.0.
+            // Languages that have only floats write integers as `0.0`.
             (_, Value::Float(number)) if number.fract() == 0.0 => {
                 self.set_int(field, *number as i64, at)
             }
@@ -337,7 +331,7 @@ impl<'o> Fields<'o> {
         }
     }
 
-    /// Sets any other field, whose value stands at `at`.
+    /// Sets a non-scalar field, whose value is at offset `at`.
     #[inline]
     pub fn set_value(&mut self, field: Field, value: Value, at: usize) {
         match field {
@@ -359,13 +353,13 @@ impl<'o> Fields<'o> {
         }
     }
 
-    /// Separates the independent key from the value it was written with, at `at`.
+    /// Splits the tuple at offset `at` into key and value.
     fn split_tuple(&mut self, at: usize) -> Parsed<()> {
         if self.op.key.is_some() {
             return Err(Fault::found(
                 at,
-                "an independent tuple beside a `key`",
-                "the key in one of the two places",
+                "both an independent tuple and a `key`",
+                "only one of them",
             ));
         }
         let pair = match std::mem::take(&mut self.op.value).unpacked() {
@@ -378,7 +372,7 @@ impl<'o> Fields<'o> {
         Ok(())
     }
 
-    /// Checks that nothing the operation needs is missing. Its map began at `at`.
+    /// Checks that all required fields are present. `at` is the offset of the operation's map.
     #[inline]
     pub fn finish(mut self, at: usize, context: Context) -> Parsed<()> {
         if let Some(tuple_at) = self.tuple {
@@ -397,7 +391,7 @@ impl<'o> Fields<'o> {
             self.op.process = MISSING_PROCESS;
         }
         if !self.has(Field::F) {
-            // Elle's histories may leave `:f` out; micro-operations can be nothing else.
+            // Elle's histories may omit `:f`. A list of micro-operations implies `txn`.
             self.op.f = match is_transaction(&self.op.value) {
                 true => Cow::Borrowed("txn"),
                 false if self.op.kind.is_completion() => Cow::Borrowed(UNNAMED),
@@ -408,7 +402,6 @@ impl<'o> Fields<'o> {
     }
 }
 
-/// The fault of an operation that names no function.
 pub(super) fn missing_function(at: usize) -> Box<Fault> {
     missing(at, "f", Field::F)
 }
@@ -420,16 +413,16 @@ fn missing(at: usize, name: &str, field: Field) -> Box<Fault> {
         expectation(field),
     );
     if field == Field::Process {
-        fault.advice = Some("add it, or pass --lenient to take the operations as one process's");
+        fault.advice = Some("add it, or pass --lenient to assign such operations to one process");
     }
     fault
 }
 
 fn expectation(field: Field) -> &'static str {
     match field {
-        Field::Index => "`index` to be an integer from 0",
+        Field::Index => "`index` to be a non-negative integer",
         Field::Time => {
-            "`time` to be an integer of nanoseconds, or a date such as 2024-05-01T10:00:00.5Z"
+            "`time` to be a whole number of nanoseconds, or a date such as 2024-05-01T10:00:00.5Z"
         }
         Field::Type => "`type` to be invoke, ok, fail or info",
         Field::Process => "`process` to be an integer or a name such as nemesis",

@@ -1,9 +1,9 @@
-//! Calls that are written with both their times: they are held until the file ends, then handed out
-//! as the invocations and completions they were, in order of time.
+//! Sorts operations that are recorded with a start and an end time. They are buffered until the end
+//! of the file, then yielded as invocations and completions in time order.
 //!
-//! Of events at the same time invocations come first: the calls are then concurrent, which accuses
-//! nobody of anything. A client that begins a call before its last one ended goes on as another
-//! process, as Jepsen's clients do after an operation whose outcome nobody knows.
+//! On a tie, invocations come first. This makes the operations concurrent, so a tie cannot cause a
+//! false violation. A client that starts an operation before its previous one ends gets a new
+//! process ID, as Jepsen's clients do after an unknown outcome.
 
 use std::borrow::Cow;
 
@@ -14,22 +14,22 @@ use crate::history::{Op, OpType, Process, Value};
 use super::error::{Fault, Parsed};
 use super::fields::Context;
 
-/// Calls of one file, all of which are held in memory.
+/// The maximum number of calls per file. All of them are held in memory.
 pub(super) const CALLS_MAX: usize = 1 << 24;
 
-/// The fault of a call after as many as are held.
+/// The error for exceeding [`CALLS_MAX`].
 pub(super) fn too_many() -> Box<Fault> {
-    let found = format!("a call after {CALLS_MAX} others");
-    const EXPECTED: &str = "fewer, as all are held in memory to be put in order";
+    let found = format!("more than {CALLS_MAX} calls");
+    const EXPECTED: &str = "fewer, because this format is sorted in memory";
     let mut fault = Fault::found(0, found, EXPECTED);
-    fault.advice = Some("check a part of the file");
+    fault.advice = Some("check only part of the file");
     fault
 }
 
-/// A time: what counts first, and what tells apart what that leaves equal.
+/// A timestamp and a tie-breaker.
 pub(super) type Stamp = (i64, i64);
 
-/// A call as it was written.
+/// A call as recorded in the file.
 #[derive(Debug, Default)]
 pub(super) struct Call {
     pub client: i64,
@@ -37,7 +37,7 @@ pub(super) struct Call {
     pub key: Option<Value>,
     pub argument: Value,
     pub begin: Stamp,
-    /// `None` where it never returned.
+    /// `None` if the call never returned.
     pub end: Option<End>,
 }
 
@@ -56,9 +56,9 @@ struct Event {
     call: u32,
 }
 
-/// What a client goes by now.
+/// A client's current process ID.
 #[derive(Debug, Clone, Copy)]
-struct Name {
+struct ClientState {
     process: i64,
     is_busy: bool,
 }
@@ -66,18 +66,18 @@ struct Name {
 #[derive(Debug, Default)]
 pub(super) struct InOrder {
     calls: Vec<Call>,
-    /// In the order of the file, until the first is handed out; from then on the last comes next.
+    /// In file order until sorted. Then in reverse time order, so that `pop` yields the next event.
     events: Vec<Event>,
     is_sorted: bool,
-    names: FxHashMap<i64, Name>,
-    /// By call, the process that made it.
+    names: FxHashMap<i64, ClientState>,
+    /// The process of each call.
     processes: Vec<i64>,
-    /// No client has this number or a larger one.
+    /// A process ID above all IDs in use.
     free: i64,
 }
 
 impl InOrder {
-    /// Takes a call that stands at the start of the text.
+    /// Buffers a call. An error points to the start of the current text.
     pub fn push(&mut self, call: Call) -> Parsed<()> {
         if self.calls.len() >= CALLS_MAX {
             return Err(too_many());
@@ -90,7 +90,7 @@ impl InOrder {
         };
         self.events.push(event(call.begin, false));
         let end = call.end.as_ref();
-        // Whoever returns before it began has clocks that do not agree: it may have been any time.
+        // A return before the start means that clocks disagree. Clamp it to the start.
         self.events
             .extend(end.map(|end| event(end.at.max(call.begin), true)));
         self.free = self.free.max(call.client.saturating_add(1));
@@ -98,7 +98,7 @@ impl InOrder {
         Ok(())
     }
 
-    /// Hands out the next event; false where there are no more.
+    /// Stores the next event in `op`. Returns false at the end.
     pub fn next(&mut self, op: &mut Op, context: Context) -> bool {
         if !self.is_sorted {
             self.is_sorted = true;
@@ -128,7 +128,7 @@ impl InOrder {
             op.value = std::mem::take(&mut call.argument);
         } else if let Some(end) = call.end.take() {
             (op.kind, op.value, op.error) = (end.kind, end.value, end.error);
-            // After an unknown outcome nobody goes on by the same name.
+            // A process ID is never reused after an unknown outcome.
             let name = self.names.get_mut(&call.client);
             if let Some(name) = name.filter(|name| name.process == process) {
                 name.is_busy = op.kind == OpType::Info;
@@ -137,9 +137,9 @@ impl InOrder {
         true
     }
 
-    /// The process that a client is for its next call.
+    /// Returns the process ID for the client's next call.
     fn begin(&mut self, client: i64) -> i64 {
-        let name = self.names.entry(client).or_insert(Name {
+        let name = self.names.entry(client).or_insert(ClientState {
             process: client,
             is_busy: false,
         });

@@ -1,13 +1,13 @@
-//! Jepsen's console log, whose operations are lines of the logger `jepsen.util`, since 0.3.12 of
-//! `jepsen.print`: `INFO  jepsen.util - 0 :invoke :read nil`; and `history.txt`, which has the same
-//! fields between tabs.
+//! Jepsen's console log and `history.txt`.
 //!
-//! The four fields are process, type, function and value; newer logs add an error, which may be
-//! text without quotes. Where a completion that is not `ok` has a keyword for its value, that is
-//! the error (`:timed-out`): the value is the invocation's. Entries of other loggers carry no
-//! operations and are passed over, and so are the further lines of an entry that has several.
+//! Operations are logged by `jepsen.util`, or by `jepsen.print` since 0.3.12:
+//! `INFO  jepsen.util - 0 :invoke :read nil`. `history.txt` has the same fields, tab-separated.
 //!
-//! Sources: the etcd logs Porcupine tests itself with, and what Jepsen's users published.
+//! The fields are process, type, function and value. Newer logs add an error, possibly unquoted. If
+//! a `fail` or `info` has a keyword as its value (`:timed-out`), that keyword is the error. Entries
+//! from other loggers and continuation lines are skipped.
+//!
+//! Sources: the etcd logs in Porcupine's tests, and logs published by Jepsen users.
 
 use crate::history::Value;
 use crate::history::{Op, OpType, Process};
@@ -24,7 +24,7 @@ pub(super) static JEPSEN_LOG: Format = Format {
     sessions_only: false,
     promise: None,
     detect: |text| {
-        // Before the first entry there may be the end of one, or what other programs say.
+        // The log may start with a partial entry or with output from other programs.
         const LINES_BEFORE_MAX: usize = 20;
         let mut lines = text.lines().take(LINES_BEFORE_MAX);
         let is_jepsens = |line: &str| is_log_line(line) && line.contains("jepsen");
@@ -40,7 +40,7 @@ pub(super) static HISTORY_TXT: Format = Format {
     sessions_only: false,
     promise: None,
     detect: |text| is_operation(text.lines().next().unwrap_or_default()),
-    // An error may go on for several lines, which begin like no operation.
+    // Skip the continuation lines of multi-line errors.
     grammar: || {
         Box::new(Lines::new(|line| {
             line.starts_with(begins_process).then_some(0)
@@ -83,7 +83,7 @@ fn logged(line: &str) -> Option<usize> {
         .iter()
         .find_map(|mark| said.strip_prefix(mark));
     let said = marked.unwrap_or(said);
-    // Some put a time in brackets before it.
+    // Some logs put a bracketed time before the fields.
     let said = match said.trim_start().strip_prefix('[') {
         Some(time) => time.split_once(']')?.1,
         None => said,
@@ -91,9 +91,9 @@ fn logged(line: &str) -> Option<usize> {
     is_operation(said).then(|| line.len() - said.len())
 }
 
-/// Operations a line each.
+/// A grammar with one operation per line.
 struct Lines {
-    /// Where the fields of a line begin.
+    /// Finds the offset of the fields in a line.
     fields_at: fn(&str) -> Option<usize>,
     scratch: Scratch,
 }
@@ -127,12 +127,12 @@ impl Grammar for Lines {
     }
 
     fn may_go_on(&self, text: &str) -> bool {
-        // Lists, maps and strings show their end, and so does nil.
+        // Only a number or a name other than nil can be truncated without a syntax error.
         text.ends_with(|c: char| c.is_alphanumeric()) && !text.ends_with("nil")
     }
 }
 
-/// Reads the fields, at whose start the cursor is.
+/// Parses the fields at the cursor.
 fn read(edn: &mut Edn<'_>, context: Context, op: &mut Op) -> Parsed<()> {
     edn.cursor.recycle(std::mem::take(&mut op.value));
     let mut fields = Fields::of(op, context);
@@ -163,7 +163,7 @@ fn read(edn: &mut Edn<'_>, context: Context, op: &mut Op) -> Parsed<()> {
     Ok(())
 }
 
-/// The rest of the line: a value if it is one, else text.
+/// Parses the rest of the line as EDN, falling back to plain text.
 fn error(edn: &mut Edn<'_>) -> Value {
     let text = edn.cursor.text[edn.cursor.at..].trim();
     match edn.value() {

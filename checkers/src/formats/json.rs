@@ -1,9 +1,8 @@
 //! A pull parser for JSON (RFC 8259): from text straight to values and operations.
 //!
-//! An integer that fits 64 bits is an [`Int`](Value::Int), a longer one a
-//! [`BigNumber`](Value::BigNumber), any other number a [`Float`](Value::Float) unless
-//! it is whole, as 1.0 is. Object keys are
-//! strings.
+//! An integer is an [`Int`](Value::Int) if it fits 64 bits and a [`BigNumber`](Value::BigNumber)
+//! otherwise. Whole numbers such as 1.0 count as integers. Other numbers are
+//! [`Float`](Value::Float)s.
 
 use std::borrow::Cow;
 
@@ -55,7 +54,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// A key of an operation with its value.
+    /// Parses one key and value of an operation.
     fn entry(&mut self, fields: &mut Fields<'_>) -> Parsed<()> {
         let key_at = self.cursor.at;
         let field = match Field::at_start::<b'"'>(self.rest_after_quote()) {
@@ -76,7 +75,7 @@ impl<'t> Json<'t> {
         self.member(field, fields)
     }
 
-    /// The value of a key that is no field's own name.
+    /// Parses the value of a non-standard key.
     #[cold]
     fn other_entry(&mut self, key: &str, fields: &mut Fields<'_>) -> Parsed<()> {
         let at = self.cursor.at;
@@ -85,7 +84,7 @@ impl<'t> Json<'t> {
         Ok(())
     }
 
-    /// The text after the quote at the cursor, nothing if there is none.
+    /// The text after the quote at the cursor. Empty if there is no quote.
     #[inline]
     fn rest_after_quote(&self) -> &'t [u8] {
         let rest = &self.cursor.text.as_bytes()[self.cursor.at..];
@@ -113,7 +112,7 @@ impl<'t> Json<'t> {
         Ok(())
     }
 
-    /// Steps over a comma, or over the closing byte, for which the answer is true.
+    /// Skips a comma or the closing bracket. Returns true for the bracket.
     #[inline]
     fn next_member(&mut self, close: u8, expected: &'static str) -> Parsed<bool> {
         self.space();
@@ -131,8 +130,8 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Hands out the members of the object at the cursor: `take` reads the value of a key, or says
-    /// that it has not. What is null has no members.
+    /// Calls `take` for each key of the object at the cursor. `take` either parses the value or
+    /// returns false to have it skipped. Null is treated as an empty object.
     pub fn members(&mut self, mut take: impl FnMut(&str, &mut Self) -> Parsed<bool>) -> Parsed<()> {
         if self.is_null()? {
             return Ok(());
@@ -160,7 +159,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Has `take` read each item of the array at the cursor. What is null has no items.
+    /// Calls `take` to parse each item of the array at the cursor. Null is an empty array.
     pub fn items(&mut self, mut take: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
         if self.is_null()? {
             return Ok(());
@@ -186,7 +185,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Steps over a null, if one is at the cursor.
+    /// Consumes a null at the cursor, and returns whether there was one.
     fn is_null(&mut self) -> Parsed<bool> {
         let is_null = self.cursor.peek() == Some(b'n');
         if is_null {
@@ -195,7 +194,6 @@ impl<'t> Json<'t> {
         Ok(is_null)
     }
 
-    /// Steps over a value.
     pub fn skip(&mut self) -> Parsed<()> {
         match self.cursor.peek() {
             Some(b'{') => self.members(|_, _| Ok(false)),
@@ -233,7 +231,7 @@ impl<'t> Json<'t> {
 
     #[inline]
     pub fn space(&mut self) {
-        // Writers of lines put none between tokens.
+        // Fast path: JSON lines usually have no whitespace between tokens.
         if self.cursor.peek().is_some_and(|byte| byte > b' ') {
             return;
         }
@@ -289,7 +287,7 @@ impl<'t> Json<'t> {
         Ok(Value::Map(entries))
     }
 
-    /// A number; a whole one is an integer, however it is written.
+    /// Parses a number. Whole numbers become integers, regardless of notation.
     fn number(&mut self) -> Parsed<Value> {
         let at = self.cursor.at;
         let number = self.number_as_written()?;
@@ -336,7 +334,7 @@ impl<'t> Maps<'t> for Json<'t> {
         }
         match self.cursor.short_int(ends_number) {
             Some(int) => fields.set_int(field, int, at),
-            // Times in seconds have a fraction, even if that is nothing.
+            // Keep `1.0` a float, because the fraction marks a time in seconds.
             None if field == Field::Time && self.cursor.peek().is_some_and(begins_number) => {
                 fields.set_scalar(field, self.number_as_written()?, at)
             }
@@ -349,7 +347,7 @@ impl<'t> Maps<'t> for Json<'t> {
     }
 
     fn next_value(&mut self, field: &mut Option<Field>) -> Parsed<bool> {
-        // Over the bracket, or the comma.
+        // Skip the bracket or comma.
         self.cursor.at += 1;
         self.space();
         if self.cursor.peek() != Some(b'"') {
@@ -383,9 +381,9 @@ fn begins_number(byte: u8) -> bool {
     matches!(byte, b'0'..=b'9' | b'-')
 }
 
-/// The number of a token that has a fraction or an exponent.
+/// Converts a token with a fraction or exponent to an integer if its value is whole.
 fn whole(token: &str, float: f64) -> Value {
-    /// From here on floats are too far apart to tell which integer was meant.
+    /// Above this, a float does not identify a unique integer.
     const EXACT_MAX: f64 = (1u64 << 53) as f64;
     let fraction = token
         .split_once('.')
@@ -406,7 +404,7 @@ pub(super) fn is_number(text: &str) -> bool {
     number(text).is_ok()
 }
 
-/// Reads a whole number token; otherwise says what would have been right.
+/// Parses a numeric token. The error describes the expected syntax.
 fn number(token: &str) -> Result<Value, &'static str> {
     const EXPECTED: &str = "a JSON number such as 3, -1.5 or 2e10";
     let magnitude = token.strip_prefix('-').unwrap_or(token);

@@ -31,7 +31,7 @@ struct Array {
     scratch: Scratch,
 }
 
-/// What comes next.
+/// The token expected next.
 #[derive(Default, Clone, Copy, PartialEq)]
 enum Place {
     #[default]
@@ -39,7 +39,7 @@ enum Place {
     FirstOrClosing,
     Op,
     CommaOrClosing,
-    /// After a line that could not be read, with whatever it held.
+    /// After a skipped line, which may have contained any token.
     Anything,
     End,
 }
@@ -85,7 +85,7 @@ impl Array {
         if self.place == Place::End {
             return Ok(Step::End);
         }
-        // Said once: a reader that skips errors comes back here.
+        // Report this only once, because a reader that skips errors calls again.
         self.place = Place::End;
         Err(Fault::cut(0, "`]`, the end of the array"))
     }

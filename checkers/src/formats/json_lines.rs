@@ -1,9 +1,8 @@
-//! The native format: a JSON object a line, appended as the run goes.
+//! The native format: one JSON object per line, appended during the run.
 //!
 //! `{"index":0,"time":12,"type":"invoke","process":0,"f":"read","value":null,"key":…,"node":…,
-//! "error":…}`; absent fields are left out. A line is complete when its line end is, so a run that
-//! is killed leaves at most one torn line, the last. Operations may also take several lines each,
-//! as `jq` prints them.
+//! "error":…}`; absent fields are omitted. A killed run can truncate only the last line. The reader
+//! also accepts operations that span several lines, as `jq` prints them.
 
 mod write;
 
@@ -20,7 +19,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static JSON_LINES: Format = Format {
     name: "json-lines",
-    about: "faultbench's own history.jsonl: a JSON object a line",
+    about: "faultbench's own history.jsonl: one JSON object per line",
     sessions_only: false,
     promise: None,
     detect,
@@ -37,9 +36,9 @@ fn detect(text: &str) -> bool {
 struct Lines {
     scratch: Scratch,
     outline: Outline,
-    /// There are operations of several lines.
+    /// Whether the file has multi-line operations.
     has_long: bool,
-    /// A line of one was passed over, and so are the others.
+    /// Whether the rest of a bad multi-line operation is being skipped.
     is_skipping: bool,
 }
 
@@ -67,7 +66,7 @@ impl Grammar for Lines {
         match json.op(context, op) {
             Ok(()) => {
                 json.space();
-                // Some put all on one line, or a comma after each.
+                // Some tools put several operations on one line, or a comma after each.
                 if !matches!(json.cursor.peek(), None | Some(b'{' | b',')) {
                     return Err(Fault::bad(json.cursor.at, "the end of the line"));
                 }
@@ -86,7 +85,7 @@ impl Grammar for Lines {
 }
 
 impl Lines {
-    /// Reads an operation that goes on behind the end of its line, unless it was cut there.
+    /// Retries the operation as a multi-line one. `cut` is the error from parsing its first line.
     fn long(&mut self, text: &str, context: Context, op: &mut Op, cut: Box<Fault>) -> Parsed<Step> {
         let mut json = Json::new(text, &mut self.scratch);
         match json.op(context, op) {
@@ -101,7 +100,7 @@ impl Lines {
         }
     }
 
-    /// Whether the text is still in an operation of several lines, one of which was passed over.
+    /// Whether `text` is still inside a multi-line operation that is being skipped.
     fn is_inside(&mut self, text: &str) -> bool {
         self.is_skipping &= !text.starts_with('{');
         self.is_skipping

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-/// The name, borrowed where it is one of the field's usual functions, processes or nodes.
+/// Returns a static string for common function, process and node names, and a copy otherwise.
 pub(super) fn interned(name: &str) -> Cow<'static, str> {
     macro_rules! usual {
         ($($usual:literal)*) => {

@@ -1,4 +1,4 @@
-//! JSON objects one after another, bare or in one array, for formats that write more than events.
+//! Parses a sequence of arbitrary JSON objects, optionally enclosed in an array.
 
 use crate::history::Value;
 
@@ -7,13 +7,12 @@ use super::fields::Context;
 use super::json::Json;
 use super::scratch::Scratch;
 
-/// What stands at the start of a text.
 pub(super) enum Found {
     Object {
         value: Value,
         used: usize,
     },
-    /// What stands between objects.
+    /// A comma or bracket.
     Nothing {
         used: usize,
     },
@@ -22,7 +21,7 @@ pub(super) enum Found {
 
 #[derive(Default)]
 pub(super) struct Objects {
-    /// Brackets that are open.
+    /// The number of open brackets.
     open: u32,
     scratch: Scratch,
 }
@@ -31,7 +30,7 @@ impl Objects {
     pub fn next(&mut self, text: &str, context: Context) -> Parsed<Found> {
         match text.bytes().next() {
             None if self.open > 0 && context.at_end => {
-                // Said once: a reader that skips errors comes back here.
+                // Report this only once, because a reader that skips errors calls again.
                 self.open = 0;
                 Err(Fault::cut(0, "`]`, the end of the array"))
             }
@@ -56,7 +55,7 @@ impl Objects {
     }
 }
 
-/// The first object of a text, bare or in an array, if the text holds all of it.
+/// The first object of the sequence, if the text contains all of it.
 pub(super) fn first(text: &str) -> Option<Value> {
     let inside = text.strip_prefix('[').unwrap_or(text).trim_start();
     let is_object = inside.starts_with('{');

@@ -1,7 +1,7 @@
-//! What those who write JSON histories of their own call the fields of an operation.
+//! Names that other tools use in their JSON histories.
 //!
-//! Names are compared without case and without `_`, `-` and `:`: `ClientId`, `client_id` and
-//! `clientId` are one. A field's own name always comes first, whatever else an operation holds.
+//! Comparison ignores case, `_`, `-` and `:`, so `ClientId`, `client_id` and `clientId` are equal.
+//! A field's standard name always takes precedence over an alias.
 
 use std::borrow::Cow;
 
@@ -10,13 +10,13 @@ use smol_str::SmolStr;
 use super::names::interned;
 use crate::history::{OpType, Value};
 
-/// The name in lower case, without what stands between its words.
+/// Normalizes a name by lowercasing it and removing word separators.
 pub(crate) fn plain(name: &str) -> SmolStr {
     let letters = name.chars().filter(|c| !matches!(c, '_' | '-' | ' ' | ':'));
     letters.flat_map(char::to_lowercase).collect()
 }
 
-/// The type of an event in other words: `INVOKE`, `call`, `return`.
+/// Parses an alias of an event type, such as `INVOKE`, `call` or `return`.
 #[cold]
 pub(super) fn kind(name: &str) -> Option<OpType> {
     Some(match &*plain(name) {
@@ -32,7 +32,7 @@ pub(super) fn kind(name: &str) -> Option<OpType> {
     })
 }
 
-/// Whether a word says that a call began or ended, and nothing of its outcome.
+/// Whether the word marks an invocation or completion without giving an outcome.
 pub(super) fn is_event(word: &str) -> bool {
     const EVENTS: [&str; 7] = [
         "invoke",
@@ -46,7 +46,7 @@ pub(super) fn is_event(word: &str) -> bool {
     EVENTS.contains(&&*plain(word))
 }
 
-/// The value of the first member that goes by one of these plain names.
+/// The value of the first member whose normalized name is in `names`.
 pub(super) fn named<'v>(object: &'v Value, names: &[&str]) -> Option<&'v Value> {
     let Value::Map(entries) = object else {
         return None;
@@ -59,8 +59,7 @@ pub(super) fn named<'v>(object: &'v Value, names: &[&str]) -> Option<&'v Value> 
     named.map(|(_, value)| value)
 }
 
-/// The function that a value stands for: its name, its number in Porcupine's key-value model, or
-/// whether it writes.
+/// Parses a function given as a name, a Porcupine key-value opcode, or an "is write" flag.
 pub(super) fn function(f: &Value) -> Option<Cow<'static, str>> {
     const BY_NUMBER: [&str; 3] = ["get", "put", "append"];
     match f {
@@ -73,7 +72,7 @@ pub(super) fn function(f: &Value) -> Option<Cow<'static, str>> {
     }
 }
 
-/// The number of a client that is named after one: `client-3`, `worker 3`.
+/// Extracts the number from a client name such as `client-3` or `worker 3`.
 pub(super) fn numbered(name: &str) -> Option<i64> {
     const CLIENTS: [&str; 7] = [
         "client",
@@ -84,7 +83,7 @@ pub(super) fn numbered(name: &str) -> Option<i64> {
         "goroutine",
         "actor",
     ];
-    // Programs that know numbers with fractions alone write 3.0.
+    // Languages that have only floats write `3.0`.
     let name = name.strip_suffix(".0").unwrap_or(name);
     let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
     let word = &name[..name.len() - digits.len()];
@@ -92,13 +91,13 @@ pub(super) fn numbered(name: &str) -> Option<i64> {
     digits.parse().ok().filter(|_| is_client)
 }
 
-/// The number of the client that a value names in any way.
+/// Maps a client's name or number to a process ID.
 pub(crate) fn process(value: &Value) -> Option<i64> {
     let name = match value {
         Value::Int(id) => return Some(*id),
         value => value.as_name().filter(|name| !name.is_empty())?,
     };
-    // Any number will do that other names do not have: FNV-1a, kept short.
+    // IDs only need to be distinct. 32-bit FNV-1a keeps them short.
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
         (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
     });
@@ -110,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_known_however_they_are_written() {
+    fn names_ignore_case_and_separators() {
         for name in ["ClientId", "client_id", "clientId", "CLIENT-ID"] {
             assert_eq!(plain(name), "clientid");
         }

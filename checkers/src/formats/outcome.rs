@@ -1,27 +1,27 @@
-//! How a call ended, in the words of those who write histories of their own: a type, a status, or
-//! flags such as `Unknown: true` and `ok: false`.
+//! Derives an operation's outcome from other tools' conventions: a type, a status, or flags such as
+//! `Unknown: true` and `ok: false`.
 //!
-//! Only a word that says so makes a call one that certainly did nothing. Whatever else speaks
-//! against success leaves unknown whether the call took effect: that accuses no store wrongly.
+//! Only an explicit failure becomes `fail`. Any other sign of trouble becomes `info` (unknown
+//! outcome), which cannot cause a false violation.
 
 use crate::history::{OpType, Value};
 
 use super::other_names::{self, plain};
 
-/// What the members of an operation say of its outcome.
+/// Evidence about the outcome, collected from an operation's members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Outcome {
     is_unknown: bool,
-    /// It says that it would say so, were the outcome unknown.
+    /// An "unknown" flag is present and false.
     is_known: bool,
     has_failed: bool,
-    /// The answer was no, for whatever reason.
+    /// A success flag is false.
     is_refused: bool,
-    /// There was an error, after which a call may have taken effect.
+    /// There was an error, so the operation may or may not have taken effect.
     has_error: bool,
 }
 
-/// Names of members that say with true that nobody knows the outcome.
+/// Flags that are true if the outcome is unknown.
 const UNKNOWN: [&str; 13] = [
     "unknown",
     "maybe",
@@ -37,7 +37,7 @@ const UNKNOWN: [&str; 13] = [
     "cancelled",
     "canceled",
 ];
-/// Names of members that say with true that the call did nothing.
+/// Flags that are true if the operation had no effect.
 const FAILED: [&str; 6] = [
     "fail",
     "failed",
@@ -46,7 +46,7 @@ const FAILED: [&str; 6] = [
     "rejected",
     "rolledback",
 ];
-/// Names of members that say with false that the call did not succeed.
+/// Flags that are false if the operation did not succeed.
 const SUCCEEDED: [&str; 8] = [
     "ok",
     "isok",
@@ -58,7 +58,7 @@ const SUCCEEDED: [&str; 8] = [
     "acknowledged",
 ];
 const COMMITTED: &str = "committed";
-/// How the names of members end whose value is a word or a code for the outcome.
+/// Suffixes of members that hold a status word or code.
 const STATUS: [&str; 5] = ["status", "outcome", "statuscode", "state", "resulttype"];
 /// Names of members that hold an error, if there was one.
 const ERRORS: [&str; 8] = [
@@ -72,7 +72,7 @@ const ERRORS: [&str; 8] = [
     "errcode",
 ];
 
-/// Functions that answer no in the ordinary course: what was expected was not there.
+/// Functions that routinely report failure because a precondition does not hold.
 const CONDITIONAL: [&str; 14] = [
     "cas",
     "compareandset",
@@ -90,13 +90,13 @@ const CONDITIONAL: [&str; 14] = [
     "txn",
 ];
 
-/// Functions that return nothing of their own.
+/// Functions with no return value.
 const SILENT: [&str; 9] = [
     "write", "put", "set", "append", "add", "insert", "enqueue", "push", "delete",
 ];
 
 impl Outcome {
-    /// What all members of an object say.
+    /// Collects evidence from all members of an object.
     pub fn of(object: &Value) -> Outcome {
         let mut outcome = Outcome::default();
         if let Value::Map(entries) = object {
@@ -109,7 +109,7 @@ impl Outcome {
         outcome
     }
 
-    /// Notes what a member says, whose name is in [plain] words.
+    /// Records one member. `name` must be [normalized](plain).
     pub fn note(&mut self, name: &str, value: &Value) {
         if STATUS.iter().any(|end| name.ends_with(end)) || name == "code" {
             return self.note_status(value);
@@ -117,7 +117,7 @@ impl Outcome {
         if ERRORS.contains(&name) {
             self.has_error |= !is_no_error(value);
         }
-        // How long the caller would have waited, or how many tries failed.
+        // An integer here is a timeout duration or a failure count, not a flag.
         let is_amount = value.as_int().is_some() && (name == "timeout" || FAILED.contains(&name));
         let Some(is_so) = truth(value).filter(|_| !is_amount) else {
             return;
@@ -134,7 +134,7 @@ impl Outcome {
 
     fn note_status(&mut self, value: &Value) {
         match value {
-            // The codes of HTTP by which a server says that it did nothing.
+            // HTTP statuses that mean the request was not applied.
             Value::Int(400..=407 | 409..=428) => self.has_failed = true,
             Value::Int(408 | 429..=599) => self.is_unknown = true,
             value => match value.as_name().and_then(other_names::kind) {
@@ -145,8 +145,7 @@ impl Outcome {
         }
     }
 
-    /// Notes the bare answer of a call that has none but how it went: a write whose output is
-    /// `timeout`.
+    /// Treats the output as a status if `f` has no return value, as when a write returns `timeout`.
     pub fn note_answer(&mut self, f: &str, answer: &Value) {
         if SILENT.contains(&&*plain(f)) {
             self.note_status(answer);
@@ -163,7 +162,7 @@ impl Outcome {
         }
     }
 
-    /// The type of a completion of `f` that is `kind` as far as its type says.
+    /// Corrects `kind`, the recorded type of a completion of `f`, using the evidence.
     pub fn kind(self, kind: OpType, f: &str) -> OpType {
         let is_answer = self.is_known || CONDITIONAL.contains(&&*plain(f));
         match kind {
@@ -178,7 +177,7 @@ impl Outcome {
     }
 }
 
-/// Whether a member of this name, in plain words, says how a call ended.
+/// Whether a member with this normalized name describes the outcome.
 pub(super) fn is_told_by(name: &str) -> bool {
     let flags = UNKNOWN.iter().chain(&FAILED).chain(&SUCCEEDED);
     let mut names = flags.chain(&ERRORS);
@@ -186,7 +185,7 @@ pub(super) fn is_told_by(name: &str) -> bool {
     is_status || name == "code" || name == COMMITTED || names.any(|known| *known == name)
 }
 
-/// Whether a value stands for the error of a call that had none.
+/// Whether the value of an error field means "no error".
 pub(super) fn is_no_error(value: &Value) -> bool {
     match value {
         Value::Nil | Value::Bool(false) | Value::Int(0) => true,
@@ -197,7 +196,7 @@ pub(super) fn is_no_error(value: &Value) -> bool {
     }
 }
 
-/// Yes or no, as some write it who have no words for either.
+/// Parses a boolean, which may also be written as a number or a string.
 fn truth(value: &Value) -> Option<bool> {
     match value {
         Value::Bool(is_so) => Some(*is_so),
@@ -224,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_to_be_a_success_is_none() {
+    fn flags_and_statuses_override_ok() {
         let (yes, no) = (Value::Bool(true), Value::Bool(false));
         for (members, write, cas) in [
             (vec![("Unknown", yes.clone())], Info, Info),

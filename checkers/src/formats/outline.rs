@@ -1,8 +1,7 @@
-//! The keys of a file's operations, in the order in which the last one had them.
+//! A fast path that predicts an operation's keys from an earlier operation.
 //!
-//! A writer seldom changes that order, and what is expected is told from all else by one
-//! comparison. An operation that is not as expected is left to the parser, which also knows what is
-//! wrong with it: so this can say no, but never an error.
+//! Writers rarely change their key order, and checking a predicted key takes one comparison. On a
+//! mismatch, the full parser takes over. This module never reports errors itself.
 
 use crate::history::{Op, OpType, Value};
 
@@ -20,8 +19,7 @@ pub(super) trait Maps<'t>: Sized {
 
     fn cursor(&mut self) -> &mut Cursor<'t>;
 
-    /// Sets a field to the number or name at the cursor, where it begins, without making a
-    /// [`Value`] of it.
+    /// Sets a field to the number or name at the cursor, without building a [`Value`].
     fn scalar(&mut self, field: Field, fields: &mut Fields<'_>, at: usize) -> Parsed<()>;
 
     /// The value that begins at the cursor.
@@ -52,24 +50,24 @@ pub(super) trait Maps<'t>: Sized {
 
 #[derive(Default)]
 pub(super) struct Outline {
-    /// What stands before the value of each field, such as `,"process":`.
+    /// The text before each field's value, such as `,"process":`.
     keys: Vec<(Short, Field)>,
     seen: Seen,
     kinds: Vec<(Short, OpType)>,
-    /// Functions met, in quotes.
+    /// The function names seen so far, as written in the file.
     functions: Vec<(Short, &'static str)>,
-    /// Operations in a row that were not as expected.
+    /// The number of consecutive mispredicted operations.
     missed: u64,
 }
 
-/// Functions that are compared with before a name is looked up.
+/// The maximum number of cached function names.
 const FUNCTIONS_MAX: usize = 8;
 
 /// A text of at most 16 bytes, which is compared as a word.
 struct Short {
     length: usize,
     word: u128,
-    /// Its bytes of the word.
+    /// Selects the bytes of `word` that are in use.
     mask: u128,
 }
 
@@ -85,7 +83,7 @@ impl Short {
         })
     }
 
-    /// What follows it, if `text` begins with it.
+    /// Strips this prefix from `text`.
     #[inline]
     fn after<'t>(&self, text: &'t [u8]) -> Option<&'t [u8]> {
         let word = u128::from_le_bytes(*text.first_chunk()?);
@@ -94,8 +92,8 @@ impl Short {
 }
 
 impl Outline {
-    /// Reads the operation that begins the text and ends its line, and answers how long it is.
-    /// `None` leaves nothing of use in `op`.
+    /// Parses an operation that ends its line, and returns its length. On `None`, the contents of
+    /// `op` are unspecified.
     pub fn read<'t, M: Maps<'t>>(
         &mut self,
         text: &'t str,
@@ -108,7 +106,7 @@ impl Outline {
         map.cursor().recycle(std::mem::take(&mut op.value));
         let mut fields = Fields::of(op, context);
         let mut rest = text.as_bytes();
-        // Whether a value ends where it seems to is told by the key after it.
+        // Matching the next key also confirms that the previous value has ended.
         for (key, field) in &self.keys {
             rest = key.after(rest)?;
             let known = match field {
@@ -122,7 +120,7 @@ impl Outline {
                     fields.set_function(name);
                     Some(after)
                 }),
-                // It is nil already.
+                // The value is already nil.
                 Field::Value if rest.starts_with(M::Notation::NIL) => {
                     Some(&rest[M::Notation::NIL.len()..])
                 }
@@ -158,8 +156,8 @@ impl Outline {
         Some(text.len() - rest.len() + 1)
     }
 
-    /// Learns the keys of an operation that is well-formed and was not as expected, if it is not
-    /// the only one. Where they differ all the time that is done ever more seldom.
+    /// Learns the keys of a well-formed but mispredicted operation. Ignores a single miss, and
+    /// backs off exponentially if the keys keep changing.
     pub fn learn<'t, M: Maps<'t>>(&mut self, text: &'t str, scratch: &'t mut Scratch) {
         self.missed += 1;
         if self.missed > 1 && self.missed.is_power_of_two() {
@@ -202,7 +200,7 @@ mod tests {
         packs: false,
     };
 
-    /// Reads each line as the first of some; the first is learnt.
+    /// Learns the keys of the first line, then tries the fast path on every line.
     macro_rules! read {
         ($parser:ident, $lines:expr) => {{
             let (mut outline, mut op) = (Outline::default(), Op::default());
@@ -219,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_with_the_keys_of_the_last_are_read() {
+    fn reads_operations_with_the_predicted_keys() {
         let json = [
             r#"{"time":5,"type":"invoke","process":0,"f":"read","value":null}"#,
             r#"{"time":1234567890,"type":"ok","process":12,"f":"read","value":[1,2]}"#,

@@ -1,10 +1,9 @@
-//! Transactions of the usual shapes, read straight into a [`MicroOps`].
+//! A fast path that parses typical transactions directly into a [`MicroOps`].
 //!
-//! EDN writes `[[:append 3 7] [:r 3 [5 7]]]`, JSON `[["append",3,7],["r",3,[5,7]]]`: the same but
-//! for a few bytes, which [`Notation`] names. What is not written exactly so (another function, a
-//! comment, a key that is a string, a blank more, a text that ends in the middle) is left to the
-//! parser of the format, which also knows what is wrong with it. So this can say no, but never an
-//! error, and it must not say yes to anything that parser would refuse or read differently.
+//! EDN's `[[:append 3 7] [:r 3 [5 7]]]` and JSON's `[["append",3,7],["r",3,[5,7]]]` differ only in
+//! the bytes that [`Notation`] defines. Any deviation (another function, a comment, a string key,
+//! extra whitespace, truncation) falls back to the full parser, which reports all errors. This
+//! module must not accept any input that the full parser would reject or read differently.
 
 use crate::OpType;
 use crate::history::Value;
@@ -15,9 +14,9 @@ use super::scan::{Cursor, OP_VALUES_MAX};
 /// How a format writes operations, and micro-operations in them.
 pub(super) trait Notation {
     const KINDS: [(OpType, &'static [u8]); 4];
-    /// Whether an operation may go on behind the end of its line.
+    /// Whether an operation may span lines.
     const SPANS_LINES: bool;
-    /// What a micro-operation begins with, up to its key.
+    /// The text before the key of each kind of micro-operation.
     const BEGINS: [(MicroF, &'static [u8]); 5];
     /// Between the members of a list.
     const SEPARATOR: u8;
@@ -71,14 +70,13 @@ impl Notation for InJson {
 }
 
 impl Cursor<'_> {
-    /// The transaction at the cursor, which moves past it, or `None` where it is not of a usual
-    /// shape: then the cursor is where it was.
+    /// Parses a typical transaction. Otherwise returns `None` and leaves the cursor unchanged.
     #[inline]
     pub fn packed<N: Notation>(&mut self) -> Option<Value> {
         let at = self.at;
         let mut into = self.scratch_packed();
         into.keywords = N::KEYWORDS;
-        // Every value takes two bytes at the least.
+        // Every value takes at least two bytes, so the length bounds the number of values.
         if self.micro_ops::<N>(&mut into).is_some() && self.at - at <= OP_VALUES_MAX {
             return Some(Value::Packed(into));
         }
@@ -133,8 +131,8 @@ impl Cursor<'_> {
     }
 }
 
-/// Whether a text is nothing, or natural numbers without leading zeros and one separator between
-/// two. Written so that compilers look at many bytes in one instruction.
+/// Whether the text is zero or more natural numbers, with single separators and no leading zeros.
+/// Written so that the compiler can vectorize it.
 #[inline]
 fn are_naturals(text: &[u8], separator: u8) -> bool {
     let (Some(first), Some(last)) = (text.first(), text.last()) else {
@@ -147,7 +145,7 @@ fn are_naturals(text: &[u8], separator: u8) -> bool {
     let Some(thirds) = text.get(2..) else {
         return true;
     };
-    // What is wrong with each inner byte, the ones before and after it known.
+    // Check each inner byte against its two neighbors.
     let mut wrong = 0;
     for ((a, b), c) in text.iter().zip(&text[1..]).zip(thirds) {
         let apart = u8::from(*b == separator);
@@ -163,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn naturals_are_told_from_anything_else() {
+    fn accepts_only_natural_numbers() {
         for good in [
             "",
             "0",

@@ -1,14 +1,13 @@
-//! Text that is made piece by piece, for formats that are no text: their bytes become lines on the
-//! way in, which a grammar reads as any other's.
+//! Adapters that produce text in pieces, so that a grammar can parse a binary format as lines.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use super::window::OP_BYTES_MAX;
 
-/// What makes the text.
+/// A source of text.
 pub(super) trait Pieces {
-    /// Appends the next piece; nothing where the text ends.
+    /// Appends the next piece, or nothing at the end of the text.
     fn next_piece(&mut self, text: &mut Vec<u8>) -> io::Result<()>;
 }
 
@@ -20,7 +19,7 @@ pub(super) fn joined(pieces: impl Pieces + 'static) -> Box<dyn BufRead> {
     }))
 }
 
-/// The first bytes of an input, fewer only where it is shorter, and all of it again.
+/// Returns up to `count` leading bytes, and a reader that still yields the whole input.
 pub(super) fn peeked(
     mut input: Box<dyn BufRead>,
     count: usize,
@@ -31,7 +30,7 @@ pub(super) fn peeked(
     Ok((head, Box::new(whole)))
 }
 
-/// The same input with each line, its end included, as `edit` makes it.
+/// Applies `edit` to each line of the input, including its newline.
 pub(super) fn edited(
     input: Box<dyn BufRead>,
     edit: impl Fn(&str) -> Cow<'_, str> + 'static,
@@ -46,7 +45,7 @@ pub(super) fn edited(
 struct Edited<F> {
     input: Box<dyn BufRead>,
     edit: F,
-    /// The last piece ended inside a line, which is longer than any operation.
+    /// Whether the last piece ended inside a line that exceeds the operation size limit.
     in_line: bool,
 }
 

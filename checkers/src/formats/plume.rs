@@ -1,10 +1,10 @@
-//! Plume's text: a read or write a line, `r(key,value,session,transaction)` or `w(…)`.
+//! Plume's text format: one `r(key,value,session,transaction)` or `w(…)` per line.
 //!
-//! Sessions are ordered by the file; transaction -1 stands for aborted ones, of which neighbours of
-//! one session are taken as one. Lines of a transaction stand together, or else are
-//! [`gathered`]. See [`transaction`](super::transaction) for what becomes of them.
+//! File order is session order. Transaction -1 means aborted, and consecutive aborted lines of a
+//! session form one transaction. Interleaved transactions are [`gathered`] first. See
+//! [`transaction`](super::transaction) for how transactions become operations.
 //!
-//! Sources: Plume (OOPSLA 2024) and those who took its format over: PolySI, IsoVista, AWDIT.
+//! Sources: Plume (OOPSLA 2024), and PolySI, IsoVista and AWDIT, which use its format.
 
 mod gathered;
 mod write;
@@ -22,7 +22,7 @@ use gathered::Gathered;
 
 pub(super) static PLUME: Format = Format {
     name: "plume",
-    about: "Plume's text of transactions: `r(key,value,session,transaction)` a line",
+    about: "Plume's text: one `r(key,value,session,transaction)` per line",
     sessions_only: true,
     promise: None,
     detect: |text| text.starts_with("r(") || text.starts_with("w("),
@@ -30,25 +30,24 @@ pub(super) static PLUME: Format = Format {
     writer: Some(|| Box::new(write::Lines::default())),
 };
 
-/// The transaction of writes that were aborted.
+/// The ID of all aborted transactions.
 const ABORTED: i64 = -1;
 
-const LINE: &str = "a line such as `w(key,value,session,transaction)`, all of them integers";
-const TOGETHER: &str = "the lines of a transaction together, as `sort -s -t, -k3,3n -k4,4n` puts \
-                        them, or others between them from the first lines on";
+const LINE: &str = "a line such as `w(key,value,session,transaction)`, with four integers";
+const TOGETHER: &str = "each transaction's lines to be consecutive, as at the start of the file \
+                        (`sort -s -t, -k3,3n -k4,4n` groups them)";
 const LINE_END: &str = "the rest of a line such as `w(1,2,0,7)`";
 
 #[derive(Default)]
 struct Text {
     transaction: Transaction,
-    /// Sessions and transactions whose lines have ended.
+    /// The `(session, transaction)` pairs already read.
     ended: FxHashSet<(i64, i64)>,
     is_begun: bool,
-    /// If lines of other transactions stand between those of one.
+    /// Set if transactions are interleaved.
     gathered: Option<Gathered>,
 }
 
-/// One line.
 #[derive(Clone, Copy)]
 struct Line {
     writes: bool,
@@ -56,7 +55,7 @@ struct Line {
     value: i64,
     session: i64,
     transaction: i64,
-    /// Bytes, without the line end.
+    /// In bytes, excluding the newline.
     length: usize,
 }
 
@@ -77,7 +76,7 @@ impl Line {
     }
 }
 
-/// Whether lines of other transactions stand between those of one, as far as the text goes.
+/// Whether lines of different transactions are interleaved within `text`.
 fn is_interleaved(text: &str, context: Context) -> bool {
     let (mut ended, mut last, mut at) = (FxHashSet::default(), None, 0);
     while let Ok(line) = line(text, at, context) {
@@ -128,7 +127,7 @@ impl Grammar for Text {
             match line(text, after, context) {
                 Ok(line) => next = line,
                 Err(fault) if fault.incomplete && !context.at_end => return Err(fault),
-                // A bad line ends the transaction, and is found bad when its turn comes.
+                // A bad line ends the transaction. The next call reports it.
                 Err(_) => break,
             }
             next.length += after - used;
@@ -145,7 +144,7 @@ impl Grammar for Text {
     }
 }
 
-/// Takes a line, or after the last one hands out what was gathered.
+/// Buffers a line or, at the end of the input, yields the next buffered event.
 fn gather(
     gathered: &mut Gathered,
     transaction: &mut Transaction,
@@ -181,7 +180,7 @@ fn blanks(text: &str) -> usize {
     text.bytes().take_while(is_blank).count()
 }
 
-/// A line as nearly all are: numbers of at most seven digits, and nothing else.
+/// A fast path for lines with no whitespace and at most seven digits per number.
 fn usual(text: &[u8]) -> Option<Line> {
     let writes = match text.first_chunk()? {
         b"w(" => true,
@@ -219,7 +218,7 @@ fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
     })?;
     let bytes = line.as_bytes();
     let wrong = |offset: usize| {
-        // A number that nothing follows may go on as well.
+        // A number at the very end of the text may be truncated.
         let mut rest = bytes[offset..].iter();
         let is_cut = !ended && rest.all(|byte| matches!(byte, b'0'..=b'9' | b'-'));
         match is_cut {
@@ -261,7 +260,7 @@ fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
     })
 }
 
-/// The integer at the start of the bytes and its length, or `None` if it ends with them.
+/// Parses a leading integer and returns its length too. Returns `None` if no byte follows it.
 fn int(bytes: &[u8]) -> Option<(i64, usize)> {
     let word = bytes.first_chunk::<8>();
     if let Some((value, length @ 1..8)) = word.map(|word| leading_digits(*word)) {

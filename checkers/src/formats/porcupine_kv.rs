@@ -1,10 +1,10 @@
-//! Porcupine's key-value log: an EDN map a line with the key beside the value,
+//! Porcupine's key-value log: one EDN map per line, with a separate `:key`.
 //! `{:process 0, :type :invoke, :f :get, :key "1", :value nil}`.
 //!
-//! `f` is get, put or append; keys and values are strings. It is EDN, and read as that: what goes
-//! on otherwise was another's.
+//! `f` is get, put or append, and keys and values are strings. Only detection is specific to this
+//! format. The general EDN grammar parses it.
 //!
-//! Source: the `c*-ok` and `c*-bad` files Porcupine tests itself with.
+//! Source: the `c*-ok` and `c*-bad` files in Porcupine's tests.
 
 use crate::history::Op;
 

@@ -1,30 +1,28 @@
-//! What stands before each line where a history went through a log: the name of a container, a time
-//! and a host, the number of the line.
+//! Strips log prefixes, such as a container name, timestamp, host or line number.
 //!
-//! `docker compose logs`, `kubectl logs --prefix`, syslog, `cat -n` and `grep -n` write such lines.
-//! Their prefixes have as many words each, so words are counted and not compared: numbers grow and
-//! names differ.
+//! `docker compose logs`, `kubectl logs --prefix`, syslog, `cat -n` and `grep -n` add them. The
+//! text of a prefix varies between lines but its word count does not, so only words are counted.
 
 use std::io::BufRead;
 
 use super::pieces::edited;
 use super::{Format, beginning};
 
-/// What to take off each line.
+/// The shape of the prefix on each line.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Prefix {
-    /// With the blanks after them.
+    /// The number of whitespace-separated words.
     words: usize,
-    /// Colons in the word after them, the last of which stands before the history.
+    /// The number of colon-terminated parts after the words, as in `file:12:`.
     colons: usize,
 }
 
-/// Lines before the first operation, such as those of a program that starts.
+/// The number of lines to search for the first operation. Startup messages may precede it.
 const LINES_BEFORE_MAX: usize = 20;
 const WORDS_MAX: usize = 12;
 const COLONS_MAX: usize = 3;
 
-/// The prefix of lines whose rest is of a known format, and that format.
+/// Finds a prefix whose removal leaves a known format.
 pub(super) fn find(
     text: &str,
     asked: Option<&'static Format>,
@@ -43,8 +41,7 @@ pub(super) fn find(
     None
 }
 
-/// The prefixes that a line may have, the shortest first. None goes on into what looks like a
-/// value.
+/// The possible prefixes of a line, shortest first. A prefix never contains the start of a value.
 fn candidates(line: &str) -> impl Iterator<Item = Prefix> {
     let all = (0..=WORDS_MAX)
         .flat_map(|words| (0..=COLONS_MAX).map(move |colons| Prefix { words, colons }));
@@ -61,7 +58,7 @@ impl Prefix {
         self == Prefix::default()
     }
 
-    /// The line without its prefix; all of it if it is shorter than that.
+    /// Strips the prefix. A line that is too short is returned unchanged.
     fn after(self, line: &str) -> &str {
         let mut rest = after_blanks(line);
         for _ in 0..self.words {
@@ -84,7 +81,7 @@ impl Prefix {
         rest
     }
 
-    /// The first prefix in a text, to be shown.
+    /// The first prefix in the text, as an example for the user.
     pub fn shown(self, text: &str) -> &str {
         let mut lines = text.lines();
         let prefixed = lines.find_map(|line| {
@@ -100,7 +97,7 @@ impl Prefix {
     }
 }
 
-/// The text without the blanks before it, and without what sets the colour of a terminal.
+/// Strips leading whitespace and ANSI color codes.
 fn after_blanks(mut text: &str) -> &str {
     loop {
         text = text.trim_start_matches([' ', '\t']);
@@ -129,7 +126,7 @@ mod tests {
         r#"{"type":"ok","process":1,"f":"read","value":"a b: c"}"#,
     ];
 
-    /// What is left of the lines, each with the prefix of its number.
+    /// Adds `prefix(n)` to line `n`, then detects and strips the prefixes.
     fn stripped(
         lines: &[&str],
         prefix: impl Fn(usize) -> String,
@@ -147,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn prefixes_of_logs_are_taken_off() {
+    fn strips_log_prefixes() {
         let whole = OPS.map(|op| format!("{op}\n")).concat();
         let prefixes: [&dyn Fn(usize) -> String; 10] = [
             &|_| "app-1  | ".to_owned(),
@@ -168,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn other_formats_go_through_logs_as_well() {
+    fn strips_prefixes_from_other_formats() {
         for (lines, format) in [
             (
                 &["0\t:invoke\t:read\tnil", "0\t:ok\t:read\t1"][..],

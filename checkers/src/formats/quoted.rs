@@ -1,20 +1,19 @@
-//! Quoted strings, which EDN and JSON write alike but for a few escapes.
+//! Quoted strings, which differ between EDN and JSON only in a few escapes.
 
 use std::borrow::Cow;
 
 use super::error::{Fault, Parsed};
 use super::scan::Cursor;
 
-/// What a format says of its strings.
+/// A format's string syntax.
 pub(super) trait Quoting {
-    /// Every escape, for errors.
+    /// The list of valid escapes, for error messages.
     const ESCAPES: &'static str;
 
-    /// Bytes before the next that is not plain: a quote, a backslash, or what may not stand there.
+    /// The number of bytes before the next quote, backslash or forbidden byte.
     fn plain_length(bytes: &[u8]) -> Option<usize>;
 
-    /// The escape at the cursor, whose backslash is just past, where it is none of those both
-    /// formats have.
+    /// Parses a format-specific escape. The cursor is just past the backslash.
     fn other_escape(cursor: &mut Cursor<'_>) -> Parsed<char>;
 }
 
@@ -59,7 +58,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// The escape whose backslash is just past.
+    /// Parses an escape. The cursor is just past the backslash.
     fn escape<Q: Quoting>(&mut self) -> Parsed<char> {
         let character = match self.peek() {
             Some(b'"') => '"',

@@ -16,36 +16,33 @@ use super::{
     utf16, wrapped,
 };
 
-/// How to read, and what to forgive.
+/// Options for reading a history.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ReadOptions {
     /// `None` recognises the format by its first bytes.
     pub format: Option<&'static Format>,
-    /// A line that cannot be read is counted in [`OpReader::skipped`] instead of ending the
-    /// reading. A verdict on what is left can at best be unknown.
+    /// Count unreadable lines in [`OpReader::skipped`] instead of failing. If any line is skipped,
+    /// the verdict is unknown.
     pub skip_bad_lines: bool,
-    /// A last line of JSON lines or of a log that was cut off, as a killed run leaves it, is
-    /// dropped and reported by [`OpReader::torn_line`].
+    /// Drop a truncated last line, as left by a killed run. [`OpReader::torn_line`] reports it.
     pub drop_torn_tail: bool,
-    /// Operations without a process are taken as those of
-    /// [`MISSING_PROCESS`](super::MISSING_PROCESS).
+    /// Assign operations without a process to [`MISSING_PROCESS`](super::MISSING_PROCESS).
     pub lenient: bool,
 }
 
-/// The lines passed over.
+/// The lines that were skipped as unreadable.
 #[derive(Debug, Default)]
 pub struct Skipped {
     pub count: u64,
-    /// The errors of the first few.
+    /// The first few errors.
     pub first: Vec<ReadError>,
 }
 
 impl Skipped {
-    /// Errors kept.
     pub const KEPT_MAX: usize = 8;
 }
 
-/// An iterator over the operations of a history. After an error it ends.
+/// An iterator over the operations of a history. It stops after the first error.
 pub struct OpReader {
     file: String,
     window: Window,
@@ -53,10 +50,10 @@ pub struct OpReader {
     grammar: Box<dyn Grammar>,
     options: ReadOptions,
     packs: bool,
-    /// For histories whose answers do not name their functions.
+    /// Set if completions do not name their function.
     answers: Option<Answers>,
     position: u64,
-    /// The last operation stood in the text, and was not made of what came before.
+    /// Whether the last operation came directly from the text rather than from a buffer.
     is_written: bool,
     skipped: Skipped,
     torn: Option<ReadError>,
@@ -65,18 +62,16 @@ pub struct OpReader {
     finished: bool,
 }
 
-const IO_ADVICE: &str = "the file may be cut short or damaged: copy it again";
+const IO_ADVICE: &str = "the file may be truncated or corrupted: copy it again";
 const UNPACK_ADVICE: &str =
-    "if it is a history, unpack it first and check that: `zcat FILE | faultbench check -`";
-const MEMORY_ADVICE: &str = "check a part of the file, or take a machine with more memory";
-const FIX_ADVICE: &str = "correct it, or pass --skip-bad-lines to go on without this line";
+    "if this really is a history, decompress it first: `zcat FILE | faultbench check -`";
+const MEMORY_ADVICE: &str = "check only part of the file, or use a machine with more memory";
+const FIX_ADVICE: &str = "correct it, or pass --skip-bad-lines to skip this line";
 const TORN_ADVICE: &str = "if the run that wrote it was killed, pass --drop-torn-line";
 
-/// Opens a history, gzip or zstd or plain. `source` is the name errors give it.
+/// Opens a plain, gzip or zstd history. `source` names it in error messages.
 ///
-/// # Errors
-///
-/// If the first bytes cannot be had or belong to no format. An empty input is an empty history.
+/// Fails if the input is unreadable or matches no format. Empty input is an empty history.
 pub fn open(
     input: Box<dyn BufRead>,
     source: &str,
@@ -93,7 +88,7 @@ pub fn open(
         .and_then(utf16::decoded)
         .and_then(cobra::decoded)
         .and_then(dbcop::decoded);
-    let mut window = begun(unpacked.map_err(start_error)?).map_err(start_error)?;
+    let mut window = open_window(unpacked.map_err(start_error)?).map_err(start_error)?;
     let mut notes = Vec::new();
     let mut format = options
         .format
@@ -105,18 +100,16 @@ pub fn open(
         format = Ok(known);
         if !prefix.is_empty() {
             let shown = prefix.shown(window.text());
-            notes.push(format!(
-                "what stands before each line is left out, as `{shown}` is"
-            ));
-            window = begun(prefix.strip(window.into_input())).map_err(start_error)?;
+            notes.push(format!("a log, ignoring line prefixes such as `{shown}`"));
+            window = open_window(prefix.strip(window.into_input())).map_err(start_error)?;
         }
         beginning = beginning_of(&format, &window);
     } else if beginning == Beginning::Unreadable
         && let Some(known) = wrapped::find(window.text(), options.format)
     {
         format = Ok(known);
-        notes.push("each line is taken out of the JSON object that a log keeps it in".to_owned());
-        window = begun(wrapped::strip(window.into_input())).map_err(start_error)?;
+        notes.push("a JSON log with one history line per record".to_owned());
+        window = open_window(wrapped::strip(window.into_input())).map_err(start_error)?;
         beginning = beginning_of(&format, &window);
     }
     let format = format?;
@@ -138,8 +131,8 @@ pub fn open(
     })
 }
 
-/// A window at the first text of an input.
-fn begun(input: Box<dyn BufRead>) -> io::Result<Window> {
+/// Opens a window at the first non-blank text of the input.
+fn open_window(input: Box<dyn BufRead>) -> io::Result<Window> {
     let mut window = Window::new(input);
     window.grow()?;
     if returns::end_lines(window.text()) {
@@ -153,7 +146,7 @@ fn begun(input: Box<dyn BufRead>) -> io::Result<Window> {
     Ok(window)
 }
 
-/// How the text begins, if its format is known. A log may begin with anything.
+/// Parses the start of the text. A Jepsen log always passes, since it may start with anything.
 fn beginning_of(format: &Result<&Format, ReadError>, window: &Window) -> Beginning {
     match format {
         Ok(format) if format.name == JEPSEN_LOG.name => Beginning::Readable,
@@ -184,7 +177,7 @@ fn recognised(window: &Window, source: &str) -> Result<&'static Format, ReadErro
         file: source.to_owned(),
         found,
         known: FORMATS.map(|format| format.name).join(", "),
-        advice: "check that this is a history, and name its format if it is one of these",
+        advice: "check that this is a history, or specify its format",
     })
 }
 
@@ -196,8 +189,7 @@ fn advice_on(cause: &io::Error) -> &'static str {
     }
 }
 
-/// The fault of an operation that ends in zeros, as a file does after a loss of power. What stood
-/// there is missing.
+/// Treats trailing NUL bytes as truncation. A power loss leaves them in place of unwritten data.
 #[cold]
 fn zeroed(text: &str, fault: Box<Fault>) -> Box<Fault> {
     let written = text.trim_end_matches('\0');
@@ -208,54 +200,50 @@ fn zeroed(text: &str, fault: Box<Fault>) -> Box<Fault> {
 }
 
 fn not_utf8(byte: u8) -> String {
-    format!("the byte 0x{byte:02x}, which is not UTF-8")
+    format!("the byte 0x{byte:02x} (invalid UTF-8)")
 }
 
 impl OpReader {
-    /// The format read, given or recognised.
+    /// The format, whether given or detected.
     pub fn format(&self) -> &'static Format {
         self.format
     }
 
-    /// The line on which the last operation ended, from 1; `None` where it has none of its own.
+    /// The 1-based line on which the last operation ended, or `None` if it came from a buffer.
     pub fn line(&mut self) -> Option<u64> {
         self.is_written.then(|| self.window.line())
     }
 
-    /// What [`ReadOptions::skip_bad_lines`] passed over so far.
+    /// The lines that [`ReadOptions::skip_bad_lines`] has skipped so far.
     pub fn skipped(&self) -> &Skipped {
         &self.skipped
     }
 
-    /// The last line that [`ReadOptions::drop_torn_tail`] dropped, known after the last operation.
+    /// The line that [`ReadOptions::drop_torn_tail`] dropped. Valid once reading has finished.
     pub fn torn_line(&self) -> Option<&ReadError> {
         self.torn.as_ref()
     }
 
-    /// Whether the last value may have been cut, known after the last operation.
+    /// Whether the last value may be truncated. Valid once reading has finished.
     pub fn is_end_doubtful(&self) -> bool {
         self.is_end_doubtful
     }
 
-    /// How the text was read, where another reading is possible.
+    /// Notes for the user on how ambiguous input was interpreted.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
 
-    /// From here on, transactions of the usual shapes come as [`Value::Packed`], which costs a
-    /// fraction of nested lists; others come as before. For those who take both.
+    /// Makes the reader yield typical transactions as [`Value::Packed`], which is much cheaper than
+    /// nested lists. Other transactions remain lists, so the caller must handle both.
     ///
     /// [`Value::Packed`]: crate::Value::Packed
     pub fn pack_transactions(&mut self) {
         self.packs = true;
     }
 
-    /// Reads the next operation into `op`, whose room is used again, and says whether there was
-    /// one. Faster than the iterator by the allocations of an operation. After an error it is over.
-    ///
-    /// # Errors
-    ///
-    /// If the input is not what its format says, or cannot be had.
+    /// Reads the next operation into `op`. This is faster than the iterator because it reuses
+    /// allocations. Returns false at the end of the history, and on every call after an error.
     pub fn next_into(&mut self, op: &mut Op) -> Result<bool, ReadError> {
         if self.finished {
             return Ok(false);
@@ -291,7 +279,7 @@ impl OpReader {
                         answers.pass(op);
                     }
                     if op.f == UNNAMED {
-                        self.pass_over(*missing_function(0))?;
+                        self.skip_bad_line(*missing_function(0))?;
                         continue;
                     }
                     if used == text.len() && self.grammar.may_go_on(text) && self.doubt_end() {
@@ -309,10 +297,10 @@ impl OpReader {
                     let length = text.len();
                     let torn = self.malformed(*fault);
                     self.torn.get_or_insert(torn);
-                    // Some formats hand out all they hold when the text ends.
+                    // Keep going: some formats yield buffered operations at the end.
                     self.window.consume(length);
                 }
-                Err(fault) => self.pass_over(*fault)?,
+                Err(fault) => self.skip_bad_line(*fault)?,
             }
         }
     }
@@ -321,7 +309,8 @@ impl OpReader {
         self.options.drop_torn_tail && fault.incomplete && at_end && self.grammar.tears()
     }
 
-    /// The last line has no end, so its value may be cut. True if it is dropped for that.
+    /// Handles a last line that lacks a newline and may be truncated. Returns true if it is
+    /// dropped.
     #[cold]
     fn doubt_end(&mut self) -> bool {
         let fault = Fault::cut(self.window.text().len(), "the end of the line");
@@ -334,7 +323,7 @@ impl OpReader {
         self.options.drop_torn_tail
     }
 
-    /// Reads more text for the operation at the start of the window, which is `unfinished`.
+    /// Reads more text. `unfinished` is the error from parsing the partial operation, if any.
     fn grow(&mut self, unfinished: Option<Fault>) -> Result<(), ReadError> {
         let expected = match &unfinished {
             Some(fault) => fault.expected.clone(),
@@ -342,18 +331,18 @@ impl OpReader {
         };
         if let Ending::NotUtf8(byte) = self.window.ending() {
             let at = self.window.text().len();
-            return self.pass_over(*Fault::found(at, not_utf8(byte), expected));
+            return self.skip_bad_line(*Fault::found(at, not_utf8(byte), expected));
         }
         if self.window.is_full() {
-            let found = format!("more than {} MiB without an end", OP_BYTES_MAX >> 20);
-            return self.pass_over(*Fault::found(0, found, expected));
+            let found = format!("an operation longer than {} MiB", OP_BYTES_MAX >> 20);
+            return self.skip_bad_line(*Fault::found(0, found, expected));
         }
         let grown = self.window.grow();
         grown.map_err(|cause| self.io_error(cause))
     }
 
-    /// Skips the line where the operation at fault begins, if that is allowed.
-    fn pass_over(&mut self, fault: Fault) -> Result<(), ReadError> {
+    /// Skips the first line of the bad operation, or fails if skipping is not allowed.
+    fn skip_bad_line(&mut self, fault: Fault) -> Result<(), ReadError> {
         let error = self.malformed(fault);
         if !self.options.skip_bad_lines {
             return Err(error);

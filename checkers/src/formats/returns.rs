@@ -1,14 +1,14 @@
-//! Lines that end in a carriage return alone, as on old Macs and in what some spreadsheets save.
+//! Handles bare carriage returns as line endings, as written by old Macs and some spreadsheets.
 
 use std::io::{self, BufRead, BufReader, Read};
 
-/// Whether lines end so, as far as the text goes.
+/// Whether the text has carriage returns but no newlines.
 pub(super) fn end_lines(text: &str) -> bool {
     let has = |byte| memchr::memchr(byte, text.as_bytes()).is_some();
     !has(b'\n') && has(b'\r')
 }
 
-/// The input with the line ends of today.
+/// Replaces carriage returns with newlines.
 pub(super) fn replaced(input: Box<dyn BufRead>) -> Box<dyn BufRead> {
     Box::new(BufReader::new(Returns(input)))
 }

@@ -1,4 +1,4 @@
-//! What the EDN and the JSON parser share: a place in a text, and the limits of an operation.
+//! The cursor and the per-operation limits shared by the EDN and JSON parsers.
 
 use crate::history::Value;
 use crate::history::value::MicroOps;
@@ -6,11 +6,11 @@ use crate::history::value::MicroOps;
 use super::error::{Fault, Parsed};
 use super::scratch::Scratch;
 
-/// Collections inside collections an operation may have. Bounds the stack of the parsers, and of
-/// everything that walks a [`Value`], its `Drop` included.
+/// The maximum nesting depth of an operation. Bounds stack use in the parsers and in all code that
+/// walks a [`Value`], including `Drop`.
 pub const DEPTH_MAX: usize = 256;
 
-/// Values an operation may hold; bounds the memory of a long line of one-byte values.
+/// The maximum number of values in an operation. Bounds memory use on a long line of tiny values.
 pub const OP_VALUES_MAX: usize = 8 << 20;
 
 pub(super) struct Cursor<'t> {
@@ -32,7 +32,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Takes apart a value that nobody needs any more.
+    /// Keeps a value's allocations for reuse.
     #[inline]
     pub fn recycle(&mut self, value: Value) {
         self.scratch.recycle(value);
@@ -48,7 +48,7 @@ impl<'t> Cursor<'t> {
         self.text.as_bytes().get(self.at + 1).copied()
     }
 
-    /// The fault of what stands at the cursor, or of the text's end there.
+    /// The error for unexpected input, or for the end of the text, at the cursor.
     #[cold]
     pub fn unexpected(&self, expected: &'static str) -> Box<Fault> {
         match self.peek() {
@@ -57,14 +57,14 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// One collection, tag or discard deeper.
+    /// Enters a collection, tag or discard.
     pub fn enter(&mut self) -> Parsed<()> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(Fault::found(
                 self.at,
                 format!("nesting deeper than {DEPTH_MAX} levels"),
-                "a history, whose values nest a few levels",
+                "less deeply nested values",
             ));
         }
         Ok(())
@@ -74,13 +74,13 @@ impl<'t> Cursor<'t> {
         self.depth -= 1;
     }
 
-    /// An empty list, with the room of an earlier one where there is any.
+    /// An empty list, reusing an allocation if possible.
     #[inline]
     pub fn list(&mut self) -> Vec<Value> {
         self.scratch.list()
     }
 
-    /// A transaction without micro-operations, with the room of an earlier one.
+    /// An empty transaction, reusing an allocation if possible.
     #[inline]
     pub fn scratch_packed(&mut self) -> Box<MicroOps> {
         self.scratch.packed()
@@ -102,7 +102,7 @@ impl<'t> Cursor<'t> {
         Fault::found(self.at, found, "fewer")
     }
 
-    /// The members, alternately keys and values, as entries.
+    /// Pairs up alternating keys and values.
     pub fn entries(&mut self, mut members: Vec<Value>) -> Vec<(Value, Value)> {
         let mut entries = Vec::with_capacity(members.len() / 2);
         let mut drained = members.drain(..);
@@ -114,8 +114,7 @@ impl<'t> Cursor<'t> {
         entries
     }
 
-    /// An integer of at most 18 digits at the cursor, sign included, if that is all there is before
-    /// a byte for which `ends` holds.
+    /// Parses a signed integer of at most 18 digits, if the byte after it satisfies `ends`.
     #[inline]
     pub fn short_int(&mut self, ends: impl Fn(u8) -> bool) -> Option<i64> {
         let rest = self.text.as_bytes().get(self.at..)?;
@@ -132,8 +131,8 @@ impl<'t> Cursor<'t> {
         Some(magnitude)
     }
 
-    /// Adds to a list the natural numbers at the cursor that have one blank after them: most
-    /// members of most lists. Most have few digits, for which a plain loop is the fastest.
+    /// A fast path that appends natural numbers, each followed by one space, to `members`. Most
+    /// have few digits, so a plain loop is fastest.
     #[inline]
     pub fn short_naturals(&mut self, members: &mut Vec<Value>) -> Parsed<()> {
         const DIGITS_MAX: usize = 9;
@@ -162,7 +161,7 @@ impl<'t> Cursor<'t> {
         Ok(())
     }
 
-    /// [`Cursor::short_int`] where the integer is negative, long, or close to the end of the text.
+    /// The slow path of [`Cursor::short_int`]: negative, long, or near the end of the text.
     fn longer_int(&mut self, ends: impl Fn(u8) -> bool) -> Option<i64> {
         const DIGITS_MAX: usize = 18;
         let bytes = self.text.as_bytes();
@@ -199,7 +198,7 @@ impl<'t> Cursor<'t> {
         Ok(unit)
     }
 
-    /// The character of a `\u` escape whose `\u` is just past; a UTF-16 pair takes two escapes.
+    /// Parses the digits after `\u`. A UTF-16 surrogate pair takes two escapes.
     pub fn unicode_escape(&mut self) -> Parsed<char> {
         const PAIR: &str = "a \\u escape of the second half of a UTF-16 pair";
         let escape_at = self.at;
@@ -248,15 +247,15 @@ pub(super) fn edn_plain_length(bytes: &[u8]) -> Option<usize> {
 const LOW_BITS: u64 = 0x0101_0101_0101_0101;
 const HIGH_BITS: u64 = LOW_BITS << 7;
 
-/// The number that the digits at the start of eight bytes make, and how many they are: pairs, then
-/// fours, then all eight are summed in one multiplication each.
+/// Parses the leading digits of eight bytes, and returns their value and count. Three
+/// multiplications combine the digits into groups of two, four and eight.
 #[inline]
 pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
     let word = u64::from_le_bytes(bytes) ^ (LOW_BITS * u64::from(b'0'));
-    // Ten and more carry into the high bit. A carry out of a byte reaches later bytes only.
+    // Bytes of 10 or more set their high bit. A carry out of a byte affects only later bytes.
     let others = (word.wrapping_add(LOW_BITS * (0x80 - 10)) | word) & HIGH_BITS;
     let length = others.trailing_zeros() as usize / 8;
-    // The last digit to the top; zeros come in below, before the first.
+    // Shift the last digit into the top byte, which pads the number with leading zeros.
     let word = word.unbounded_shl(64 - 8 * length as u32);
     let pairs = (word * 10 + (word >> 8)) & 0x00ff_00ff_00ff_00ff;
     let fours = (pairs * 100 + (pairs >> 16)) & 0x0000_ffff_0000_ffff;
@@ -264,8 +263,8 @@ pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
     (all as i64, length)
 }
 
-/// The natural number of at most 15 digits at the start of a text, and how many they are. `None`
-/// also where it has leading zeros, or so little text behind it that it may go on.
+/// Parses a leading natural number of at most 15 digits, and returns its value and length. Returns
+/// `None` if it has leading zeros or is too close to the end of the text.
 #[inline(always)]
 pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     let (first, length) = leading_digits(*text.first_chunk()?);
@@ -279,15 +278,15 @@ pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     (more < 8).then(|| (first * 10i64.pow(more as u32) + second, length + more))
 }
 
-/// A word whose lowest byte with its high bit set marks the first byte equal to `byte`.
+/// Sets the high bit in the first byte of `word` that equals `byte`, and in no earlier byte.
 #[inline]
 fn equal(word: u64, byte: u8) -> u64 {
     let zero_where_equal = word ^ (LOW_BITS * u64::from(byte));
     zero_where_equal.wrapping_sub(LOW_BITS) & !zero_where_equal
 }
 
-/// Eight bytes a step (Mycroft's zero-byte test): most strings end in the first. Carries may mark
-/// bytes after a special one, never before the first.
+/// Scans eight bytes at a time with Mycroft's zero-byte test. Most strings end in the first word.
+/// Carries can cause false marks, but only after the first special byte.
 #[inline]
 fn first_special(
     bytes: &[u8],

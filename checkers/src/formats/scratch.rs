@@ -1,14 +1,14 @@
-//! Room that one operation leaves to the next.
+//! Allocations that are reused from one operation to the next.
 //!
-//! A transaction is a list of lists; made and dropped for every operation, they cost as much as
-//! reading it. Whoever reads into the same operation again gets their allocations back.
+//! A transaction is a list of lists, and allocating them costs as much as parsing. Callers avoid
+//! that cost by reading into the same operation repeatedly.
 
 use std::mem;
 
 use crate::history::Value;
 use crate::history::value::MicroOps;
 
-/// Lists kept for the next operation, and the members each may have room for.
+/// The maximum number of spare lists, and the maximum capacity of each.
 const SPARE_LISTS_MAX: usize = 256;
 const SPARE_MEMBERS_MAX: usize = 256;
 
@@ -26,7 +26,7 @@ impl Scratch {
         self.spare.pop().unwrap_or_default()
     }
 
-    /// Keeps an empty list for its room.
+    /// Keeps an empty list for reuse.
     #[inline]
     pub fn keep(&mut self, list: Vec<Value>) {
         let few = self.spare.len() < SPARE_LISTS_MAX;
@@ -43,13 +43,12 @@ impl Scratch {
         packed
     }
 
-    /// Keeps a transaction for its room.
     #[inline]
     pub fn keep_packed(&mut self, packed: Box<MicroOps>) {
         self.packed = Some(packed);
     }
 
-    /// Keeps the room of a value that nobody needs any more.
+    /// Keeps a value's allocations for reuse.
     #[inline]
     pub fn recycle(&mut self, value: Value) {
         match value {
@@ -67,7 +66,7 @@ impl Scratch {
     }
 
     fn recycle_list(&mut self, mut members: Vec<Value>) {
-        // Only looked at while in place: moving numbers to drop them would cost more than reading.
+        // Inspect values in place. Moving integers out to drop them costs more than parsing.
         while let Some(last) = members.last() {
             let is_number = matches!(last, Value::Int(_));
             match members.pop() {

@@ -1,34 +1,33 @@
-//! Files that lie beside a history and are none, known by their content: whoever checks one is told
-//! what it is, and which to take.
+//! Recognizes Jepsen files that are easily mistaken for a history, to give a helpful error.
 
 use super::window::Ending;
 
-/// What a file is, and what to do instead.
+/// A description of the file, and advice for the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stranger {
     pub what: &'static str,
     pub advice: &'static str,
 }
 
-const FOLDER: &str = "check the folder it lies in, or history.edn, history.txt or jepsen.log there";
+const ADVICE: &str = "pass its directory instead, or history.edn, history.txt or jepsen.log";
 
 const RESULTS: Stranger = Stranger {
     what: "the results of a Jepsen run",
-    advice: FOLDER,
+    advice: ADVICE,
 };
 const STORE: Stranger = Stranger {
-    what: "a whole Jepsen run in its binary format, test.jepsen",
-    advice: FOLDER,
+    what: "a binary archive of a Jepsen run (test.jepsen)",
+    advice: ADVICE,
 };
 const FRESSIAN: Stranger = Stranger {
-    what: "a whole Jepsen run in binary, test.fressian",
-    advice: FOLDER,
+    what: "a binary archive of a Jepsen run (test.fressian)",
+    advice: ADVICE,
 };
 
-/// The code that a map begins with in Fressian, which no text begins with.
+/// Fressian's code for a map. This byte is invalid in UTF-8.
 const FRESSIAN_MAP: u8 = 0xc0;
 
-/// What an input is that begins with this text, or that ends before any text.
+/// Identifies a file by its leading text or, if there is none, by its first byte.
 pub(super) fn recognised(text: &str, ending: Ending) -> Option<Stranger> {
     if text.is_empty() && ending == Ending::NotUtf8(FRESSIAN_MAP) {
         return Some(FRESSIAN);
@@ -39,7 +38,7 @@ pub(super) fn recognised(text: &str, ending: Ending) -> Option<Stranger> {
     has_key(text, ":valid?").then_some(RESULTS)
 }
 
-/// Whether the map that the text begins with has this key, as far as the text goes.
+/// Whether the first map in the text has `key` at its top level.
 fn has_key(text: &str, key: &str) -> bool {
     let (mut depth, mut is_quoted, mut is_escaped) = (0_u32, false, false);
     for (at, byte) in text.bytes().enumerate() {
@@ -65,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_lies_beside_a_history_is_known_by_its_content() {
+    fn recognizes_other_jepsen_files() {
         let known = |text| recognised(text, Ending::End);
         let results = r#"{:stats {:valid? true, :of "}"}, :valid? false}"#;
         assert_eq!(known(results), Some(RESULTS));

@@ -1,4 +1,4 @@
-//! Tests of the readers and writers, each on the whole path from bytes to operations.
+//! End-to-end tests of the readers and writers.
 
 mod errors;
 mod hostile;

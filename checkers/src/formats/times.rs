@@ -1,17 +1,16 @@
-//! The time of an operation as others write it: a number, a number in text, or a date.
+//! Parses times as other tools write them: numbers, quoted numbers and dates.
 
 use chrono::{DateTime, NaiveDateTime};
 
 use crate::history::Value;
 
-/// From here on a whole number with a fraction of nothing counts nanoseconds: programs that know
-/// numbers with fractions alone write them so. Fewer are seconds, up to a day.
+/// A whole float below this limit (one day) is read as seconds. A larger one is read as nanoseconds
+/// from a language that has only floats, unless it falls within [`DATES`].
 const SECONDS_MAX: f64 = 86_400.0;
 /// Seconds since 1970, from 2010 to 2050.
 const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;
 
-/// A name in plain words without the unit at its end, and the nanoseconds in one, 0 if none is
-/// there.
+/// Splits a normalized name into its stem and its unit in nanoseconds (0 if it has no unit).
 pub(super) fn named(name: &str) -> (&str, i64) {
     const UNITS: [(&str, i64); 11] = [
         ("nanoseconds", 1),
@@ -32,8 +31,8 @@ pub(super) fn named(name: &str) -> (&str, i64) {
     known.unwrap_or((name, 0))
 }
 
-/// The time that a value tells, in nanoseconds. A number in `unit` nanoseconds is one of them, and
-/// one without unit, which is 0, is left as it is.
+/// Converts a value to nanoseconds. `unit` is the number of nanoseconds per unit, or 0 if unknown.
+/// An integer with an unknown unit is left unchanged.
 pub(super) fn time(value: &Value, unit: i64) -> Option<i64> {
     match value {
         Value::Int(time) => Some(time.saturating_mul(unit.max(1))),
@@ -75,7 +74,7 @@ mod tests {
     use crate::formats::other_names::plain;
 
     #[test]
-    fn dates_are_times_however_they_are_written() {
+    fn parses_common_date_formats() {
         const AT: i64 = 1_714_557_600_123_000_000;
         for text in [
             "2024-05-01T10:00:00.123Z",
@@ -100,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_in_the_unit_that_their_name_or_their_fraction_says() {
+    fn infers_the_unit_from_the_name_or_the_fraction() {
         let named = |name, value| {
             let name = plain(name);
             let (stem, unit) = super::named(&name);

@@ -1,12 +1,11 @@
-//! Formats that record transactions, not calls: what they share.
+//! Shared code for formats that record whole transactions without times.
 //!
-//! Each transaction becomes two operations without times, the invocation and the completion, of
-//! the process that is its session: `[[:r k nil] [:w k v]]`, then `[[:r k 7] [:w k v]]`, `ok` if it
-//! committed and `fail` if it aborted. Such files know no real time.
+//! Each transaction becomes an invocation, `[[:r k nil] [:w k v]]`, and a completion,
+//! `[[:r k 7] [:w k v]]`. The completion is `ok` for a commit and `fail` for an abort. The session
+//! becomes the process.
 //!
-//! A key nobody wrote reads as the number the file says, often 0: whether that is a state before
-//! all writes is for the checker to find out, since a file may as well hold a transaction that
-//! writes it.
+//! A read of an unwritten key keeps the value in the file, often 0. The checker decides whether
+//! that is the initial state, since some transaction may also write it.
 
 use std::borrow::Cow;
 use std::mem;
@@ -20,19 +19,19 @@ use super::fields::Context;
 use super::scan::OP_VALUES_MAX;
 use super::scratch::Scratch;
 
-/// The values that a micro-operation makes: its list and three members.
-const VALUES_A_MICRO_OP: usize = 4;
+/// A micro-operation counts as a list and its three members.
+const VALUES_PER_MICRO_OP: usize = 4;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct MicroOp {
     pub writes: bool,
     pub key: i64,
-    /// `None` where a read found nothing.
+    /// `None` for a read of nil.
     pub value: Option<i64>,
 }
 
 impl MicroOp {
-    /// Its value as far as an event of this kind tells it.
+    /// The value to include in an event of type `kind`. Invocations omit the results of reads.
     fn known(&self, kind: OpType) -> Option<i64> {
         let is_told = self.writes || kind != OpType::Invoke;
         self.value.filter(|_| is_told)
@@ -50,7 +49,7 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
-    /// Forgets the micro-operations of an earlier one, or of an earlier try.
+    /// Discards the micro-operations of the previous transaction or parse attempt.
     pub fn clear(&mut self) {
         self.micro_ops.clear();
     }
@@ -59,9 +58,9 @@ impl Transaction {
         self.micro_ops.is_empty()
     }
 
-    /// Adds what stands at `at`.
+    /// Adds a micro-operation. `at` is its offset, for error messages.
     pub fn push(&mut self, micro_op: MicroOp, at: usize) -> Parsed<()> {
-        if self.micro_ops.len() >= OP_VALUES_MAX / VALUES_A_MICRO_OP {
+        if self.micro_ops.len() >= OP_VALUES_MAX / VALUES_PER_MICRO_OP {
             let found = format!("a transaction of more than {OP_VALUES_MAX} values");
             return Err(Fault::found(at, found, "fewer"));
         }
@@ -69,7 +68,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// Hands out the invocation of the transaction, for which `used` bytes were read.
+    /// Yields the invocation of the transaction.
     pub fn invoke(&mut self, end: End, op: &mut Op, context: Context) -> Step {
         self.session = end.session;
         self.completion = Some(end.kind);
@@ -77,8 +76,8 @@ impl Transaction {
         Step::Op { used: end.used }
     }
 
-    /// What comes before the next transaction of a text: the completion of the last one, or the end
-    /// of the history. If nothing does, the next one begins.
+    /// Yields the pending completion or the end of the history. If neither is due, starts a new
+    /// transaction and returns `None`.
     pub fn due(&mut self, text: &str, op: &mut Op, context: Context) -> Option<Step> {
         let due = self.complete(op, context);
         let due = due.or_else(|| text.is_empty().then_some(Step::End));
@@ -88,7 +87,7 @@ impl Transaction {
         due
     }
 
-    /// Hands out the completion of the transaction that was invoked last, once.
+    /// Yields the pending completion, if any.
     pub fn complete(&mut self, op: &mut Op, context: Context) -> Option<Step> {
         let kind = self.completion.take()?;
         self.fill(op, kind, context);
@@ -103,7 +102,7 @@ impl Transaction {
             process: Process::Client(self.session),
             f: Cow::Borrowed("txn"),
             value: match context.packs {
-                // Who takes it packed learns all from an ok completion, which comes next.
+                // Consumers of packed values need only the `ok` completion, which comes next.
                 true if kind == OpType::Invoke && self.completion == Some(OpType::Ok) => Value::Nil,
                 true => self.packed(kind),
                 false => self.list(kind),
@@ -146,8 +145,8 @@ impl Transaction {
 /// How a transaction ended.
 pub(super) struct End {
     pub session: i64,
-    /// Committed, aborted, or nobody knows.
+    /// Committed, aborted or unknown.
     pub kind: OpType,
-    /// Bytes of text it took.
+    /// The number of bytes consumed.
     pub used: usize,
 }

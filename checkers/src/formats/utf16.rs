@@ -1,16 +1,16 @@
-//! Text in UTF-16, as Windows PowerShell writes files: made UTF-8 on the way in.
+//! Converts UTF-16 input, as written by Windows PowerShell, to UTF-8.
 
 use std::io::{self, BufRead, Read};
 
 use super::pieces::{Pieces, joined, peeked};
 
-/// The bytes of a unit of UTF-16 in their order.
+/// Decodes a code unit in one byte order.
 type Order = fn([u8; 2]) -> u16;
 
 /// Bytes decoded at a time.
 const PIECE_BYTES: u64 = 64 << 10;
 
-/// The same text in UTF-8, if it begins like one in UTF-16, with a byte-order mark or without.
+/// Converts the input to UTF-8 if it looks like UTF-16, with or without a byte-order mark.
 pub(super) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, 4)?;
     Ok(match order(&head) {
@@ -26,7 +26,7 @@ pub(super) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
 fn order(head: &[u8]) -> Option<Order> {
     let is_ascii = |byte: u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
     match *head {
-        // Four bytes a character.
+        // UTF-32.
         [0xff, 0xfe, 0, 0] => None,
         [0xff, 0xfe, _, _] => Some(u16::from_le_bytes),
         [0xfe, 0xff, _, _] => Some(u16::from_be_bytes),
@@ -39,7 +39,7 @@ fn order(head: &[u8]) -> Option<Order> {
 struct Units {
     input: Box<dyn BufRead>,
     order: Order,
-    /// Of a character that takes two units.
+    /// A high surrogate left over from the previous piece.
     first_half: Option<u16>,
 }
 
@@ -54,7 +54,7 @@ impl Pieces for Units {
         let mut units: Vec<u16> = self.first_half.take().into_iter().chain(units).collect();
         let is_end = (bytes.len() as u64) < PIECE_BYTES;
         self.first_half = units.pop_if(|last| !is_end && (0xd800..0xdc00).contains(last));
-        // Half a character, and half a unit at the end, become one that stands for what is lost.
+        // Unpaired surrogates and a trailing odd byte become U+FFFD.
         let lost = odd.iter().map(|_| char::REPLACEMENT_CHARACTER);
         let characters =
             char::decode_utf16(units).map(|read| read.unwrap_or(char::REPLACEMENT_CHARACTER));
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn all_characters_are_kept_wherever_they_are_cut() {
+    fn characters_may_span_pieces() {
         for shift in 0..3 {
             let whole = "{".repeat(shift + 2) + &"é😀".repeat(40_000);
             for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_unit_at_the_end_is_not_passed_over() {
+    fn a_truncated_character_is_replaced() {
         assert_eq!(text(b"{\0}\0\n".to_vec()), "{}\u{fffd}");
         assert_eq!(text(b"{\0}\0\x3d\xd8".to_vec()), "{}\u{fffd}");
     }

@@ -2,18 +2,18 @@
 //!
 //! A parser sees the text between the first byte not yet consumed and the last byte read. If an
 //! operation does not end inside it, the window grows and the parser starts that operation again.
-//! Because the window at least doubles each time, the work wasted on second tries is linear, and
-//! because an operation may fill at most [`OP_BYTES_MAX`], so is the memory.
+//! The window at least doubles each time, so the total cost of retries is linear. [`OP_BYTES_MAX`]
+//! bounds its size.
 //!
 //! Bytes are validated as they enter; parsers slice a `str` and never look at UTF-8 again.
 
 use std::io::{self, BufRead, Read};
 use std::mem;
 
-/// Bytes an operation may take in a file. The longest real ones are final reads of whole sets.
+/// The maximum size of an operation in a file. The largest real ones are final reads of sets.
 pub const OP_BYTES_MAX: usize = 64 << 20;
 
-/// Bytes read at a time: few enough to be in the cache still when they are parsed.
+/// The read size, small enough that the bytes are still in the CPU cache when parsed.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// Why there is no more text.
@@ -22,24 +22,23 @@ pub(super) enum Ending {
     /// There may be more.
     Open,
     End,
-    /// The next byte of the input, given here, belongs to no UTF-8 character.
+    /// The next byte of the input is invalid UTF-8.
     NotUtf8(u8),
 }
 
 pub(super) struct Window {
     input: Box<dyn BufRead>,
     text: String,
-    /// Where the text not yet consumed begins.
+    /// The offset of the unconsumed text.
     start: usize,
-    /// Bytes read that are no text yet: a character that was cut by the end of a read, or all from
-    /// one on that is none.
+    /// Bytes read but not decoded: a partial character, or everything from an invalid byte onward.
     rest: Vec<u8>,
     ending: Ending,
     /// Line of `text[0]`, from 1.
     line: u64,
     /// Characters before `text[0]` on its line.
     column: u64,
-    /// A place in the text, and its line: where lines were counted up to.
+    /// The offset up to which lines have been counted, and its line number.
     counted: (usize, u64),
 }
 
@@ -57,13 +56,13 @@ impl Window {
         }
     }
 
-    /// All that was read and not consumed, and the rest of the input.
+    /// Returns the unconsumed bytes followed by the rest of the input.
     pub fn into_input(self) -> Box<dyn BufRead> {
         let read = [self.text().as_bytes(), &self.rest].concat();
         Box::new(io::Cursor::new(read).chain(self.input))
     }
 
-    /// The line at which what is not yet consumed begins.
+    /// The line number of the first unconsumed byte.
     pub fn line(&mut self) -> u64 {
         let (from, line) = self.counted;
         let passed = &self.text.as_bytes()[from..self.start];
@@ -84,7 +83,6 @@ impl Window {
         self.start += bytes;
     }
 
-    /// Steps over blanks and line ends.
     pub fn skip_blanks(&mut self) {
         let bytes = self.text.as_bytes();
         while let Some(b' ' | b'\n' | b'\r' | b'\t') = bytes.get(self.start) {
@@ -103,7 +101,7 @@ impl Window {
         self.text.len() - self.start >= OP_BYTES_MAX
     }
 
-    /// Forgets the consumed text and reads as much again as is left, at least a chunk.
+    /// Drops the consumed text, then doubles the remaining text, reading at least one chunk.
     pub fn grow(&mut self) -> io::Result<()> {
         self.forget();
         match self.ending {
@@ -119,7 +117,7 @@ impl Window {
         self.counted = (0, self.line);
     }
 
-    /// Reads as many bytes, right behind the text there is.
+    /// Appends up to `wanted` bytes to the text.
     fn read(&mut self, wanted: usize) -> io::Result<()> {
         let mut bytes = mem::take(&mut self.text).into_bytes();
         bytes.append(&mut self.rest);
@@ -186,7 +184,7 @@ impl Window {
         }
     }
 
-    /// The line that nobody could read is over.
+    /// Resumes at the line after a skipped one.
     fn begin_line(&mut self) {
         self.ending = Ending::Open;
         (self.line, self.column) = (self.line + 1, 0);
@@ -194,7 +192,7 @@ impl Window {
     }
 }
 
-/// Where one stands after `text`, having stood at `line` with `column` characters before.
+/// Advances a line and a 0-based column past `text`.
 fn advance(line: u64, column: u64, text: &str) -> (u64, u64) {
     let bytes = text.as_bytes();
     match memchr::memrchr(b'\n', bytes) {

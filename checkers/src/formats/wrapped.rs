@@ -1,5 +1,5 @@
-//! Logs that keep each line in an object of JSON: `{"log":"…","stream":"stdout"}` of Docker,
-//! `{"MESSAGE":"…"}` of systemd, `{"level":"info","msg":"…"}` of many programs.
+//! Unwraps lines from JSON log records, such as Docker's `{"log":"…","stream":"stdout"}`, systemd's
+//! `{"MESSAGE":"…"}` and the common `{"level":"info","msg":"…"}`.
 
 use std::borrow::Cow;
 use std::io::BufRead;
@@ -10,19 +10,19 @@ use super::{Format, beginning};
 /// Members that hold the line, without regard to case.
 const MEMBERS: [&str; 3] = ["log", "message", "msg"];
 
-/// The format of the lines inside, if they are of one.
+/// Detects the format of the wrapped lines.
 pub(super) fn find(text: &str, asked: Option<&'static Format>) -> Option<&'static Format> {
     inside(text.lines().next()?)?;
     let lines: String = text.split_inclusive('\n').map(unwrapped).collect();
     beginning::recognised(&lines, asked)
 }
 
-/// The lines inside.
+/// Unwraps every line of the input.
 pub(super) fn strip(input: Box<dyn BufRead>) -> Box<dyn BufRead> {
     edited(input, unwrapped)
 }
 
-/// The line inside a line; one that holds none stays, to be found bad.
+/// Unwraps one line. Other lines are left unchanged for the grammar to report.
 fn unwrapped(line: &str) -> Cow<'_, str> {
     inside(line).map_or(Cow::Borrowed(line), Cow::Owned)
 }

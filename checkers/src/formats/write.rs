@@ -1,4 +1,4 @@
-//! Writing histories: an operation after another, in any format that has a writer.
+//! The interface for writing histories.
 
 use thiserror::Error;
 
@@ -6,15 +6,12 @@ use crate::history::Op;
 
 /// Writes the operations of one history.
 pub trait OpWriter {
-    /// Appends an operation.
-    ///
-    /// # Errors
-    ///
-    /// If the format has no words for it. What was appended by then is to be thrown away.
+    /// Appends an operation. Fails if the format cannot express it. The caller must then discard
+    /// the output.
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable>;
 }
 
-/// A format that takes every operation as it comes.
+/// An infallible writer.
 impl<W: FnMut(&Op, &mut Vec<u8>)> OpWriter for W {
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable> {
         self(op, out);
@@ -25,7 +22,8 @@ impl<W: FnMut(&Op, &mut Vec<u8>)> OpWriter for W {
 /// An operation that a format cannot express.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
-    "operation {index} cannot be written as {format}: {what}; json-lines and edn hold every history"
+    "operation {index} cannot be written as {format}: {what}; json-lines and edn support any \
+     history"
 )]
 pub struct Unwritable {
     pub format: &'static str,

@@ -1,14 +1,14 @@
-//! Zstandard files, which are frames one after the other (RFC 8878, §3).
+//! Reads Zstandard files, which are sequences of frames (RFC 8878, §3).
 
 use std::io::{self, BufRead, Read};
 
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
-/// What a frame begins with that holds data.
+/// The magic number of a data frame.
 pub(super) const MAGIC: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 
-/// Unpacks all frames of a file, and sees that each is as it was packed.
+/// Decompresses all frames of a file and verifies their checksums.
 pub(super) struct Frames<R> {
     packed: R,
     decoder: FrameDecoder,
@@ -24,7 +24,7 @@ impl<R: BufRead> Frames<R> {
         }
     }
 
-    /// Goes on to the next frame with data; `false` at the end of the file.
+    /// Advances to the next data frame. Returns false at the end of the file.
     fn enter(&mut self) -> io::Result<bool> {
         while !self.packed.fill_buf()?.is_empty() {
             match self.decoder.reset(&mut self.packed) {
@@ -88,7 +88,7 @@ mod tests {
         Frames::new(packed).read_to_string(&mut text).map(|_| text)
     }
 
-    /// As `pzstd` writes them: a frame without data before each with some.
+    /// `pzstd` writes a skippable frame before each data frame.
     #[test]
     fn all_frames_are_read() {
         let frame = |text: &str| compress_to_vec(text.as_bytes(), CompressionLevel::Fastest);

@@ -1,12 +1,12 @@
-//! A table by integers: of client processes, or of values.
+//! A map with integer keys, such as process IDs or values.
 
 use rustc_hash::FxHashMap;
 
-/// Integers below this are looked up in an array. Nearly all are: Jepsen numbers processes from 0
-/// and retires them upwards, and values are small in most histories.
+/// Keys below this limit index an array. That covers nearly all keys: Jepsen numbers processes
+/// upward from 0, and most values are small.
 const DENSE: i64 = 1 << 16;
 
-/// What is known of each integer; one never seen has `T::default()`.
+/// Missing keys map to `T::default()`.
 #[derive(Debug, Default)]
 pub(crate) struct ByInt<T> {
     dense: Vec<T>,
@@ -24,7 +24,7 @@ impl<T: Copy + Default> ByInt<T> {
         found.copied().unwrap_or_default()
     }
 
-    /// Puts the value in the place of what was known, which is returned.
+    /// Stores `value` and returns the previous value.
     #[inline]
     pub fn replace(&mut self, int: i64, value: T) -> T {
         let known = if is_dense(int) {

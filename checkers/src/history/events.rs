@@ -5,32 +5,31 @@
 //! | process | `f` | value |
 //! |---|---|---|
 //! | `harness` | `phase` | `{:phase NAME}`: the phase that starts now, a [`Phase`] |
-//! | `harness` | `leader` | `{:node NODE, :leads BOOL}`: whether a node says now that it leads |
+//! | `harness` | `leader` | `{:node NODE, :leads BOOL}`: whether a node claims to be leader |
 //! | `harness` | `clock` | `{NODE NS, …}`: how far the nodes' wall clocks are ahead |
 //! | `nemesis` | the family: `kill`, `pause`, … | `{:fault ID, :event EVENT, :what TEXT}` |
 //!
-//! `ID` numbers the faults of a plan from 1; `EVENT` is `begin` when the fault is in place and
-//! `end` when it is lifted, the only two that bound a [`FaultWindow`], or `skipped` when it could
-//! not be put in place.
+//! `ID` numbers the faults of a plan from 1. `EVENT` is `begin` when the fault is injected, `end`
+//! when it is healed, or `skipped` if injection failed. `begin` and `end` bound a [`FaultWindow`].
 //!
-//! A third one, `history`, tells of the file itself: `sessions-only` says that the order of its
-//! operations is that of each session and no more, as in the formats that have no times.
+//! A third process, `history`, describes the file itself. Its `sessions-only` event means that file
+//! order is meaningful only within each session, as in formats without times.
 //!
-//! Histories of Jepsen have no such maps: there the nemesis writes its invocation and its
-//! completion both as `info`, and a fault lasts from the completion of one function (`start`,
-//! `start-partition`, `kill`, `pause`) to that of its counterpart (`stop`, `stop-partition`,
-//! `start`, `resume`). [`Timeline`] reads both.
+//! Jepsen's nemesis writes no such maps. It records both its invocation and its completion as
+//! `info`. A fault starts when `start`, `start-partition`, `kill` or `pause` completes, and ends
+//! when the matching `stop`, `stop-partition`, `start` or `resume` completes. [`Timeline`] reads
+//! both conventions.
 
 mod timeline;
 
 use super::{Op, OpType, Process};
 pub use timeline::Timeline;
 
-/// The process that tells of the file.
+/// The process that describes the file.
 const HISTORY: &str = "history";
 const SESSIONS_ONLY: &str = "sessions-only";
 
-/// The event that says that a history has no times.
+/// Creates the event that marks a history as having no times.
 pub fn sessions_only() -> Op {
     Op {
         kind: OpType::Info,
@@ -40,16 +39,15 @@ pub fn sessions_only() -> Op {
     }
 }
 
-/// Whether an event says so.
 pub(crate) fn says_sessions_only(op: &Op) -> bool {
     matches!(&op.process, Process::Named(name) if name == HISTORY) && op.f == SESSIONS_ONLY
 }
 
 /// The process that writes the phases.
 pub const HARNESS: &str = "harness";
-/// The function by which it tells who leads.
+/// The function of leadership events.
 pub const LEADER: &str = "leader";
-/// The function by which it tells how wrong clocks are.
+/// The function of clock offset events.
 pub const CLOCK: &str = "clock";
 /// The process that writes the faults.
 pub const NEMESIS: &str = "nemesis";
@@ -61,11 +59,11 @@ pub enum Phase {
     Setup,
     /// Clients work while faults come and go.
     Load,
-    /// Every fault is lifted.
+    /// All faults are healed.
     Heal,
-    /// The cluster may take until a deadline to serve again.
+    /// The cluster must serve requests again before a deadline.
     Recover,
-    /// Reads that close the run.
+    /// Clients read the final state.
     FinalReads,
 }
 
@@ -90,22 +88,22 @@ impl Phase {
     }
 }
 
-/// The time a fault was in place.
+/// The interval during which a fault was active.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct FaultWindow {
-    /// Number of the fault in its plan, from 1; position of its begin among faults otherwise.
+    /// The fault's 1-based number in its plan or, without a plan, in order of injection.
     pub fault: u64,
     /// The family: `partition`, `kill`, `pause`.
     pub family: String,
-    /// The fault in words.
+    /// A description of the fault.
     pub what: String,
     /// Nanoseconds since the start of the run.
     pub begin: i64,
-    /// `None` where the history ends before the fault does.
+    /// `None` if the history ends before the fault does.
     pub end: Option<i64>,
 }
 
-/// A node that began to lead.
+/// A node that became leader.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Leader {
     pub node: String,

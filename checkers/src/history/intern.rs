@@ -15,9 +15,9 @@ pub(crate) const NIL: ValueId = 0;
 #[derive(Debug)]
 pub(crate) struct Interner {
     values: Vec<Value>,
-    /// No integer has the id of nil: there it stands for none.
+    /// [`NIL`] marks an integer that has no id yet.
     ints: ByInt<ValueId>,
-    /// Everything but integers, by a text of its own: exact, and rare enough to pay for the text.
+    /// All other values, keyed by canonical text. They are rare enough to justify formatting.
     others: FxHashMap<String, ValueId>,
 }
 
@@ -32,7 +32,7 @@ impl Default for Interner {
 }
 
 impl Interner {
-    /// Values that differ and have their places as ids already: none can be added.
+    /// Wraps distinct values, using their indices as ids. Do not intern further values.
     pub fn of_distinct(values: Vec<Value>) -> Interner {
         Interner {
             values,

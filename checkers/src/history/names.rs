@@ -1,4 +1,4 @@
-//! Names as small numbers, so that whoever keeps one holds no text.
+//! Interns names as small integers.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -6,7 +6,7 @@ use std::ptr;
 
 pub(crate) type NameId = u32;
 
-/// A name, borrowed where it is part of the program.
+/// A name, borrowed if it is a string literal.
 pub(crate) type Name = Cow<'static, str>;
 
 /// Names, numbered in order of first appearance.
@@ -14,7 +14,7 @@ pub(crate) type Name = Cow<'static, str>;
 pub(crate) struct Names {
     names: Vec<Box<str>>,
     ids: HashMap<Box<str>, NameId>,
-    /// Those that are part of the program, which are told apart by where they are.
+    /// Static names, which are compared by address.
     fixed: Vec<(&'static str, NameId)>,
 }
 
@@ -41,7 +41,7 @@ impl Names {
     }
 
     fn add(&mut self, name: &Name) -> NameId {
-        /// Histories have few functions and nodes: a look at the first is cheaper than a hash.
+        /// Most histories have few names, so scanning the first few is cheaper than hashing.
         const NEAR: usize = 8;
         let mut near = self.names.iter().take(NEAR);
         let next = self.names.len() as NameId;
@@ -86,7 +86,7 @@ mod tests {
             }
         }
         assert!(!names.is(1, &all[0]) && !names.is(0, &all[2]));
-        // The same text from elsewhere.
+        // The same text at a different address.
         assert_eq!(names.id(&"read".to_owned().into()), 0);
         assert!(names.iter().eq(&all));
     }

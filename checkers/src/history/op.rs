@@ -1,9 +1,9 @@
-//! The operation: one event in the life of a call, in Jepsen's conventions.
+//! The events of a history, following Jepsen's conventions.
 //!
-//! A *process* is logically single-threaded: it invokes an operation and has no other open until
-//! that one completes. `ok` means it happened, `fail` that it certainly did not, `info` that nobody
-//! knows: such an operation is concurrent with everything after its invocation, and its process
-//! never invokes again (the worker goes on under a new process id).
+//! A *process* is logically single-threaded: it has at most one pending operation. `ok` means that
+//! the operation took effect, `fail` that it definitely did not, and `info` that the outcome is
+//! unknown. An `info` operation is concurrent with everything after its invocation, so its client
+//! continues under a new process id.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -20,7 +20,7 @@ pub enum OpType {
 }
 
 impl OpType {
-    /// Every type with the name it is written by.
+    /// Each type and its name in history files.
     pub const NAMES: [(OpType, &'static str); 4] = [
         (OpType::Invoke, "invoke"),
         (OpType::Ok, "ok"),
@@ -48,12 +48,12 @@ impl OpType {
     }
 }
 
-/// Who performed an operation.
+/// The process that performed an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
     /// A client's logical thread.
     Client(i64),
-    /// Something that is not a client, such as `nemesis`; never judged by a consistency check.
+    /// A non-client process, such as `nemesis`. Its events are not checked for consistency.
     Named(Cow<'static, str>),
 }
 
@@ -83,25 +83,25 @@ impl fmt::Display for Process {
 pub struct Op {
     /// Position in the history, from 0. Files without indices are numbered by position.
     pub index: u64,
-    /// Nanoseconds since the start of the run; `None` where the file has no times.
+    /// Nanoseconds since the start of the run, or `None` if the file has no times.
     pub time: Option<i64>,
     pub kind: OpType,
     pub process: Process,
     /// The function called: `read`, `write`, `cas`, `txn`, `transfer`, …
     pub f: Cow<'static, str>,
-    /// Arguments on `invoke`, results on `ok`; the key of an independent key is in `key`.
+    /// Arguments on `invoke`, results on `ok`. Excludes the independent key.
     pub value: Value,
     /// The independent key the operation is about, if the history is keyed.
     pub key: Option<Value>,
-    /// The node the client spoke to, if recorded.
+    /// The node the client contacted, if recorded.
     pub node: Option<Cow<'static, str>>,
-    /// Why it failed or is indefinite.
+    /// The reason for a `fail` or `info`.
     pub error: Option<Value>,
-    /// Done when all had been quiet for a while, as clients say who test what holds in the end.
+    /// Whether this is a final operation, run after a quiet period to observe the settled state.
     pub is_final: bool,
 }
 
-/// Nothing yet: what [`OpReader::next_into`](crate::formats::OpReader::next_into) fills.
+/// An empty event for [`OpReader::next_into`](crate::formats::OpReader::next_into) to fill.
 impl Default for Op {
     fn default() -> Op {
         Op {
@@ -123,7 +123,6 @@ impl Default for Op {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("operation {index}: {problem}; expected {expected}")]
 pub struct OpError {
-    /// The event's own index.
     pub index: u64,
     pub problem: String,
     pub expected: String,
@@ -138,11 +137,11 @@ impl OpError {
         }
     }
 
-    /// The error for a function that is not in a checker's vocabulary.
+    /// The error for a function that the checker does not support.
     pub fn unknown_function(op: &Op, vocabulary: &[&str]) -> OpError {
         OpError::new(
             op,
-            format!("the function `{}` is not one this check knows", op.f),
+            format!("this checker does not support the function `{}`", op.f),
             format!("one of {}", vocabulary.join(", ")),
         )
     }

@@ -1,13 +1,12 @@
-//! Pairing: which completion answers which invocation, found as the operations stream by.
+//! Pairs completions with invocations in a single pass.
 //!
-//! A process has at most one call open. Its next completion answers that call; an `info`, or no
-//! completion at all, leaves the call indefinite: it may take effect at any time after its
-//! invocation. See [`op`](crate::history::op) for the conventions.
+//! A process has at most one pending call, and its next completion belongs to that call. After an
+//! `info`, or without a completion, the outcome is unknown: the call may take effect at any time
+//! after its invocation. See [`op`](crate::history::op) for the conventions.
 //!
-//! Calls are numbered from 0 by their first events, so a checker that keeps columns can push a row
-//! at each [`Paired::Invoked`] and fill it in at the [`Paired::Completed`] with the same number.
-//! Nothing of an operation is kept but its index and function, so memory is a few words for each
-//! process, however long the history.
+//! Calls are numbered from 0 in order of their first event. A checker can therefore push a row at
+//! [`Paired::Invoked`] and fill it in at the matching [`Paired::Completed`]. Pairing stores only a
+//! few words per process, regardless of the length of the history.
 
 #[cfg(test)]
 mod tests;
@@ -19,30 +18,29 @@ use crate::history::names::{NameId, Names};
 use crate::history::op::OpError;
 use crate::history::{Op, OpType, Process};
 
-/// Which call of a history.
+/// Identifies a call within a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CallId {
-    /// How many calls began before it.
+    /// The number of calls that started earlier.
     pub number: usize,
-    /// The client that made it.
     pub process: i64,
 }
 
-/// What an event is to the calls of a history.
+/// The role of an event in its call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Paired {
     /// Opens a new call.
     Invoked(CallId),
-    /// Ends the call; `info` without saying whether it took effect.
+    /// Completes a pending call with `ok`, `fail` or `info`.
     Completed(CallId),
-    /// Ends a call of its own, whose invocation was not recorded.
+    /// A completion whose invocation was not recorded.
     Alone(CallId),
-    /// Done by a named process such as the nemesis: no call.
+    /// An event from a named process such as the nemesis. It belongs to no call.
     Event,
 }
 
 impl Paired {
-    /// The call it is of, if it is of any.
+    /// The call that the event belongs to, if any.
     pub fn call(self) -> Option<CallId> {
         match self {
             Paired::Invoked(call) | Paired::Completed(call) | Paired::Alone(call) => Some(call),
@@ -51,25 +49,25 @@ impl Paired {
     }
 }
 
-/// Something odd that still leaves a history with a meaning.
+/// An irregularity that does not prevent checking the history.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum HistoryWarning {
     #[error(
-        "operation {index}: process {process} is used again after its indefinite operation \
-         {info_index}; that one is taken to be open for ever"
+        "operation {index}: process {process} is reused after operation {info_index}, whose \
+         outcome is unknown; that operation may still take effect at any time"
     )]
     ProcessReused {
         index: u64,
         process: i64,
         info_index: u64,
     },
-    #[error("operation {index}: time goes back from {before} ns to {time} ns; order is the file's")]
+    #[error("operation {index}: time goes back from {before} ns to {time} ns; using file order")]
     TimeBackwards { index: u64, before: i64, time: i64 },
-    #[error("operation {index} comes after operation {before}; order is the file's")]
+    #[error("operation {index} comes after operation {before}; using file order")]
     IndexBackwards { index: u64, before: u64 },
 }
 
-/// Warnings met: all are counted, the first few of each kind kept.
+/// Counts all warnings and keeps the first few of each kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Warnings {
     pub processes_reused: u64,
@@ -80,10 +78,9 @@ pub struct Warnings {
 }
 
 impl Warnings {
-    /// Warnings of a kind that are kept.
+    /// The number of warnings kept per kind.
     pub const KEPT_MAX: u64 = 4;
 
-    /// How many there are of all kinds.
     pub fn count(&self) -> u64 {
         self.processes_reused + self.times_backwards + self.indices_backwards
     }
@@ -112,7 +109,6 @@ pub struct Pairing {
     warnings: Warnings,
 }
 
-/// What a process is doing.
 #[derive(Debug, Clone, Copy, Default)]
 enum State {
     #[default]
@@ -122,15 +118,13 @@ enum State {
         index: u64,
         f: NameId,
     },
-    /// Its last operation was indefinite.
+    /// The process's last operation had an unknown outcome.
     Retired { info_index: u64 },
 }
 
 impl Pairing {
-    /// What the next event is, if it is [taken](Pairing::take).
-    ///
-    /// # Errors
-    /// It contradicts those before it.
+    /// Classifies the next event without [recording](Pairing::take) it. Fails if the event
+    /// contradicts earlier events.
     pub fn place(&self, op: &Op) -> Result<Paired, OpError> {
         let Process::Client(process) = op.process else {
             return Ok(Paired::Event);
@@ -151,7 +145,7 @@ impl Pairing {
                     "process {process} invokes `{}` while its operation {index} is open",
                     op.f
                 ),
-                "that one to complete first; is an operation missing between the two?",
+                "a completion first; is an operation missing between the two?",
             ));
         }
         if !self.functions.is(f, &op.f) {
@@ -168,13 +162,13 @@ impl Pairing {
         Ok(Paired::Completed(CallId { number, process }))
     }
 
-    /// Takes the event that was placed so.
+    /// Records an event classified by [`Pairing::place`].
     pub fn take(&mut self, op: &Op, paired: Paired) {
         self.take_unordered(op, paired);
         self.watch_order(op);
     }
 
-    /// The same for an event whose time and index tell nothing.
+    /// Like [`Pairing::take`], but does not check the order of times and indices.
     #[inline]
     pub(crate) fn take_unordered(&mut self, op: &Op, paired: Paired) {
         if let Process::Client(process) = op.process {
@@ -230,10 +224,7 @@ impl Pairing {
     }
 }
 
-/// Hands every event of a client on with the call it is of.
-///
-/// # Errors
-/// An event that contradicts those before it, or that `take` refuses.
+/// Passes each client event and its call to `take`. Stops at the first error.
 pub(crate) fn each_call(
     ops: &[Op],
     mut take: impl FnMut(CallId, &Op) -> Result<(), OpError>,

@@ -1,8 +1,9 @@
-//! Sorting by numbers, all by the same machine code. Were each type of element sorted by itself,
-//! that alone would be an eighth of what there is to compile. And two numbers joined to one are
-//! compared without a branch, which is the faster part of it.
+//! Sorts by integer keys using shared machine code.
+//!
+//! Instantiating a sort for every element type would account for an eighth of the compiled code.
+//! Packing two numbers into one integer also makes comparisons branch-free, and so faster.
 
-/// Sorts by a number, and leaves equals in their order.
+/// A stable sort by an integer key.
 pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
     let numbered = (0u32..).zip(items.iter().map(number));
     let joined = numbered.map(|(at, number)| u128::from(number) << 32 | u128::from(at));
@@ -10,7 +11,7 @@ pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
     joined.sort_unstable();
     let mut places: Vec<u32> = joined.into_iter().map(|joined| joined as u32).collect();
     for at in 0..items.len() {
-        // What belongs here may have been moved already, to where another one came from.
+        // The item that belongs here may have been swapped away. Follow it.
         let mut from = places[at];
         while (from as usize) < at {
             from = places[from as usize];
@@ -20,7 +21,7 @@ pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
     }
 }
 
-/// Sorts pairs by their first, then by their second.
+/// Sorts pairs lexicographically.
 pub(crate) fn sort_pairs(pairs: &mut [(u32, u32)]) {
     let joined = pairs
         .iter()
@@ -32,7 +33,7 @@ pub(crate) fn sort_pairs(pairs: &mut [(u32, u32)]) {
     }
 }
 
-/// Sorts small numbers by another each, and equals by themselves.
+/// Sorts ids by `number`, breaking ties by id.
 pub(crate) fn sort_ids(ids: &mut [u32], number: impl Fn(u32) -> u32) {
     let mut pairs: Vec<(u32, u32)> = ids.iter().map(|id| (number(*id), *id)).collect();
     sort_pairs(&mut pairs);

@@ -1,12 +1,12 @@
-//! When something of a history was.
+//! Positions within a history.
 
-/// When a unit was, by the events of the history.
+/// The start and end of an operation or transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// Index of its invocation; of its completion where that stands alone.
+    /// The index of the invocation, or of the completion if there is no invocation.
     pub invoked: u64,
-    /// Index of its completion; of its invocation where it has none.
+    /// The index of the completion, or of the invocation if there is no completion.
     pub completed: u64,
-    /// Nanoseconds at which it completed.
+    /// The completion time in nanoseconds.
     pub time: Option<i64>,
 }

@@ -1,4 +1,4 @@
-//! The values operations carry: the union of what EDN and JSON histories hold.
+//! The values of operations, covering the types of both EDN and JSON.
 
 mod micro_ops;
 mod same;
@@ -12,8 +12,7 @@ pub use text::Text;
 
 /// A value as recorded in a history.
 ///
-/// Collections keep the order in which they were written; two sets or maps with the same members
-/// are equal whatever that is.
+/// Collections keep their written order, but equality of sets and maps ignores it.
 #[derive(Debug, Clone, Default)]
 pub enum Value {
     /// `nil` / `null`: absent, unknown or not yet written.
@@ -35,7 +34,7 @@ pub enum Value {
     List(Vec<Value>),
     Set(Vec<Value>),
     Map(Vec<(Value, Value)>),
-    /// An EDN tagged element the reader has no meaning for, such as `#inst "…"`.
+    /// An uninterpreted EDN tagged element, such as `#inst "…"`.
     Tagged(Text, Box<Value>),
     /// A list of micro-operations, from a reader that was asked to pack them
     /// ([`OpReader::pack_transactions`](crate::formats::OpReader::pack_transactions)).
@@ -70,7 +69,7 @@ impl Value {
         }
     }
 
-    /// Drops it. Most values are numbers, which need none, and to find out is not worth a call.
+    /// Drops the value, skipping the call to the destructor for scalars, which are most common.
     #[inline]
     pub(crate) fn discard(self) {
         match self {
@@ -87,7 +86,7 @@ impl Value {
         }
     }
 
-    /// The same value without packing at its top.
+    /// Unpacks a top-level [`Value::Packed`], and returns other values unchanged.
     pub fn unpacked(self) -> Value {
         match self {
             Value::Packed(transaction) => transaction.unpacked(),

@@ -1,5 +1,4 @@
-//! Which checker judges what is claimed of a model's histories, and several of them over one
-//! history.
+//! Routes each claimed consistency model to a checker, and combines the checkers' reports.
 
 use crate::Op;
 use crate::check::budget::Budget;
@@ -11,38 +10,38 @@ use crate::sessions::collections::CollectionsChecker;
 use crate::sessions::counters::Counters;
 use crate::sessions::{self, GUARANTEES};
 
-/// Makes a model's own checker.
+/// Creates a model's own checker.
 type Build = fn(&Params) -> Box<dyn Checker>;
 
-/// What `--consistency` may claim of a model's histories.
+/// The consistency models that `--consistency` accepts for a data model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Judged {
-    /// An invariant of its own, no consistency model.
+    /// None: the checker verifies its own invariant.
     Invariant,
-    /// An invariant of its own, and models of transactions.
+    /// Transactional models, in addition to the bank's invariant.
     Bank,
     /// Linearizability and sequential consistency.
     Objects,
-    /// Models of single registers.
+    /// Single-register models.
     Registers,
-    /// Models of single objects that are collections: guarantees where they only grow.
+    /// Single-object models. Session guarantees apply if the set only grows.
     Sets,
-    /// The same, without sequential consistency.
+    /// Like `Sets`, but without sequential consistency.
     GrowingSets,
-    /// The same as of sets, where reads show an order.
+    /// Like `Sets`, but reads also reveal an order.
     Logs,
-    /// Models of single objects, guarantees as far as sums tell.
+    /// Single-object models. Session guarantees are checked as far as the sums allow.
     Counters,
-    /// Models of transactions, and of single lists.
+    /// Transactional and single-list models.
     Lists,
-    /// Models of transactions, and those of single registers too.
+    /// Transactional and single-register models.
     RegisterTransactions,
-    /// Models of transactions.
+    /// Transactional models.
     Transactions,
 }
 
 impl Judged {
-    /// Whether a search decides linearizability, and sequential consistency with it.
+    /// Whether linearizability and sequential consistency are checked by search.
     pub fn is_object(self) -> bool {
         match self {
             Judged::Objects | Judged::Registers | Judged::Sets | Judged::Logs => true,
@@ -53,19 +52,19 @@ impl Judged {
     }
 }
 
-/// Who judges a claim.
+/// The checker responsible for a claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Procedure {
-    /// The model's own checker, all such claims together.
+    /// The model's own checker. One instance handles all such claims.
     Own,
-    /// Another instance of the model's own, for this claim alone.
+    /// A separate instance of the model's own checker for each claim.
     Alone,
-    /// The checker of session guarantees for this datatype, all such claims together.
+    /// The data type's session guarantee checker. One instance handles all such claims.
     Sessions,
 }
 
 impl Procedure {
-    /// Who judges `claim` of such histories; `None` if nobody can.
+    /// The procedure for `claim`, or `None` if the claim is unsupported.
     pub fn of(judged: Judged, claim: Model) -> Option<Procedure> {
         use Judged::*;
         let is_of_transactions =
@@ -78,7 +77,7 @@ impl Procedure {
                 Some(Procedure::Own)
             }
             Model::Sequential if judged.is_object() => Some(Procedure::Alone),
-            // A read must show all of a collection to show a prefix.
+            // Consistent prefix requires reads that return the whole collection.
             Model::Prefix if !matches!(judged, Sets | GrowingSets | Logs) => None,
             claim => (has_sessions && GUARANTEES.contains(&claim)).then_some(Procedure::Sessions),
         }
@@ -95,11 +94,11 @@ fn sessions(judged: Judged, claims: Vec<Model>, params: &Params) -> Box<dyn Chec
     }
 }
 
-/// The checker of all that is claimed: `build` makes the model's own for the claims it is given.
+/// Builds a checker for all claims in `params`.
 pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn Checker> {
     let claimed = |procedure| {
         let claims = params.consistency.iter().copied();
-        // What nobody can judge is left to the model's own checker.
+        // Unsupported claims go to the model's own checker.
         let by = |claim| Procedure::of(judged, claim).unwrap_or(Procedure::Own);
         claims.filter(move |claim| by(*claim) == procedure)
     };
@@ -122,7 +121,7 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
     if !guarantees.is_empty() {
         parts.push((guarantees.clone(), sessions(judged, guarantees, params)));
     }
-    // Last, as their search may take all the time there is.
+    // Run these last, because their search may use up the time budget.
     parts.extend(alone.map(|claim| (vec![claim], own(&[claim]))));
     Box::new(Combined {
         object: match judged {
@@ -137,11 +136,11 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
     })
 }
 
-/// Judges a history by several claims, each with the checker that can.
+/// Runs several checkers on one history.
 struct Combined {
-    /// What the claims are about.
+    /// The data type's name in the report.
     object: &'static str,
-    /// At least one.
+    /// Never empty.
     parts: Vec<(Vec<Model>, Box<dyn Checker>)>,
 }
 

@@ -1,8 +1,8 @@
-//! The unit of a history's times, and whether they count from 1970.
+//! Infers the unit and epoch of a history's times.
 //!
-//! Times are nanoseconds since the start of the run unless that cannot be. A run that began 25
-//! minutes after the zero of its clock has the same numbers as milliseconds since 1970, and one 20
-//! days after it as microseconds: how long calls take tells them apart.
+//! The default is nanoseconds since the start of the run. Magnitude alone is ambiguous: 25 minutes
+//! in nanoseconds looks like Unix milliseconds, and 20 days looks like Unix microseconds. Operation
+//! latencies settle the question.
 
 use rustc_hash::FxHashMap;
 
@@ -12,15 +12,15 @@ use crate::{Op, OpType};
 /// A unit of time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimeUnit {
-    /// The name to ask for it by.
+    /// The name that `--time-unit` accepts.
     pub name: &'static str,
     in_full: &'static str,
     nanos: i64,
-    /// More of them than fast calls take, if times are in this unit.
+    /// The largest plausible latency of a fast operation, in this unit.
     fast_max: i64,
 }
 
-/// Every unit that times may have, the longest first.
+/// All units, longest first.
 pub static TIME_UNITS: [TimeUnit; 4] = [
     TimeUnit {
         name: "s",
@@ -53,14 +53,14 @@ impl TimeUnit {
         TIME_UNITS.into_iter().find(|unit| unit.name == name)
     }
 
-    /// Whether a time in this unit is one of the years 2010 to 2050.
+    /// Whether `time`, as a Unix time in this unit, falls between 2010 and 2050.
     fn is_date(self, time: i64) -> bool {
         const YEAR_2010: i64 = 1_262_304_000;
         let since = YEAR_2010 * (1_000_000_000 / self.nanos);
         (since..2 * since).contains(&time)
     }
 
-    /// The clock that shows `first` when a history begins; `None` if it is ours.
+    /// The clock of a history that starts at `first`, or `None` if no conversion is needed.
     fn clock(self, first: i64) -> Option<Clock> {
         let zero = if self.is_date(first) { first } else { 0 };
         (zero != 0 || self.nanos != 1).then_some(Clock {
@@ -70,7 +70,7 @@ impl TimeUnit {
     }
 }
 
-/// The clock of these operations, if it is not ours, and what to say where its unit was guessed.
+/// Returns the clock if times need conversion, and a note for the user if the unit was guessed.
 pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Option<String>) {
     let times: Vec<i64> = ops.iter().filter_map(|op| op.time).collect();
     let Some(first) = times.first() else {
@@ -89,13 +89,13 @@ pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Opt
         None => return (None, None),
     };
     let note = format!(
-        "times are taken for {} {why}; --time-unit names another unit",
+        "times in {} {why}; use --time-unit to override",
         unit.in_full
     );
     (unit.clock(*first), (unit.nanos != 1).then_some(note))
 }
 
-/// What the fastest quarter of calls takes at the most.
+/// The 25th percentile of latency.
 fn fast_call(ops: &[&Op]) -> Option<i64> {
     let mut begun = FxHashMap::default();
     let mut took = Vec::new();
@@ -122,7 +122,7 @@ fn mean_gap(times: &[i64]) -> i64 {
     last.saturating_sub(first) / times.len().max(1) as i64
 }
 
-/// Whether no machine records events as fast as these would be in nanoseconds.
+/// Whether the events would be implausibly close together if the unit were nanoseconds.
 fn are_too_close(times: &[i64]) -> bool {
     const EVENTS_MIN: usize = 16;
     const GAP_MIN: i64 = 50;
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
     use crate::Process;
 
-    /// Calls one after another, each as long as the pause after it.
+    /// Sequential operations whose events are `step` apart.
     fn ops(zero: i64, step: i64) -> Vec<Op> {
         let op = |n: i64| Op {
             time: Some(zero + n * step),
@@ -153,7 +153,7 @@ mod tests {
         (0..40).map(op).collect()
     }
 
-    /// The nanoseconds that the first call takes, and whether something is said.
+    /// The first operation's latency in nanoseconds, and whether there is a note.
     fn first_call(zero: i64, step: i64) -> (i64, bool) {
         let ops = ops(zero, step);
         let (clock, note) = clock(&ops.iter().collect::<Vec<_>>(), None);
@@ -166,7 +166,7 @@ mod tests {
     const YEAR_2024: i64 = 1_714_557_600;
 
     #[test]
-    fn nanoseconds_are_known_whenever_the_run_began() {
+    fn detects_nanoseconds_for_any_start_time() {
         for zero in [0, 1, 2_000_000_000, 25 * MINUTE, 40 * MINUTE, 20 * DAY] {
             for step in [20_000, 5_000_000, 1_000_000_000] {
                 let is_odd = zero == 20 * DAY && step == 20_000;
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn other_units_are_known_by_the_year_and_by_how_fast_calls_would_be() {
+    fn detects_other_units_by_year_and_latency() {
         for (nanos, steps) in [
             (1_000_000_000, [1, 2, 5]),
             (1_000_000, [1, 40, 900]),
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_that_was_asked_for_is_not_questioned() {
+    fn an_explicit_unit_overrides_detection() {
         let ops = ops(25 * MINUTE, 5);
         let ops: Vec<&Op> = ops.iter().collect();
         for unit in TIME_UNITS {

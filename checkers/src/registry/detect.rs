@@ -1,7 +1,7 @@
-//! The choice of a model from what a history's operations are called and what they carry.
+//! Infers the model from a history's functions and values.
 //!
-//! Functions alone decide most: a `transfer` is a bank's. Where several models share them, values
-//! do; where these leave two readings, the one that asks more is chosen, and a note says so.
+//! Functions usually suffice: `transfer` implies a bank. If several models share the functions, the
+//! values decide. If that is still ambiguous, the stricter model is chosen and a note says so.
 
 use super::locks;
 use super::models::{MODELS, model_named};
@@ -9,13 +9,13 @@ use super::together;
 use super::words::{self, Ours, Words};
 use crate::{Op, OpType, Value};
 
-/// What the operations seem to be.
+/// The detected model.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Choice {
     pub model: &'static str,
-    /// Functions that are called something else there.
+    /// Maps the history's function names to the model's.
     pub functions: Vec<(String, Ours)>,
-    /// Why this reading, where another is possible, and the option for that.
+    /// Explains an ambiguous choice and how to override it.
     pub notes: Vec<String>,
 }
 
@@ -27,8 +27,8 @@ impl Choice {
         }
     }
 
-    /// Of a history in which no client did anything: any model will do.
-    pub fn in_vain() -> Choice {
+    /// The choice for a history without client operations, where any model will do.
+    pub fn fallback() -> Choice {
         Choice::of("cas-register")
     }
 
@@ -65,7 +65,7 @@ impl<'o> Seen<'o> {
         self.functions.iter().all(|f| kind.functions.contains(f))
     }
 
-    /// What successful calls of a function returned.
+    /// The non-nil results of successful calls to `function`.
     fn returned(&self, function: &str) -> impl Iterator<Item = &'o Value> {
         let returned = self.ops.iter().filter(move |op| op.f == *function);
         let returned = returned.filter(|op| op.kind == OpType::Ok && !op.value.is_nil());
@@ -74,24 +74,15 @@ impl<'o> Seen<'o> {
     }
 }
 
-/// Picks the model.
-///
-/// # Errors
-/// A sentence that lists what was seen and what to pass to `--model`.
+/// Picks the model. The error lists the functions found and suggests `--model`.
 pub(super) fn detect(seen: &Seen<'_>) -> Result<Choice, String> {
-    let choices = [
-        transactions,
-        counters,
-        by_function,
-        by_values,
-        in_other_words,
-    ];
+    let choices = [transactions, counters, by_function, by_values, by_aliases];
     let found = choices.iter().find_map(|choose| choose(seen));
-    found.ok_or_else(|| in_vain(seen))
+    found.ok_or_else(|| no_model_error(seen))
 }
 
-/// Why no model fits, and what to do.
-fn in_vain(seen: &Seen<'_>) -> String {
+/// Explains why no model fits, and what to do.
+fn no_model_error(seen: &Seen<'_>) -> String {
     let is_known = |f: &str| MODELS.iter().any(|kind| kind.functions.contains(&f));
     let functions = seen.functions.iter().copied();
     let (known, unknown): (Vec<&str>, Vec<&str>) = functions.partition(|f| is_known(f));
@@ -103,19 +94,19 @@ fn in_vain(seen: &Seen<'_>) -> String {
     let is_less = !unknown.is_empty() && !rest.ops.is_empty();
     match is_less.then(|| detect(&rest)) {
         Some(Ok(Choice { model, .. })) => format!(
-            "no model has the functions {}; the rest is of {model}: pass --model {model} \
-             --skip-bad-lines to judge that alone",
+            "no model has the functions {}; the other operations fit {model}: pass --model \
+             {model} --skip-bad-lines to check only those",
             unknown.join(", ")
         ),
         _ => format!(
-            "no model has the functions {} together: name the one to judge by with --model, and \
-             pass --skip-bad-lines to leave out what it lacks; `faultbench list` has all models",
+            "no model has the functions {} together: choose one with --model (see `faultbench \
+             list`), and pass --skip-bad-lines to skip operations it does not support",
             seen.functions.join(", ")
         ),
     }
 }
 
-/// Whether every value is a list of micro-operations, whatever the functions are called.
+/// Detects histories whose values are all lists of micro-operations, under any function name.
 fn transactions(seen: &Seen<'_>) -> Option<Choice> {
     /// Functions of consumers, which carry no micro-operations.
     const BARE: [&str; 3] = ["subscribe", "assign", "crash"];
@@ -147,8 +138,8 @@ fn transactions(seen: &Seen<'_>) -> Option<Choice> {
         () if has("w") && is_long_fork(seen) => {
             return Some(Choice::noted(
                 "long-fork",
-                "every key is written once, and reads look at groups of them: only long forks are \
-                 looked for; --model rw-register judges isolation",
+                "a long-fork test, because each key is written once and read in a group; use \
+                 --model rw-register to check for other isolation anomalies",
             ));
         }
         () if has("w") => "rw-register",
@@ -161,7 +152,7 @@ fn transactions(seen: &Seen<'_>) -> Option<Choice> {
     })
 }
 
-/// Every function as one that makes a transaction.
+/// Maps every function to `txn`.
 pub(super) fn all_as_txn(seen: &Seen<'_>) -> Vec<(String, Ours)> {
     let txn = Ours {
         name: "txn",
@@ -171,7 +162,7 @@ pub(super) fn all_as_txn(seen: &Seen<'_>) -> Vec<(String, Ours)> {
     renamed.map(|f| ((*f).to_owned(), txn)).collect()
 }
 
-/// Transactions that read and never write are of lists if these are what they read.
+/// Picks the model for a history of read-only transactions, based on whether they read lists.
 fn reads_alone(seen: &Seen<'_>) -> &'static str {
     let mut micro_ops = seen
         .ops
@@ -188,7 +179,7 @@ fn reads_alone(seen: &Seen<'_>) -> &'static str {
     }
 }
 
-/// Whether transactions either write one key, once for all, or read several.
+/// Whether each transaction either only reads, or writes 1 to a key that is written only once.
 fn is_long_fork(seen: &Seen<'_>) -> bool {
     let mut written = Vec::new();
     for op in seen.ops.iter().filter(|op| op.kind == OpType::Invoke) {
@@ -212,20 +203,19 @@ fn is_long_fork(seen: &Seen<'_>) -> bool {
     count > 0 && written.len() == count && written.iter().all(is_one)
 }
 
-/// Counters that are read together.
+/// Detects histories that read several counters at once.
 fn counters(seen: &Seen<'_>) -> Option<Choice> {
     let fits = together::fits(&seen.ops, &seen.functions);
     fits.then(|| {
-        let note = "inc and read as transactions on counters; --model monotonic wants one counter a \
-                    read";
+        let note = "transactions on counters (--model monotonic needs one counter per read)";
         Choice::noted("counter-inc", note)
     })
 }
 
-/// Functions that one model has, or one set of them.
+/// Detects a model by a distinctive function.
 fn by_function(seen: &Seen<'_>) -> Option<Choice> {
-    /// A model with the function that tells it from others.
-    const TOLD_BY: [(&str, &str); 21] = [
+    /// Pairs of a distinctive function and its model.
+    const DISTINCTIVE: [(&str, &str); 21] = [
         ("echo", "echo"),
         ("generate", "unique-ids"),
         ("inspect", "leader-per-term"),
@@ -248,20 +238,20 @@ fn by_function(seen: &Seen<'_>) -> Option<Choice> {
         ("put", "kv"),
         ("delete", "kv"),
     ];
-    let told = TOLD_BY
+    let told = DISTINCTIVE
         .iter()
         .find(|(f, model)| seen.has(f) && seen.fits(model));
     told.map(|(_, model)| match *model {
         "monotonic" => Choice::noted(
             "monotonic",
-            "reads of a process must not go back, whatever the sums are; --model counter judges \
-             these",
+            "a monotonic register, checking only that no process sees the value decrease; use \
+             --model counter to check the totals",
         ),
         model => Choice::of(model),
     })
 }
 
-/// Functions that several models have, told apart by what they return.
+/// Uses the values to choose between models that share their functions.
 fn by_values(seen: &Seen<'_>) -> Option<Choice> {
     let is_int = |value: &Value| matches!(value, Value::Int(_));
     let is_collection = |value: &Value| value.as_items().is_some();
@@ -280,18 +270,18 @@ fn by_values(seen: &Seen<'_>) -> Option<Choice> {
             false => Choice::of("set"),
             true if seen.ops.iter().any(|op| op.is_final) => Choice::noted(
                 "counter-bounds",
-                "some reads are marked as final, so the counter is one that converges: only these \
-                 are judged; --model counter judges all by linearizability",
+                "an eventually consistent counter, checking only the reads marked as final; use \
+                 --model counter to check all reads for linearizability",
             ),
             true => Choice::of("counter"),
         },
         () if seen.fits("counter") => Choice::of("counter"),
         () if seen.fits("queue") => Choice::noted(
             "queue",
-            "first in, first out; --model unordered-queue or total-queue ask for no order",
+            "a FIFO queue; use --model unordered-queue or total-queue to ignore order",
         ),
         () if seen.fits("mutex") => which_lock(seen),
-        // Strings with keys are appended to as well, and got.
+        // The `kv` model also has `append` and `get`, but on strings with keys.
         () if seen.fits("log")
             && (seen.has("read") || !seen.ops.iter().any(|op| op.key.is_some())) =>
         {
@@ -311,7 +301,7 @@ fn by_values(seen: &Seen<'_>) -> Option<Choice> {
     })
 }
 
-/// Whether the same is added again and again, and no read shows what to: elements are added once.
+/// Whether some value is added twice and no read has a result. Set elements would be unique.
 fn adds_repeat(seen: &Seen<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
@@ -324,13 +314,13 @@ fn adds_repeat(seen: &Seen<'_>) -> bool {
     adds.len() < count && seen.returned("read").next().is_none()
 }
 
-/// Which lock, by what taking it returns.
+/// Picks the lock model based on the results of `acquire`.
 fn which_lock(seen: &Seen<'_>) -> Choice {
     let of = |kind| {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
     };
-    // Who asks with a number may be answered with that.
+    // If every invocation has a number, the result may just echo it.
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {
@@ -338,18 +328,18 @@ fn which_lock(seen: &Seen<'_>) -> Choice {
     }
     Choice::noted(
         "mutex",
-        "locks that anyone may release; --model owner-mutex, reentrant-mutex, semaphore and \
-         lock-safety judge others",
+        "locks that any client may release; for other kinds, use --model owner-mutex, \
+         reentrant-mutex, semaphore or lock-safety",
     )
 }
 
-/// What it is that reads return several rows of, which are written one by one or all at once.
+/// Picks the model for a history whose reads return several rows.
 fn rows(seen: &Seen<'_>) -> Choice {
     let shown: Vec<&[Value]> = seen.returned("read").filter_map(Value::as_items).collect();
     let has_equal = |rows: &&[Value]| rows.windows(2).any(|pair| pair[0] == pair[1]);
     let written = seen.ops.iter().filter(|op| op.f != "read");
     if written.clone().any(|op| op.value.as_items().is_some()) && !seen.has("insert") {
-        // Whoever writes lists reads lists.
+        // Lists are both written and read, so they are ordinary register values.
         return Choice::of("cas-register");
     }
     if shown.iter().any(has_equal) {
@@ -362,14 +352,14 @@ fn rows(seen: &Seen<'_>) -> Choice {
     }
 }
 
-/// The first model that has words for what the functions are called here.
-fn in_other_words(seen: &Seen<'_>) -> Option<Choice> {
+/// Picks the first model that has aliases for all of the history's functions.
+fn by_aliases(seen: &Seen<'_>) -> Option<Choice> {
     let spoken = words::spoken().filter_map(|model| {
         let functions = words::in_words_of(model, &seen.functions)?;
         Some((model, functions))
     });
     let (kind, functions) = spoken.into_iter().next()?;
-    let said = said_in(seen, &functions);
+    let said = with_renamed_functions(seen, &functions);
     let model = match kind.name {
         "mutex" => which_lock(&Seen::of(&said)).model,
         name => name,
@@ -381,7 +371,7 @@ fn in_other_words(seen: &Seen<'_>) -> Option<Choice> {
         .collect();
     Some(Choice {
         notes: vec![format!(
-            "{}: a {model}; --model names another",
+            "model {model}, treating {}; use --model to override",
             told.join(", ")
         )],
         functions,
@@ -389,8 +379,8 @@ fn in_other_words(seen: &Seen<'_>) -> Option<Choice> {
     })
 }
 
-/// The operations with these names for their functions.
-fn said_in(seen: &Seen<'_>, functions: &[(String, Ours)]) -> Vec<Op> {
+/// Renames the functions of all operations.
+fn with_renamed_functions(seen: &Seen<'_>, functions: &[(String, Ours)]) -> Vec<Op> {
     let words = Words {
         functions: functions.to_vec(),
         ..Words::default()

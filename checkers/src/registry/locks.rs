@@ -1,4 +1,4 @@
-//! Locks as others write them: with the name of the lock for a value, and fencing tokens in maps.
+//! Normalizes lock histories that put the lock's name in the value or fencing tokens in maps.
 
 use std::collections::{HashMap, HashSet};
 
@@ -7,29 +7,29 @@ use super::texts::number_in;
 use crate::formats::plain_name;
 use crate::{Op, OpType, Value};
 
-/// How the operations of locks are written.
+/// How a history records lock operations.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Locks {
-    /// The value of a call names the lock.
+    /// The value of an invocation is the lock's name.
     are_named: bool,
-    /// So does that of its answer.
+    /// Completions repeat that name.
     are_echoed: bool,
-    /// Answers are maps, some with a fencing token.
+    /// Results are maps, which may contain a fencing token.
     are_maps: bool,
 }
 
-/// The models of locks whose values may name the lock. That of the others names its owner, or says
-/// how many permits are taken.
+/// Models in which the value may be the lock's name. In other lock models, the value is the owner
+/// or a number of permits.
 const NAMED: [&str; 3] = ["mutex", "fenced-lock", "lock-safety"];
 
-/// The models that a lock breaks whose holder may acquire it again.
+/// Models that a reentrant lock would violate.
 const NOT_REENTRANT: [&str; 2] = ["mutex", "owner-mutex"];
 
-const RETAKEN: &str = "a client acquires a lock that it holds already; --model reentrant-mutex \
-                       allows that";
-const NAMES: &str = "the value names the lock; --independent false takes all for one lock";
+const RETAKEN: &str = "a non-reentrant lock, but a client acquires a lock it already holds; use \
+                       --model reentrant-mutex to allow that";
+const NAMES: &str = "one lock per distinct value; use --independent false for a single lock";
 
-/// The fencing token in the answer of an acquire.
+/// The fencing token in the result of an acquire.
 pub(super) fn token(value: &Value) -> Option<i64> {
     let Value::Map(entries) = value else {
         return value.as_int();
@@ -43,8 +43,7 @@ pub(super) fn token(value: &Value) -> Option<i64> {
 }
 
 impl Locks {
-    /// How these calls of a model are written, and what to say of that. `independent` is what the
-    /// user says of keys.
+    /// Detects the conventions and returns notes for the user. `independent` is `--independent`.
     pub fn of(ops: &[Op], model: &ModelKind, independent: Option<bool>) -> (Locks, Vec<String>) {
         let answered = || ops.iter().filter(|op| op.kind == OpType::Ok);
         let are_maps = answered().any(|op| matches!(op.value, Value::Map(_)));
@@ -80,7 +79,7 @@ impl Locks {
         self.are_named
     }
 
-    /// Says an operation as the models of locks have it.
+    /// Rewrites an operation into the form that the lock models expect.
     pub fn say(self, op: &mut Op) {
         if self.are_maps && op.kind != OpType::Invoke && matches!(op.value, Value::Map(_)) {
             op.value = token(&op.value).map_or(Value::Nil, Value::Int);
@@ -104,7 +103,7 @@ fn are_retaken(ops: &[Op]) -> bool {
     })
 }
 
-/// Whether the values name who calls: each its own, with the number of the client in it.
+/// Whether every invocation's value contains the number of its own client.
 fn name_owners(ops: &[Op]) -> bool {
     let mut invoked = ops.iter().filter(|op| op.kind == OpType::Invoke);
     invoked.all(|op| {

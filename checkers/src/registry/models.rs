@@ -1,4 +1,4 @@
-//! The table of models: what `--model` names, what each judges, and how its checker is built.
+//! The models that `--model` accepts, and how to build a checker for each.
 
 use super::claims::{self, Judged, Procedure};
 use crate::Op;
@@ -19,30 +19,27 @@ use crate::linearizable::register::Registers;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::transactions::{self, Counter, List, Register, Set, Transactions};
 
-/// A row of the table of checkers.
+/// A data model and its checker.
 #[derive(Debug)]
 pub struct ModelKind {
     /// The name `--model` takes.
     pub name: &'static str,
     pub aliases: &'static [&'static str],
-    /// One line for lists.
+    /// A one-line description.
     pub about: &'static str,
-    /// Every function of its vocabulary.
+    /// The functions that the model supports.
     pub functions: &'static [&'static str],
     pub judged: Judged,
     build: fn(&Params) -> Box<dyn Checker>,
 }
 
 impl ModelKind {
-    /// Whether a history of this model can be judged by a consistency model.
+    /// Whether this model's histories can be checked against `consistency`.
     pub fn judges(&self, consistency: Consistency) -> bool {
         Procedure::of(self.judged, consistency).is_some()
     }
 
-    /// Whether all these claims can be judged of such histories.
-    ///
-    /// # Errors
-    /// A sentence with the first claim that cannot, and those that can.
+    /// Fails on the first unsupported claim, with a message that lists the supported ones.
     pub fn fits(&self, claims: &[Consistency]) -> Result<(), String> {
         let Some(claimed) = claims.iter().find(|claimed| !self.judges(**claimed)) else {
             return Ok(());
@@ -52,23 +49,21 @@ impl ModelKind {
             .filter(|kind| self.judges(kind.model));
         let names: Vec<&str> = judged.map(|kind| kind.name).collect();
         let instead = match names.as_slice() {
-            [] => "it has an invariant of its own, and no consistency model".to_owned(),
-            names => format!("expected of {}", names.join(", ")),
+            [] => "it checks its own invariant and takes no consistency model".to_owned(),
+            names => format!("expected one of {}", names.join(", ")),
         };
         let (claimed, model) = (claimed.name(), self.name);
         Err(format!(
-            "{claimed} cannot be judged of model {model}: {instead}"
+            "{claimed} cannot be checked for model {model}: {instead}"
         ))
     }
 
-    /// Whether this operation shows that values are pairs of an independent key and the value
-    /// proper, or that they are not; `None` if it does not tell.
+    /// Whether the operation shows that values are `[key value]` pairs. `None` if it is ambiguous.
     pub fn keys_told_by(&self, op: &Op) -> Option<bool> {
         keys::told([op])
     }
 
-    /// Whether there may be several of its objects, with keys beside their values, in histories
-    /// that do not tell.
+    /// Whether ambiguous pairs in this model's histories may be `[key value]` pairs.
     pub(super) fn has_keys(&self) -> bool {
         let is_keyed = matches!(
             self.judged,
@@ -77,13 +72,13 @@ impl ModelKind {
         is_keyed || self.name == "counter-bounds"
     }
 
-    /// Whether all its values are numbers, so that pairs can only hold keys.
+    /// Whether all values are numbers, so that any pair must be `[key value]`.
     pub(super) fn takes_numbers(&self) -> bool {
         let names = ["counter", "counter-bounds", "priority-queue", "semaphore"];
         names.contains(&self.name)
     }
 
-    /// Whether its checker keeps the objects of different keys apart.
+    /// Whether the checker handles independent keys itself.
     fn knows_keys(&self) -> bool {
         let has_own_keys = matches!(
             self.judged,
@@ -92,7 +87,7 @@ impl ModelKind {
         !has_own_keys && !["bank", "long-fork"].contains(&self.name)
     }
 
-    /// A check of what is claimed in `params`.
+    /// Creates a check for the claims in `params`.
     pub fn checker(&self, params: &Params) -> Check {
         let (judged, build) = (self.judged, self.build);
         let checker = match self.knows_keys() {
@@ -107,7 +102,7 @@ impl ModelKind {
     }
 }
 
-/// Every model there is. A constant would have the checkers compiled once more wherever it is used.
+/// All models. This is a `static` because a `const` would recompile the checkers at every use.
 pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "bank",
@@ -139,7 +134,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "multi-register",
         aliases: &[],
-        about: "registers read and written together; linearizable as one",
+        about: "registers read and written together; linearizable across keys",
         functions: &["txn"],
         judged: Judged::Objects,
         build: |params| linearizable(MultiRegisters::new(params), params),
@@ -147,7 +142,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "kv",
         aliases: &["key-value"],
-        about: "keys with strings: get, put, append, delete, cas; each key is linearizable",
+        about: "string values: get, put, append, delete, cas; each key is linearizable",
         functions: &["get", "put", "append", "delete", "cas"],
         judged: Judged::Objects,
         build: |params| linearizable(KeyValues::new(params), params),
@@ -155,7 +150,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "counter",
         aliases: &[],
-        about: "a counter that is added to and read; linearizable",
+        about: "a counter with adds and reads; linearizable",
         functions: &["add", "increment", "decrement", "add-and-get", "read"],
         judged: Judged::Counters,
         build: |params| linearizable(Counters::new(params), params),
@@ -179,7 +174,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "unordered-queue",
         aliases: &[],
-        about: "a queue in any order; linearizable",
+        about: "a queue that may dequeue in any order; linearizable",
         functions: &["enqueue", "dequeue"],
         judged: Judged::Objects,
         build: |params| linearizable(Containers::<UnorderedQueue>::default(), params),
@@ -195,7 +190,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "priority-queue",
         aliases: &[],
-        about: "a queue that gives back its smallest number; linearizable",
+        about: "a queue that returns its smallest number; linearizable",
         functions: &["insert", "delete-min"],
         judged: Judged::Objects,
         build: |params| linearizable(Containers::<PriorityQueue>::default(), params),
@@ -227,7 +222,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "reentrant-mutex",
         aliases: &["reentrant-lock"],
-        about: "a lock its holder may take again, and must release as often; linearizable",
+        about: "a lock its holder may reacquire, with one release per acquire; linearizable",
         functions: &["acquire", "release"],
         judged: Judged::Objects,
         build: |params| linearizable(Mutexes::reentrant(), params),
@@ -235,7 +230,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "fenced-lock",
         aliases: &["fenced-mutex"],
-        about: "a lock that returns growing fencing tokens; linearizable",
+        about: "a lock that returns increasing fencing tokens; linearizable",
         functions: &["acquire", "release"],
         judged: Judged::Objects,
         build: |params| linearizable(FencedLocks::owned(), params),
@@ -243,7 +238,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "semaphore",
         aliases: &[],
-        about: "permits taken and given back, as many as --init; linearizable",
+        about: "a semaphore whose permit count is set by --init; linearizable",
         functions: &["acquire", "release"],
         judged: Judged::Objects,
         build: |params| linearizable(Semaphores::new(params), params),
@@ -251,7 +246,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "set",
         aliases: &["set-full"],
-        about: "a growing set: no acknowledged element is lost or late",
+        about: "a grow-only set: no acknowledged element is lost or late",
         functions: set::FUNCTIONS,
         judged: Judged::GrowingSets,
         build: |params| Box::new(set::Set::new(params)),
@@ -259,7 +254,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "list-append",
         aliases: &["append"],
-        about: "transactions that append to lists and read them; isolation by --consistency",
+        about: "transactions that append to lists and read them; --consistency sets isolation",
         functions: transactions::FUNCTIONS,
         judged: Judged::Lists,
         build: |params| Box::new(Transactions::<List>::new(params)),
@@ -267,7 +262,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "rw-register",
         aliases: &["wr"],
-        about: "transactions that write and read registers; isolation by --consistency",
+        about: "transactions that write and read registers; --consistency sets isolation",
         functions: transactions::FUNCTIONS,
         judged: Judged::RegisterTransactions,
         build: |params| Box::new(Transactions::<Register>::new(params)),
@@ -275,7 +270,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "set-add",
         aliases: &[],
-        about: "transactions that add to sets and read them; isolation by --consistency",
+        about: "transactions that add to sets and read them; --consistency sets isolation",
         functions: transactions::FUNCTIONS,
         judged: Judged::Transactions,
         build: |params| Box::new(Transactions::<Set>::new(params)),
@@ -283,7 +278,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "counter-inc",
         aliases: &[],
-        about: "transactions that add to counters and read them; isolation by --consistency",
+        about: "transactions that add to counters and read them; --consistency sets isolation",
         functions: transactions::FUNCTIONS,
         judged: Judged::Transactions,
         build: |params| Box::new(Transactions::<Counter>::new(params)),
@@ -291,7 +286,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "total-queue",
         aliases: &[],
-        about: "a queue as a whole: what goes in comes out, and nothing else",
+        about: "a queue: every enqueued element is dequeued, and nothing else",
         functions: total_queue::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<total_queue::TotalQueue>::default(),
@@ -299,7 +294,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "counter-bounds",
         aliases: &[],
-        about: "a counter: each read lies between what was acknowledged and attempted",
+        about: "a counter: each read lies between the acknowledged and attempted totals",
         functions: counter_bounds::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<counter_bounds::CounterBounds>::default(),
@@ -307,7 +302,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "unique-ids",
         aliases: &[],
-        about: "a generator of identifiers that never repeats one",
+        about: "an ID generator: no ID is issued twice",
         functions: unique_ids::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<unique_ids::UniqueIds>::default(),
@@ -315,7 +310,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "echo",
         aliases: &[],
-        about: "answers that are what was sent",
+        about: "an echo service: each response equals its request",
         functions: echo::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<echo::Echo>::default(),
@@ -331,7 +326,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "monotonic",
         aliases: &[],
-        about: "registers that grow: no process reads less than before",
+        about: "increasing registers: no process sees a value decrease",
         functions: monotonic::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<monotonic::Monotonic>::default(),
@@ -339,7 +334,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "sequential-keys",
         aliases: &[],
-        about: "subkeys written one after another: seen in that order",
+        about: "subkeys written in sequence become visible in that order",
         functions: sequential_keys::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<sequential_keys::SequentialKeys>::default(),
@@ -347,7 +342,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "lock-safety",
         aliases: &[],
-        about: "locks: one holder at a time, fencing tokens that grow",
+        about: "locks: one holder at a time, increasing fencing tokens",
         functions: lock_safety::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<lock_safety::LockSafety>::default(),
@@ -355,7 +350,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "leader-per-term",
         aliases: &[],
-        about: "elections: at most one leader a term",
+        about: "elections: at most one leader per term",
         functions: leader_per_term::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<leader_per_term::LeaderPerTerm>::default(),
@@ -363,7 +358,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "breaker",
         aliases: &["circuit-breaker"],
-        about: "circuit breakers: calls fail at once while one is open; rested, it tries again",
+        about: "circuit breakers: fail fast while open, and retry after a cooldown",
         functions: breaker::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<breaker::Breaker>::default(),
@@ -371,7 +366,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "log-agreement",
         aliases: &[],
-        about: "replicated logs: of two, one is a prefix of the other",
+        about: "replicated logs: for any two logs, one is a prefix of the other",
         functions: log_agreement::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<log_agreement::LogAgreement>::default(),
@@ -379,7 +374,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "comments",
         aliases: &["causal-reverse"],
-        about: "inserts: none is seen without those acknowledged before it began",
+        about: "inserts: a read that sees an insert also sees all inserts that preceded it",
         functions: comments::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<comments::Comments>::default(),
@@ -387,7 +382,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "g2",
         aliases: &["adya"],
-        about: "inserts guarded by a predicate: at most one for each key",
+        about: "inserts guarded by a predicate: at most one succeeds per key",
         functions: g2::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<g2::GuardedInserts>::default(),
@@ -395,7 +390,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "dirty-reads",
         aliases: &[],
-        about: "rows written together: nothing of failed transactions is seen",
+        about: "rows written together: no read sees a failed transaction's writes",
         functions: dirty_reads::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<dirty_reads::DirtyReads>::default(),
@@ -403,7 +398,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "kafka",
         aliases: &[],
-        about: "logs of messages: none lost, repeated or out of order",
+        about: "message logs: no message is lost, duplicated or reordered",
         functions: kafka::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<kafka::Kafka>::default(),
@@ -411,7 +406,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "etcd",
         aliases: &[],
-        about: "etcd's keys by their revisions, as its robustness tests record them; linearizable",
+        about: "etcd's keys and revisions, from its robustness tests; linearizable",
         functions: etcd::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<etcd::Etcd>::default(),

@@ -1,11 +1,11 @@
-//! Which settings have a meaning for which model: one that would be ignored is refused.
+//! Which settings apply to which model. A setting that would have no effect is rejected.
 
 use super::claims::Procedure;
 use super::{Judged, ModelKind};
 use crate::check::{Assume, Params};
 use crate::consistency::Model;
 
-/// Something that a user may say beside the history.
+/// A checker option that the user can set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Setting {
     Init,
@@ -17,11 +17,11 @@ enum Setting {
     Assumption(&'static str),
 }
 
-/// The assumptions that order what transactions write.
+/// The assumptions that order the writes of transactions.
 const OF_TRANSACTIONS: [&str; 3] = ["sequential-keys", "linearizable-keys", "wfr-keys"];
 
 impl Setting {
-    /// Everything that is set.
+    /// The settings enabled in `params`.
     fn of(params: &Params) -> Vec<Setting> {
         let flags = [
             (params.init.is_some(), Setting::Init),
@@ -37,7 +37,7 @@ impl Setting {
             .collect()
     }
 
-    /// As it is typed.
+    /// The command-line flag.
     fn option(self) -> String {
         match self {
             Setting::Init => "--init".to_owned(),
@@ -49,7 +49,7 @@ impl Setting {
         }
     }
 
-    /// What it is for.
+    /// The models that the setting applies to, for error messages.
     fn purpose(self) -> &'static str {
         match self {
             Setting::Init => "registers, counters, semaphores and the total of a bank",
@@ -60,16 +60,16 @@ impl Setting {
             }
             Setting::Witness => "linearizable and sequential objects",
             Setting::Assumption(name) if OF_TRANSACTIONS.contains(&name) => {
-                "models of transactions on rw-register, and linearizable-keys on list-append too"
+                "transactional models on rw-register (linearizable-keys also works on list-append)"
             }
             Setting::Assumption(_) => {
-                "registers judged by a session guarantee, pram, a causal model or sequential; \
-                 claim one with --consistency"
+                "registers checked for a session guarantee, pram, a causal model or sequential; \
+                 select one with --consistency"
             }
         }
     }
 
-    /// Whether it matters where claims are judged so.
+    /// Whether the setting affects this model and procedure.
     fn is_used(self, kind: &ModelKind, procedure: Procedure) -> bool {
         let is_searched = procedure != Procedure::Sessions && kind.judged.is_object();
         let is_register = matches!(
@@ -109,7 +109,7 @@ impl Setting {
         }
     }
 
-    /// Whether it has a meaning for a model that is judged by these claims.
+    /// Whether the setting applies to this model with these claims.
     fn fits(self, kind: &ModelKind, claims: &[Model]) -> bool {
         let procedures = claims
             .iter()
@@ -120,7 +120,7 @@ impl Setting {
         }
         let mut used = procedures.iter().map(|by| self.is_used(kind, *by));
         match self {
-            // Who takes no notice would trust times that are none.
+            // A checker that ignored this setting would mistake file order for real time.
             Setting::SessionsOnly => used.all(|is_used| is_used),
             _ => used.any(|is_used| is_used),
         }
@@ -128,10 +128,7 @@ impl Setting {
 }
 
 impl ModelKind {
-    /// Whether everything that is set has a meaning for what is claimed.
-    ///
-    /// # Errors
-    /// A sentence about the first setting that has none, and what it is for.
+    /// Fails on the first setting that does not apply to the model and its claims.
     pub fn uses(&self, params: &Params) -> Result<(), String> {
         let claims = &params.consistency;
         let mut set = Setting::of(params).into_iter();
@@ -141,7 +138,7 @@ impl ModelKind {
         let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();
         let judged = match names.is_empty() {
             true => String::new(),
-            false => format!(" judged by {}", names.join(", ")),
+            false => format!(" with consistency {}", names.join(", ")),
         };
         Err(format!(
             "{} has no meaning for model {}{judged}: it is for {}",
@@ -151,7 +148,7 @@ impl ModelKind {
         ))
     }
 
-    /// Those of several assumptions that have a meaning for what is claimed.
+    /// The subset of `assume` that applies to the claims.
     pub fn relevant(&self, assume: Assume, claims: &[Model]) -> Assume {
         let mut relevant = Assume::default();
         for name in assume.names() {

@@ -1,8 +1,8 @@
-//! Numbers that histories write as text.
+//! Handles numbers that a history records as strings.
 
 use crate::{Op, OpType, Value};
 
-/// The number that a text is, written as numbers are.
+/// Parses a string that is an integer in canonical form.
 pub(super) fn number_in(value: &Value) -> Option<i64> {
     match value {
         Value::Str(text) => text.parse().ok().filter(|n: &i64| n.to_string() == **text),
@@ -10,7 +10,7 @@ pub(super) fn number_in(value: &Value) -> Option<i64> {
     }
 }
 
-/// The value with numbers for texts that are one.
+/// Recursively converts numeric strings to integers.
 pub(super) fn numbers(value: Value) -> Value {
     let all = |items: Vec<Value>| items.into_iter().map(numbers).collect();
     match value {
@@ -21,27 +21,27 @@ pub(super) fn numbers(value: Value) -> Value {
     }
 }
 
-/// How the values that reads return stand to those that were written.
+/// How many reads return numeric strings although only numbers were written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Texts {
-    /// Reads return no numbers in text, or text was written.
+    /// No read does, or strings were written too.
     None,
     Some,
     All,
 }
 
 impl Texts {
-    /// How they are read, if there are any.
+    /// Explains to the user how numeric strings are treated.
     pub fn note(self) -> Option<&'static str> {
         match self {
             Texts::None => None,
             Texts::Some => Some(
-                "some reads return numbers and some text: \"4\" is taken for another value than 4; \
-                 --numbers-in-text takes them for the same",
+                "mixed strings and numbers, so \"4\" differs from 4; use --numbers-in-text to \
+                 treat them as equal",
             ),
             Texts::All => Some(
-                "numbers were written and text was read: \"4\" is taken for the number 4; \
-                 --numbers-in-text false tells them apart",
+                "numeric strings (\"4\" equals 4), because clients write numbers but read \
+                 strings; use --numbers-in-text false to distinguish them",
             ),
         }
     }
@@ -71,13 +71,13 @@ impl Texts {
     }
 }
 
-/// The numbers in a value, wherever they stand in it, and whether each is text.
-fn each_number(value: &Value, tell: &mut impl FnMut(bool)) {
+/// Calls `visit` for each number in the value, passing whether it is a string.
+fn each_number(value: &Value, visit: &mut impl FnMut(bool)) {
     match value {
-        Value::Int(_) => tell(false),
-        Value::Str(_) if number_in(value).is_some() => tell(true),
+        Value::Int(_) => visit(false),
+        Value::Str(_) if number_in(value).is_some() => visit(true),
         Value::List(items) | Value::Set(items) => {
-            items.iter().for_each(|item| each_number(item, tell));
+            items.iter().for_each(|item| each_number(item, visit));
         }
         _ => {}
     }

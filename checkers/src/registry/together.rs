@@ -1,16 +1,14 @@
-//! Counters that are read together: increments of one, and reads that return a map of several. They
-//! are transactions on counters, and said as such.
+//! Converts single-counter increments and multi-counter reads into transactions on counters.
 
 use crate::{Op, OpType, Value};
 
-/// Whether these are calls on counters that are read together, by their functions and what reads
-/// return.
+/// Whether the history has only `inc` and `read`, with reads that return maps.
 pub(super) fn fits(ops: &[&Op], functions: &[&str]) -> bool {
     let reads_map = |op: &&Op| op.f == "read" && matches!(op.value, Value::Map(_));
     functions == ["inc", "read"] && ops.iter().any(reads_map)
 }
 
-/// What counters hold before the first increment makes 0 of them, if reads return that.
+/// Returns -1 if reads use it for a missing counter, which the first increment sets to 0.
 pub(super) fn nothing_there(ops: &[&Op]) -> Option<Value> {
     let absent = Value::Int(-1);
     let shows = |op: &&Op| match &op.value {
@@ -20,8 +18,7 @@ pub(super) fn nothing_there(ops: &[&Op]) -> Option<Value> {
     ops.iter().any(shows).then_some(absent)
 }
 
-/// Says a call as a transaction. An increment is of 1 where it names a counter alone, and may
-/// return what that holds then.
+/// Rewrites an operation as a transaction. An increment adds 1 and may return the new value.
 pub(super) fn say(op: &mut Op) {
     let micro_op =
         |f: &str, key: &Value, value: Value| Value::List(vec![Value::str(f), key.clone(), value]);

@@ -1,5 +1,4 @@
-//! What a history means, found out from its first operations: the model, the words it is written
-//! in, whether keys stand beside values.
+//! Infers a history's model, naming conventions and use of keys from its first operations.
 
 use std::borrow::Cow;
 
@@ -16,49 +15,46 @@ use crate::history::events::says_sessions_only;
 use crate::invariants::lock_safety;
 use crate::{Op, OpType, Value};
 
-/// What somebody said of a history beforehand; the rest is found out.
+/// The user's explicit choices. Fields left as `None` are inferred.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Asked {
     pub model: Option<&'static ModelKind>,
-    /// Whether values are pairs of an independent key and the value proper.
+    /// Whether values are `[key value]` pairs.
     pub independent: Option<bool>,
     /// Whether "4" is the number 4.
     pub numbers_in_text: Option<bool>,
-    /// The unit of its times.
     pub time_unit: Option<TimeUnit>,
 }
 
-/// A history that is understood.
+/// How to interpret a history.
 #[derive(Debug)]
 pub struct Understood {
     pub model: &'static ModelKind,
     pub words: Words,
-    /// Values are pairs of an independent key and the value proper.
+    /// Values are `[key value]` pairs.
     pub is_keyed: bool,
-    /// Only the ends of calls were recorded.
+    /// Only completions were recorded.
     pub has_ends_alone: bool,
-    /// Only their beginnings.
+    /// Only invocations were recorded.
     pub has_begins_alone: bool,
-    /// It says itself that it has no times: the order of each session is all there is.
+    /// The history declares that it records session order but no times.
     pub sessions_only: bool,
-    /// What an object held before, where its operations tell.
+    /// The initial value, if the operations reveal it.
     pub init: Option<Value>,
-    /// Where another reading is possible: the one chosen, why, and the option for the other.
+    /// One note per ambiguity, with the choice made and the flag that overrides it. Each note
+    /// completes the label "read as".
     pub notes: Vec<String>,
 }
 
-const SEEM_KEYED: &str = "values are pairs that begin with few different things, which are taken \
-                          for keys; --independent false takes each pair for one value";
-const TUPLES: &str = "values are pairs [key value], each key an object of its own; --independent \
-                      false takes each pair for one value";
-const ENDS_ALONE: &str = "only the ends of calls were recorded, so nothing is held against the \
-                          store that rests on when they began";
+const SEEM_KEYED: &str = "[key value] pairs, because the first elements often repeat; use \
+                          --independent false to treat each pair as one value";
+const TUPLES: &str = "[key value] pairs, with each key checked separately; use --independent \
+                      false to treat each pair as one value";
+const ENDS_ALONE: &str =
+    "completions without invocations, so violations that depend on start times cannot be detected";
 
-/// Understands a history by its first operations. Of one without operations of clients nothing can
-/// be said; it is taken for one of registers.
-///
-/// # Errors
-/// A sentence about what fits no model, and what to do.
+/// Infers how to interpret a history from its first operations. Fails if no model fits. A history
+/// without client operations is treated as a register history.
 pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     if !words::name_clients(ops) {
         return read(ops, asked);
@@ -73,7 +69,7 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     Ok(understood)
 }
 
-/// Reads a history whose clients have numbers.
+/// Interprets a history whose clients are numbered.
 fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let told = keys::told(ops).filter(|_| asked.independent.is_none());
     let separated = match asked.independent.or(told) {
@@ -84,7 +80,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let seen = Seen::of(&separated);
     let choice = match asked.model {
         Some(model) => in_words_of(model, &seen),
-        None if seen.ops.is_empty() => Choice::in_vain(),
+        None if seen.ops.is_empty() => Choice::fallback(),
         None => detect::detect(&seen)?,
     };
     let model = model_named(choice.model).expect("a model of the table");
@@ -129,7 +125,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let is_alone =
         |is_end| !ours.is_empty() && ours.iter().all(|op| op.kind.is_completion() == is_end);
     notes.extend(is_alone(true).then(|| ENDS_ALONE.to_owned()));
-    let held = held_before(model, &ours, &seen.ops, together);
+    let held = infer_initial(model, &ours, &seen.ops, together);
     let (init, note) = held.unzip();
     notes.extend(note);
     Ok(Understood {
@@ -144,7 +140,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     })
 }
 
-/// The operations with their keys beside their values, as far as they have any.
+/// Splits keys from values wherever possible.
 fn separated(ops: &[Op]) -> Cow<'_, [Op]> {
     let mut keys = Separator::default();
     let ops = ops.iter();
@@ -152,7 +148,7 @@ fn separated(ops: &[Op]) -> Cow<'_, [Op]> {
         .collect()
 }
 
-/// The reading that was asked for, in its words as far as it has any.
+/// Uses the requested model, mapping function names to its own if possible.
 fn in_words_of(model: &'static ModelKind, seen: &Seen<'_>) -> Choice {
     let is_known = seen.functions.iter().all(|f| model.functions.contains(f));
     let functions = match model.functions {
@@ -167,7 +163,7 @@ fn in_words_of(model: &'static ModelKind, seen: &Seen<'_>) -> Choice {
     }
 }
 
-/// Whether all values are pairs, and there are some.
+/// Whether there are non-nil values and all of them are pairs.
 fn are_pairs(ops: &[Op]) -> bool {
     let mut values = ops
         .iter()
@@ -177,10 +173,9 @@ fn are_pairs(ops: &[Op]) -> bool {
     values.peek().is_some() && values.all(|value| value.as_items().is_some_and(|v| v.len() == 2))
 }
 
-/// Whether all values are pairs, and what they begin with comes again and again: of a history that
-/// tells nothing better.
+/// A last-resort heuristic for keys: all values are pairs, and their first elements often repeat.
 fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
-    /// Fewer may begin alike by chance.
+    /// With fewer pairs, first elements may repeat by chance.
     const PAIRS_MIN: usize = 4;
     if model.takes_numbers() || !model.has_keys() {
         return model.takes_numbers() && are_pairs(ops);
@@ -203,7 +198,7 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
     pairs >= PAIRS_MIN && keys.len() * 2 <= pairs
 }
 
-/// Functions that return what the counter is then are called so.
+/// Maps functions that return the counter's new total to `add-and-get`.
 fn count_totals(words: &mut Words, ops: &[Op]) {
     let mut asked = std::collections::HashMap::new();
     let mut totals: Vec<&str> = Vec::new();
@@ -239,25 +234,26 @@ fn count_totals(words: &mut Words, ops: &[Op]) {
     }
 }
 
-/// What counters held before the history where their calls tell, and how that was found out.
-fn held_before(
+/// Infers the initial value of counters, with a note for the user.
+fn infer_initial(
     model: &ModelKind,
     ours: &[Op],
     theirs: &[&Op],
     together: bool,
 ) -> Option<(Value, String)> {
     if let Some(absent) = together::nothing_there(theirs).filter(|_| together) {
-        let note = "-1 is read where no counter is yet; --init says otherwise";
+        let note =
+            "counters that start at -1, because some reads return it; use --init to override";
         return Some((absent, note.to_owned()));
     }
     let held = opening(ours).filter(|_| model.name == "counter")?;
     let note = format!(
-        "the first answer shows that the account held {held} at first; --init sets another value"
+        "a counter that starts at {held}, as the first result implies; use --init to override"
     );
     Some((held, note))
 }
 
-/// What a counter held before the first call, if that was over before another began and tells.
+/// Derives the initial value from a first `add-and-get` that overlaps no other operation.
 fn opening(ops: &[Op]) -> Option<Value> {
     let [asked, answered, ..] = ops else {
         return None;

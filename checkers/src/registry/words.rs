@@ -1,5 +1,4 @@
-//! The words of others in ours: functions that go by another name, numbers in text, times in other
-//! units.
+//! Translates other tools' conventions: function aliases, numeric strings and time units.
 
 use std::borrow::Cow;
 
@@ -10,40 +9,40 @@ use super::together;
 use crate::formats::{other_names, plain_name};
 use crate::{Op, OpType, Process, Value};
 
-/// How the operations of a history are said in the words of a model.
+/// The translation from a history's conventions to a model's.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Words {
-    /// Functions by the names they have in the history.
+    /// Maps the history's function names to the model's.
     pub(super) functions: Vec<(String, Ours)>,
     /// "4" is the number 4.
     pub(super) numbers_in_text: bool,
     pub(super) clock: Option<Clock>,
     pub(super) locks: Locks,
-    /// Counters are read together.
+    /// A read returns several counters.
     pub(super) together: bool,
     /// Clients have names, not numbers.
     pub(super) named_clients: bool,
 }
 
-/// What a function is called here.
+/// The model's equivalent of a function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Ours {
     pub name: &'static str,
-    /// What it adds is taken away.
+    /// Whether to negate the argument.
     pub is_negative: bool,
 }
 
-/// Times that are not nanoseconds since the start of the run.
+/// Converts times to nanoseconds since the start of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Clock {
-    /// The start.
+    /// The start of the run, in the history's unit.
     pub zero: i64,
-    /// Nanoseconds in one.
+    /// Nanoseconds per unit.
     pub unit: i64,
 }
 
 impl Words {
-    /// Whether they are ours already.
+    /// Whether no translation is needed.
     pub fn are_ours(&self) -> bool {
         self.functions.is_empty()
             && !self.numbers_in_text
@@ -53,7 +52,7 @@ impl Words {
             && !self.named_clients
     }
 
-    /// The operation in our words.
+    /// Translates an operation.
     pub fn said<'o>(&self, op: &'o Op) -> Cow<'o, Op> {
         let named = self.named_clients.then(|| client_named(&op.process));
         let named = named.flatten();
@@ -88,7 +87,7 @@ impl Words {
     }
 }
 
-/// The client that goes by this name, by a number; `None` of numbers and of the nemesis.
+/// Assigns a number to a named client. Returns `None` for numbered clients and the nemesis.
 fn client_named(process: &Process) -> Option<Process> {
     let Process::Named(name) = process else {
         return None;
@@ -97,17 +96,17 @@ fn client_named(process: &Process) -> Option<Process> {
     (*process != Process::NEMESIS).then_some(Process::Client(number))
 }
 
-/// Whether clients go by names: who invokes something is one.
+/// Whether clients have names. Any process but the nemesis is a client if it invokes operations.
 pub(super) fn name_clients(ops: &[Op]) -> bool {
     let mut invoked = ops.iter().filter(|op| op.kind == OpType::Invoke);
     invoked.any(|op| client_named(&op.process).is_some())
 }
 
-/// A value, or that of a pair of key and value, with the other sign.
+/// Negates a number, or the value of a `[key value]` pair.
 fn negative(value: Value) -> Value {
     match value {
         Value::Int(n) => Value::Int(n.saturating_neg()),
-        // Whoever does not say how many means one.
+        // The default amount is 1.
         Value::Nil => Value::Int(-1),
         Value::List(mut items) if items.len() == 2 => {
             items[1] = negative(std::mem::take(&mut items[1]));
@@ -117,10 +116,10 @@ fn negative(value: Value) -> Value {
     }
 }
 
-/// A model's function and what others call it.
+/// A model's function and its aliases.
 type Names = (&'static str, &'static [&'static str]);
 
-/// What others call the functions of models that many have, in [plain](plain_name) words.
+/// The [normalized](plain_name) function aliases of common models.
 const VOCABULARIES: &[(&str, &[Names])] = &[
     (
         "cas-register",
@@ -202,8 +201,8 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
     ),
 ];
 
-/// The functions of a history in the words of this model, if it has words for all of them. A model
-/// without a vocabulary of its own has that of one with the same functions.
+/// Maps each function to the model's equivalent, or returns `None` if any has no equivalent. A
+/// model without its own aliases borrows them from a model with the same functions.
 pub(super) fn in_words_of(model: &ModelKind, functions: &[&str]) -> Option<Vec<(String, Ours)>> {
     let is_own = |(name, _): &&(&str, &[Names])| *name == model.name;
     let own = VOCABULARIES.iter().find(is_own);
@@ -214,7 +213,7 @@ pub(super) fn in_words_of(model: &ModelKind, functions: &[&str]) -> Option<Vec<(
     })
 }
 
-/// What a model calls this function.
+/// Maps one function to the model's equivalent.
 fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<Ours> {
     let plain = plain_name(theirs);
     let is_same = |name: &str| plain_name(name) == plain;
@@ -228,13 +227,13 @@ fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<Ours> {
     }
     let mut names = names.iter();
     let (name, _) = names.find(|(ours, others)| is_same(ours) || others.contains(&&*plain))?;
-    // Some only add, less than nothing too.
+    // A model without `decrement` adds a negative amount instead.
     let is_negative = *name == "decrement" && named(name).is_none();
     let name = named(name).or_else(|| named("add").filter(|_| is_negative))?;
     Some(Ours { name, is_negative })
 }
 
-/// The models whose words others have others for, the likeliest first.
+/// The models that have aliases, most likely first.
 pub(super) fn spoken() -> impl Iterator<Item = &'static ModelKind> {
     VOCABULARIES
         .iter()

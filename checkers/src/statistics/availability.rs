@@ -1,13 +1,11 @@
-//! For how much of the time clients were served, in nines.
+//! The fraction of time during which clients were served.
 //!
-//! An operation is served if the store answered it by the rules of the data: it succeeded, or was
-//! declined for what the data held. Everything else (an error, an unknown outcome, no answer) was
-//! not served.
+//! An operation is *served* if it succeeded or was declined because of the data, like a failed
+//! compare-and-set. Errors, unknown outcomes and missing responses are not served.
 //!
-//! Time counts, not calls. A client that waits for an answer makes no other call, so a node that
-//! serves nobody is asked seldom, and a share of calls would hide its outage (*coordinated
-//! omission*, as wrk2 and HdrHistogram correct it in latencies). [`ClientTime`] says how much time
-//! a call stands for.
+//! Availability is weighted by time. A blocked client sends no requests, so a share of operations
+//! would hide an outage. This is *coordinated omission*, which wrk2 and HdrHistogram correct for
+//! latencies. [`ClientTime`] assigns each operation its weight.
 
 use serde::Serialize;
 
@@ -15,17 +13,16 @@ use crate::history::by_int::ByInt;
 use crate::history::names::NameId;
 use crate::{Op, OpType, Value};
 
-/// The operations that were served, and the time they stand for.
+/// Served and total operations, and their client time.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Availability {
     pub served: u64,
     pub invoked: u64,
-    /// Nanoseconds of all clients together; 0 where the history has no times.
+    /// Nanoseconds summed over all clients, or 0 if the history has no times.
     pub client_ns: u64,
-    /// Those of them in which a call was served.
+    /// The part of `client_ns` that belongs to served operations.
     pub served_ns: u64,
-    /// -log10 of the share of the time without service, or of the operations where there are no
-    /// times; `None` where nothing was invoked.
+    /// `-log10(1 - share)`, or `None` if nothing was invoked. See [`Availability::share`].
     pub nines: Option<f64>,
     /// Whether no failure was seen, so that `nines` is only a lower bound.
     pub is_lower_bound: bool,
@@ -48,15 +45,14 @@ impl Availability {
         };
         let unserved = match availability.is_lower_bound {
             true => (RULE_OF_THREE / invoked as f64).min(1.0),
-            // Some call failed, if in no time.
+            // The failed operations may have taken zero time. Avoid log10(0).
             false => (1.0 - availability.share()).max(f64::EPSILON),
         };
-        // Adding zero turns -0.0, the nines of nothing served, into 0.0.
+        // If nothing was served, the result is -0.0. Adding zero makes it 0.0.
         availability.nines = is_asked.then(|| -unserved.log10() + 0.0);
         availability
     }
 
-    /// Of several parts together.
     pub fn sum(parts: impl Iterator<Item = Availability>) -> Availability {
         let (mut calls, mut times) = ((0, 0), (0, 0));
         for part in parts {
@@ -66,8 +62,7 @@ impl Availability {
         Availability::new(calls.0, calls.1, times.0, times.1)
     }
 
-    /// The share of the time in which clients were served, or of the operations where there are no
-    /// times, from 0 to 1; 0 where nothing was invoked.
+    /// The served fraction of client time or, without times, of operations. 0 if there were none.
     pub fn share(&self) -> f64 {
         match self.client_ns {
             0 => self.served as f64 / self.invoked.max(1) as f64,
@@ -75,10 +70,10 @@ impl Availability {
         }
     }
 
-    /// `99.950 % of the time (3.3 nines)`, with a note where no failure was seen.
+    /// Formats as `99.950 % of the time (3.3 nines)`, or as a lower bound if nothing failed.
     pub fn text(&self) -> String {
         let Some(nines) = self.nines else {
-            return "nothing was asked for".to_owned();
+            return "no requests".to_owned();
         };
         let percent = 100.0 * self.share();
         if self.is_lower_bound {
@@ -97,26 +92,26 @@ impl Availability {
     }
 }
 
-/// The time that each call stands for: from its client's last answer to its own. A call begun at
-/// any moment in between would have met what that one met.
+/// Assigns each operation the time from its client's previous completion to its own. An operation
+/// started anywhere in that interval is assumed to have fared the same.
 #[derive(Debug, Default)]
 pub struct ClientTime {
-    /// By process, when its last answer came.
+    /// The time of each process's last completion.
     answered: ByInt<Option<i64>>,
-    /// By node: when clients lost their process to a call of unknown outcome. Each goes on as a new
-    /// process.
+    /// For each node, the times at which processes retired after an unknown outcome. Their clients
+    /// continue as new processes.
     retired: Vec<Vec<i64>>,
 }
 
 impl ClientTime {
-    /// A process makes a call: since when its client has waited for nothing else.
+    /// Starts an operation and returns the start of its client time.
     pub fn begin(&mut self, process: i64, time: i64, node: Option<NameId>) -> i64 {
         let idle_since = self.answered.get(process);
         let since = idle_since.or_else(|| self.retired_at(node).pop());
         since.unwrap_or(time).min(time)
     }
 
-    /// The call of a process ended.
+    /// Records a completion.
     pub fn end(&mut self, process: i64, time: i64, node: Option<NameId>, kind: OpType) {
         match kind {
             OpType::Ok | OpType::Fail => {
@@ -126,7 +121,7 @@ impl ClientTime {
         }
     }
 
-    /// The clients so far make no more calls: those to come are others.
+    /// Records that all clients have stopped, so later processes do not continue retired ones.
     pub fn clients_leave(&mut self) {
         self.retired.clear();
     }
@@ -152,7 +147,7 @@ pub fn is_served(op: &Op) -> bool {
     }
 }
 
-/// Whether an error says that the store declined by the rules of the data: `["declined" …]`.
+/// Whether the error is `["declined" …]`: the store rejected the operation because of the data.
 pub fn is_declined(error: &Value) -> bool {
     let kind = error.as_items().and_then(<[Value]>::first).unwrap_or(error);
     kind.as_name() == Some("declined")
@@ -179,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn nines_are_the_logarithm_of_what_failed() {
+    fn nines_are_the_logarithm_of_unavailability() {
         let nines = |availability: Availability| availability.nines.map(|n| (n * 100.0).round());
         assert_eq!(nines(Availability::new(999, 1000, 0, 0)), Some(300.0));
         assert_eq!(nines(Availability::new(999, 1000, 50, 45)), Some(100.0));
@@ -188,13 +183,13 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_waits_is_not_served_all_that_time() {
+    fn client_time_starts_at_the_previous_completion() {
         let mut clients = ClientTime::default();
         assert_eq!(clients.begin(0, 5, Some(0)), 5);
         clients.end(0, 7, Some(0), OpType::Ok);
         assert_eq!(clients.begin(0, 20, Some(0)), 7);
         clients.end(0, 1020, Some(0), OpType::Info);
-        // Another node's client is not the one that went on as process 2.
+        // Process 1 uses another node, so it does not continue process 0. Process 2 does.
         assert_eq!(clients.begin(1, 1030, Some(1)), 1030);
         assert_eq!(clients.begin(2, 1030, Some(0)), 1020);
         clients.end(2, 1040, Some(0), OpType::Info);
@@ -216,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_data_forbids_is_served() {
+    fn declined_operations_count_as_served() {
         let declined = |name| Some(Value::List(vec![name, Value::str("no funds")]));
         let down = || Some(Value::keyword("timeout"));
         assert!(is_served(&completion(OpType::Ok, "read", None)));

@@ -1,15 +1,14 @@
-//! What the answers of a store showed of its state: without that, no violation could have shown.
+//! Counts how much state the store revealed. Without observations, no violation can be detected.
 //!
-//! An *observation* is a value that a successful call returned and that an update may have changed:
-//! one for a read of a register, one for each element of a set or list, one for each object that a
-//! transaction read. A lock that is refused since somebody holds it is one as well, and so is a
-//! compare-and-set that found another value: they might have been granted.
+//! An *observation* is a returned value that an update could have changed. A register read counts
+//! once, a set or list read once per element, and a transaction once per read. A declined acquire
+//! or compare-and-set also counts, because a faulty store might have granted it.
 
 use super::availability::is_served;
 use crate::history::value::MicroF;
 use crate::{Op, OpType, Value};
 
-/// Functions that change the store, and whose success shows nothing of its state.
+/// Functions that change the store without revealing its state.
 const UPDATES: &[&str] = &[
     "add",
     "append",
@@ -37,25 +36,24 @@ const READS: &[&str] = &[
     "breaker", "contains", "get", "inspect", "poll", "read", "watch",
 ];
 
-/// Counts the observations of histories with one vocabulary.
+/// Counts observations for one model's functions.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Observer {
-    /// No function reads: what is acknowledged is all there is to judge.
+    /// The model has no reads, so acknowledgments count as observations.
     has_no_reads: bool,
-    /// No function changes anything: a read needs no update before it.
+    /// The model has no updates, so reads count without a preceding update.
     has_no_updates: bool,
 }
 
-/// What one completion says.
+/// The contribution of one completion.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Seen {
     pub observations: u64,
-    /// The store took an update.
+    /// Whether the store accepted an update.
     pub is_update: bool,
 }
 
 impl Observer {
-    /// For histories of these functions.
     pub fn of(functions: &[&str]) -> Observer {
         Observer {
             has_no_reads: functions.iter().all(|f| UPDATES.contains(f)),
@@ -63,7 +61,7 @@ impl Observer {
         }
     }
 
-    /// Whether a call asks for something that an update may have changed.
+    /// Whether the operation queries state that an update could have changed.
     pub fn asks(self, op: &Op) -> bool {
         match of_transaction(&op.value) {
             Some((reads, _)) => reads > 0,
@@ -71,7 +69,7 @@ impl Observer {
         }
     }
 
-    /// What the end of a call says.
+    /// Classifies a completion.
     pub fn seen(self, op: &Op) -> Seen {
         if op.kind != OpType::Ok {
             let may_be_granted = ["acquire", "cas"].contains(&op.f.as_ref());
@@ -98,7 +96,7 @@ impl Observer {
     }
 }
 
-/// The reads and the writes of a list of micro-operations.
+/// Counts the reads and writes in a list of micro-operations.
 fn of_transaction(value: &Value) -> Option<(u64, u64)> {
     let (reads, all) = match value {
         Value::Packed(packed) => {
@@ -143,14 +141,14 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_reads_what_is_acknowledged_counts() {
+    fn acknowledgments_count_if_the_model_has_no_reads() {
         assert_eq!(seen(&["insert"], "insert", 1.into()), (1, true));
         assert_eq!(seen(&["generate"], "generate", 1.into()), (1, true));
         assert_eq!(seen(&["inspect"], "inspect", 1.into()), (1, true));
     }
 
     #[test]
-    fn a_lock_that_is_refused_might_have_been_granted() {
+    fn a_declined_acquire_is_an_observation() {
         let mut recording = Recording::default();
         let refused = recording.fail(0, "acquire", Value::Nil);
         let observer = Observer::of(&["acquire", "release"]);

@@ -1,10 +1,10 @@
-//! The longest time without service under each fault.
+//! The longest outage for each fault.
 //!
-//! There is no service while somebody waits for an answer and nobody gets one: from the first call
-//! made after the last one that was served, or from that one on if others were waiting by then,
-//! until the next one is served. Time in which nobody asks is no outage. What began before the
-//! fault counts from the fault on. A store may stumble over the end of a fault as well: what
-//! outlasts the fault, or begins soon after it, is the fault's, too, until the next fault begins.
+//! An outage is the gap between two served operations. It starts at the first invocation in the
+//! gap, or immediately if operations were already pending, so idle time does not start an outage.
+//!
+//! An outage that predates a fault counts from the start of the fault. Healing can also disrupt a
+//! store, so an outage that outlasts a fault or starts soon after it counts until the next fault.
 
 use std::collections::BTreeMap;
 
@@ -13,27 +13,27 @@ use serde::Serialize;
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::names::{NameId, Names};
 
-/// Nanoseconds after the end of a fault in which an outage is taken for its consequence, if no
-/// other fault began meanwhile.
+/// An outage that starts this soon after a fault ends is attributed to it, unless another fault has
+/// started.
 const AFTERMATH_NS: i64 = 5_000_000_000;
 
-/// Some time without service.
+/// An interval without service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Outage {
     /// Nanoseconds since the start of the run.
     pub begin: i64,
     pub end: i64,
-    /// Whether a call was served then; else the history ends there.
+    /// True if service resumed at `end`, false if the history ended first.
     pub is_over: bool,
 }
 
 impl Outage {
-    /// Nanoseconds it lasted.
+    /// The duration in nanoseconds.
     pub fn ns(&self) -> u64 {
         self.end.abs_diff(self.begin)
     }
 
-    /// `1.24 s`, `18 ms`, with a note where the history ends before it does.
+    /// Formats as `1.24 s` or `18 ms`, with a note if the outage never ended.
     pub fn text(&self) -> String {
         let ms = self.ns() as f64 / 1e6;
         let length = match ms {
@@ -51,19 +51,18 @@ impl Outage {
 /// The longest outages under one fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Outages {
-    /// In which no client was served; `None` if nothing was asked for.
+    /// The longest outage across all clients, or `None` if there were no requests.
     pub all: Option<Outage>,
-    /// In which no client of a node was served, longest first. Empty where the history names no
-    /// nodes.
+    /// Each node's longest outage, longest first. Empty if the history names no nodes.
     pub nodes: Vec<(String, Outage)>,
 }
 
-/// Of all clients, or of those of a node.
+/// The state of service for the whole cluster or for one node.
 #[derive(Debug, Default)]
 struct Service {
-    /// Calls without an answer yet.
+    /// The number of pending operations.
     waiting: u64,
-    /// Since when somebody waits and nobody is served.
+    /// The start of the current outage.
     since: Option<i64>,
 }
 
@@ -73,12 +72,11 @@ struct Longest {
     nodes: BTreeMap<NameId, Outage>,
 }
 
-/// Watches calls go by.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     all: Service,
     nodes: Vec<Service>,
-    /// By position of the fault in the timeline.
+    /// Indexed like the timeline's fault windows.
     faults: Vec<Longest>,
 }
 
@@ -91,7 +89,7 @@ impl Recorder {
         }
     }
 
-    /// Takes the end of a call that was made to `node`.
+    /// Records the completion of an operation sent to `node`.
     pub fn complete(
         &mut self,
         time: i64,
@@ -128,7 +126,7 @@ impl Recorder {
         &mut self.nodes[at]
     }
 
-    /// Counts an outage that has just ended for the faults it fell into.
+    /// Attributes a finished outage to the relevant faults.
     fn note(&mut self, who: Option<NameId>, outage: Outage, timeline: &Timeline) {
         let windows = timeline.windows();
         let lifted = timeline.lifted().iter().rev();
@@ -162,7 +160,7 @@ impl Recorder {
         }
     }
 
-    /// For each fault of the timeline; what never ended does so with the history, at `last`.
+    /// Returns one entry per fault. Ongoing outages end at `last`, the end of the history.
     pub fn finish(mut self, timeline: &Timeline, names: &Names, last: Option<i64>) -> Vec<Outages> {
         let nodes = (0..self.nodes.len() as NameId).map(Some);
         for who in std::iter::once(None).chain(nodes) {
@@ -192,7 +190,7 @@ impl Recorder {
     }
 }
 
-/// All clients together, then those of the node.
+/// Yields `None` for the whole cluster, then the node if there is one.
 fn each(node: Option<NameId>) -> impl Iterator<Item = Option<NameId>> {
     std::iter::once(None).chain(node.map(Some))
 }

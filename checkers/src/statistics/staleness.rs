@@ -1,13 +1,13 @@
-//! How stale the reads of registers were, and whether replicas came to agree.
+//! Measures the staleness of register reads and the convergence of replicas.
 //!
-//! A read is stale by *k* writes if k of them, each begun after the write it returns had finished,
-//! had finished before it began (k-atomicity: Aiyer, Alvisi & Bazzi, DISC 2005), and by *Δ* if the
-//! first of those had finished that long before (Golab, Li & Shah, *Analyzing consistency
-//! properties for fun and profit*, PODC 2011). Both are what the history proves: the true figures
-//! may be larger. A linearizable register has none.
+//! A read *misses* a write that ran entirely between the write it observed and the read itself. *k*
+//! is the number of missed writes (k-atomicity: Aiyer, Alvisi & Bazzi, DISC 2005). *Δ* is the time
+//! from the first completion of a missed write to the start of the read (Golab, Li & Shah,
+//! *Analyzing consistency properties for fun and profit*, PODC 2011). Both are lower bounds, and
+//! both are zero for a linearizable register.
 //!
-//! Replicas *converge* on a key if, once nothing writes to it any more, all that are still read
-//! come to answer alike and stay so.
+//! Replicas *converge* on a key if, after the last write, all replicas that are read settle on the
+//! same value.
 
 mod convergence;
 mod overwritten;
@@ -25,27 +25,27 @@ use crate::history::names::{NameId, Names};
 use crate::{Op, OpType, Value};
 pub use convergence::Convergence;
 
-/// A write that never finished, as far as the history tells.
+/// The position of an event that never occurs in the history.
 const NEVER: u32 = u32::MAX;
 
 /// Staleness of a run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Staleness {
     pub overall: Stale,
-    /// By the node that was asked. Empty where the history names no nodes.
+    /// One entry per node. Empty if the history names no nodes.
     pub nodes: Vec<Stale>,
-    /// One for each fault that was in place, of the reads begun under it.
+    /// One entry per injected fault, covering the reads that started during it.
     pub faults: Vec<Stale>,
-    /// Reads that tell nothing: their value was written more than once to the key, or never.
+    /// Reads of unknown staleness: their value was written to the key more than once, or never.
     pub untold: u64,
     pub convergence: Convergence,
 }
 
 impl Staleness {
-    /// A line for all reads, for each node and for each fault, and one on agreement.
+    /// A text summary: overall, by node, by fault, and convergence.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.overall.text()];
-        // Where none was stale, all is said with the first line.
+        // Omit nodes and faults without stale reads.
         let mut tell = |at: &str, parts: &[Stale]| {
             let stale = parts.iter().filter(|part| part.stale > 0);
             lines.extend(stale.map(|part| format!("{at} {}: {}", part.name, part.text())));
@@ -63,20 +63,20 @@ impl Staleness {
     }
 }
 
-/// Staleness of some of the reads.
+/// The staleness of a group of reads.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Stale {
     pub name: String,
     pub reads: u64,
     pub stale: u64,
-    /// How many reads were stale by how many writes, 1 and more; the last bucket has no end.
+    /// A histogram of stale reads by number of missed writes. The last bucket is unbounded.
     pub k: Vec<Bucket>,
     pub k_max: u64,
-    /// Nanoseconds; `None` where no stale read has times.
+    /// Δ in nanoseconds, or `None` if no stale read has times.
     pub delta: Option<Latency>,
 }
 
-/// Reads stale by `from` to `to` writes.
+/// The reads that missed `from..=to` writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Bucket {
     pub from: u64,
@@ -84,7 +84,7 @@ pub struct Bucket {
     pub reads: u64,
 }
 
-/// The first number of writes of each bucket.
+/// The lower bound of each bucket.
 const BUCKETS: [u64; 8] = [1, 2, 3, 5, 9, 17, 33, 65];
 
 impl Stale {
@@ -106,7 +106,7 @@ impl Stale {
     }
 }
 
-/// A place in the order of events, with its time.
+/// An event's position and time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Moment {
     at: u32,
@@ -128,7 +128,7 @@ struct Read {
     begin: Moment,
     end: Moment,
     node: Option<NameId>,
-    /// Position in `Recorder::faults` of the faults it was begun under.
+    /// Index into `Recorder::faults` of the faults active at the invocation.
     faults: u32,
 }
 
@@ -145,11 +145,11 @@ pub(super) struct Recorder {
     open: ByInt<Option<Opened>>,
 }
 
-/// What a call is from its invocation on.
+/// A pending operation.
 #[derive(Debug, Clone, Copy)]
 struct Opened {
     begin: Moment,
-    /// Position of the write that it may have done.
+    /// Index into `Recorder::writes`, if the operation writes.
     write: Option<usize>,
 }
 
@@ -176,7 +176,7 @@ impl Recorder {
         self.open.replace(process, Some(Opened { begin, write }));
     }
 
-    /// Takes the end of a process's call, which was made to `node` under these faults.
+    /// Records a completion. `faults` are the faults that were active at the invocation.
     pub fn complete(&mut self, op: &Op, process: i64, node: Option<NameId>, faults: &[usize]) {
         let Some(opened) = self.open.replace(process, None) else {
             return;
@@ -184,7 +184,7 @@ impl Recorder {
         let end = self.moment(op);
         match (op.kind, opened.write) {
             (OpType::Ok, Some(write)) => self.writes[write].end = end,
-            // It never was: nobody may read it.
+            // A failed write never took effect.
             (OpType::Fail, Some(write)) => self.writes[write].begin = NEVER,
             (OpType::Ok, None) if op.f == "read" => {
                 if self.faults.last().is_none_or(|last| last != faults) {

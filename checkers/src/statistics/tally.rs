@@ -8,13 +8,13 @@ use crate::history::names::{NameId, Names};
 use crate::statistics::Scope;
 use crate::statistics::availability::Availability;
 
-/// Latencies are kept to 1 %.
+/// Latencies have a precision of 1 %.
 pub(super) const SIGNIFICANT_DIGITS: u8 = 2;
 
 /// Longer times count as an hour.
 pub(super) const NS_MAX: u64 = 3_600_000_000_000;
 
-/// Latencies in nanoseconds, of calls that succeeded, or other times.
+/// Percentiles in nanoseconds, usually of the latency of successful operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Latency {
     pub p50: u64,
@@ -36,18 +36,18 @@ impl Latency {
     }
 }
 
-/// What became of the calls of one function.
+/// Statistics for the operations of one function.
 #[derive(Debug, Clone, Serialize)]
 pub struct FunctionStatistics {
     pub f: String,
     pub invoked: u64,
     pub ok: u64,
     pub fail: u64,
-    /// Indefinite, including those that never completed.
+    /// Operations with an unknown outcome, including any that never completed.
     pub info: u64,
-    /// Invocations a second; `None` where the history has no times.
+    /// Invocations per second, or `None` if the history has no times.
     pub rate: Option<f64>,
-    /// `None` where no call that succeeded has times.
+    /// `None` if no successful operation has times.
     pub latency: Option<Latency>,
     pub availability: Availability,
 }
@@ -77,7 +77,7 @@ impl FunctionStatistics {
 
 #[derive(Default)]
 pub(super) struct Tally {
-    /// By number of the function.
+    /// Indexed by function id.
     functions: Vec<Counts>,
 }
 
@@ -111,14 +111,14 @@ impl Tally {
         }
     }
 
-    /// Counts the time that a call stands for.
+    /// Records an operation's client time.
     pub fn spend(&mut self, f: NameId, ns: u64, served: bool) {
         let counts = self.counts(f);
         counts.client_ns += ns;
         counts.served_ns += if served { ns } else { 0 };
     }
 
-    /// Counts what another tally has, too.
+    /// Merges another tally into this one.
     pub fn add(&mut self, other: &Tally) {
         for (f, counts) in (0..).zip(&other.functions) {
             self.counts(f).add(counts);

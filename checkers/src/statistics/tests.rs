@@ -1,4 +1,4 @@
-//! Calls are counted where they began.
+//! Tests how operations and outages are attributed to phases, faults and nodes.
 
 use super::*;
 use crate::testing::recording::Recording;
@@ -24,7 +24,7 @@ fn collect(recording: &Recording) -> Statistics {
     collector.finish()
 }
 
-/// Ten reads before a partition, four under it of which one is served, ten after.
+/// Ten reads before a partition, four during it (one served), and ten after it.
 fn partitioned() -> Recording {
     let mut recording = Recording::default();
     event(
@@ -106,7 +106,7 @@ fn the_text_names_functions_and_faults() {
 }
 
 #[test]
-fn a_completion_alone_is_counted_as_such() {
+fn unmatched_completions_are_counted() {
     let mut recording = Recording::default();
     recording.ok(0, "read", 1);
     recording.invoke(1, "read", 1);
@@ -117,7 +117,7 @@ fn a_completion_alone_is_counted_as_such() {
 }
 
 #[test]
-fn an_outage_lasts_from_the_first_who_waits_to_the_next_who_is_served() {
+fn an_outage_lasts_until_the_next_served_operation() {
     let outages = collect(&partitioned()).outages;
     let ms = |outage: &outages::Outage| (outage.begin / 1_000_000, outage.end / 1_000_000);
     assert_eq!(outages.len(), 1);
@@ -130,7 +130,7 @@ fn an_outage_lasts_from_the_first_who_waits_to_the_next_who_is_served() {
 }
 
 #[test]
-fn an_outage_soon_after_a_fault_is_its_own() {
+fn an_outage_soon_after_a_fault_is_attributed_to_it() {
     let mut recording = Recording::default();
     fault(&mut recording, "begin");
     recording.call(0, "read", 1);

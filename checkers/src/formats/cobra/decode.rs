@@ -1,7 +1,7 @@
-//! From cobra's bytes to lines.
+//! Decodes Cobra's binary records into lines.
 //!
-//! A record is a letter and big-endian integers of eight bytes: `S` and `C` one (the transaction),
-//! `W` three (write, key, value), `R` four (writing transaction, write, key, value).
+//! A record is a letter followed by 8-byte big-endian integers: the transaction for `S` and `C`;
+//! write, key and value for `W`; writing transaction, write, key and value for `R`.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read, Write as _};
@@ -9,15 +9,14 @@ use std::io::{self, BufRead, Read, Write as _};
 use super::SESSION_END;
 use crate::formats::pieces::{Pieces, joined, peeked};
 
-/// Letter, integers, and how many of them a line keeps.
+/// Each record's letter, its number of integers, and how many of them the line keeps.
 const RECORDS: [(u8, usize, usize); 4] = [(b'S', 1, 1), (b'C', 1, 1), (b'W', 3, 2), (b'R', 4, 3)];
-/// Bytes of an integer.
-const INT: usize = 8;
+const INT_BYTES: usize = 8;
 
-/// The same input, as lines if it begins like a log of cobra.
+/// Decodes the input if it is a Cobra log, and returns it unchanged otherwise.
 ///
-/// A log begins with the start of a transaction and goes on with a record. No text has a zero byte
-/// second, and no id is so large that its first byte is another.
+/// A log starts with `S` and a transaction ID, whose high byte is zero in practice. The second byte
+/// of a text file is never zero.
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, 2)?;
     let is_log = <[u8; 2]>::try_from(head).is_ok_and(begins);
@@ -27,19 +26,18 @@ pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn
     })
 }
 
-/// Whether a log of cobra may begin so.
+/// Whether a Cobra log can start with these bytes.
 pub fn begins(head: [u8; 2]) -> bool {
     head == [b'S', 0]
 }
 
-/// The logs of a directory, one a session in the order given, as one input for
-/// [`open`](crate::formats::open).
+/// Concatenates logs, one per session, into a single input for [`open`](crate::formats::open).
 pub fn sessions(logs: Vec<Box<dyn BufRead>>) -> Box<dyn BufRead> {
     joined(Lines { logs: logs.into() })
 }
 
 struct Lines {
-    /// The first is being read.
+    /// The remaining logs, starting with the current one.
     logs: VecDeque<Box<dyn BufRead>>,
 }
 
@@ -57,8 +55,8 @@ impl Pieces for Lines {
     }
 }
 
-/// Decodes the next record and says whether more may follow. What is none becomes a line that is
-/// none either.
+/// Decodes the next record and returns whether more may follow. An invalid record becomes an
+/// invalid line, which the grammar reports.
 fn next_line(log: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     let mut letter = [0];
     if log.read(&mut letter)? == 0 {
@@ -66,17 +64,17 @@ fn next_line(log: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     }
     let record = RECORDS.iter().find(|(known, ..)| *known == letter[0]);
     let Some((_, ints, kept)) = record else {
-        // Nobody knows where the next record begins.
+        // There is no way to find the start of the next record.
         writeln!(line, "the byte 0x{:02x}", letter[0])?;
         return Ok(false);
     };
-    let mut bytes = Vec::with_capacity(ints * INT);
-    let wanted = (ints * INT) as u64;
+    let mut bytes = Vec::with_capacity(ints * INT_BYTES);
+    let wanted = (ints * INT_BYTES) as u64;
     log.take(wanted).read_to_end(&mut bytes)?;
     line.push(letter[0]);
     let is_whole = bytes.len() as u64 == wanted;
     if is_whole {
-        for int in bytes.as_chunks::<INT>().0.iter().take(*kept) {
+        for int in bytes.as_chunks::<INT_BYTES>().0.iter().take(*kept) {
             write!(line, " {}", i64::from_be_bytes(*int))?;
         }
     } else {

@@ -1,11 +1,10 @@
-//! dbcop's `history.bincode`, which becomes the JSON of the same on the way in, a transaction a
-//! line.
+//! Converts dbcop's `history.bincode` to the equivalent JSON, one transaction per line.
 //!
-//! Little endian, lengths and numbers of 8 bytes, booleans of 1. First what the run was asked for:
-//! its id, nodes, variables, transactions, events; then three texts with their lengths: the
-//! database, start and end. Then sessions of transactions of events, each list with its length
-//! before it. An event is whether it writes, its variable, its value, whether it succeeded; a
-//! transaction ends with whether it committed.
+//! Numbers and lengths are 8 bytes, little-endian. Booleans are 1 byte. The header has five run
+//! parameters (id, nodes, variables, transactions, events) and three length-prefixed strings
+//! (database, start, end). Nested length-prefixed lists of sessions, transactions and events
+//! follow. An event has a write flag, a variable, a value and a success flag. A transaction ends
+//! with a commit flag.
 //!
 //! Source: the histories and the code of dbcop (Biswas & Enea, OOPSLA 2019), as of that year.
 
@@ -13,19 +12,18 @@ use std::io::{self, BufRead, ErrorKind, Read, Write as _};
 
 use crate::formats::pieces::{Pieces, joined, peeked};
 
-/// Numbers of the description, and the length of the text that follows them.
+/// The five run parameters, plus the length of the first string.
 const HEAD_INTS: usize = 6;
-/// Bytes of an integer.
-const INT: usize = 8;
-/// No run has as many of anything, and no database so long a name.
+const INT_BYTES: usize = 8;
+/// Upper bounds on plausible run parameters and on the length of the database name.
 const HEAD_MAX: u64 = 1 << 32;
 const TEXT_BYTES_MAX: u64 = 1 << 10;
 
-/// The same input, as JSON if it begins like a binary history of dbcop. Numbers that small have
-/// zeros where no text has any.
+/// Converts the input to JSON if it is a binary dbcop history. Text is never mistaken for one,
+/// because small integers contain zero bytes.
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
-    let (head, whole) = peeked(input, HEAD_INTS * INT)?;
-    let ints = head.as_chunks::<INT>().0.iter();
+    let (head, whole) = peeked(input, HEAD_INTS * INT_BYTES)?;
+    let ints = head.as_chunks::<INT_BYTES>().0.iter();
     let ints: Vec<u64> = ints.map(|int| u64::from_le_bytes(*int)).collect();
     let is_history = match ints.as_slice() {
         [asked @ .., text] if ints.len() == HEAD_INTS => {
@@ -43,7 +41,7 @@ pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn
     })
 }
 
-/// What comes next.
+/// The next item to decode.
 #[derive(Clone, Copy, PartialEq)]
 enum Place {
     Head,
@@ -56,7 +54,7 @@ enum Place {
 struct Sessions {
     input: Box<dyn BufRead>,
     place: Place,
-    /// Sessions, transactions of this one, and events of this one, that are still to come.
+    /// The number of sessions, transactions and events left at each nesting level.
     left: [u64; 3],
 }
 
@@ -70,7 +68,7 @@ impl Pieces for Sessions {
             Place::End => Ok(()),
         };
         match made {
-            // The text ends too early then, as the bytes did.
+            // Truncated input becomes truncated JSON, which the grammar reports.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
                 self.place = Place::End;
                 Ok(())
@@ -82,12 +80,12 @@ impl Pieces for Sessions {
 
 impl Sessions {
     fn int(&mut self) -> io::Result<u64> {
-        let mut bytes = [0; INT];
+        let mut bytes = [0; INT_BYTES];
         self.input.read_exact(&mut bytes)?;
         Ok(u64::from_le_bytes(bytes))
     }
 
-    /// A boolean; what is none is told as it is, for the grammar to refuse.
+    /// Decodes a boolean. An invalid byte becomes text that the grammar rejects.
     fn boolean(&mut self) -> io::Result<&'static str> {
         let mut byte = [0];
         self.input.read_exact(&mut byte)?;
@@ -188,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_become_the_json_of_the_same() {
+    fn decodes_to_equivalent_json() {
         let expected = r#"{"params":{},"data":[[{"events":[{"write":true,"variable":4,"value":9,"success":true}],"success":true}
 ],[{"events":[{"write":false,"variable":4,"value":0,"success":true}],"success":false}
 ]]}
@@ -212,9 +210,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_short_ends_early() {
+    fn truncated_input_gives_truncated_json() {
         let whole = text(sample());
-        for cut in HEAD_INTS * INT..sample().len() {
+        for cut in HEAD_INTS * INT_BYTES..sample().len() {
             let cut = text(sample()[..cut].to_vec());
             assert!(whole.starts_with(&cut) && cut.len() < whole.len(), "{cut}");
         }

@@ -9,7 +9,7 @@ use crate::history::Value;
 /// Decimal digits every `f64` keeps (C's `DBL_DIG`).
 const FLOAT_DIGITS: usize = 15;
 
-/// Reads a whole token that begins like a number; otherwise says what would have been right.
+/// Parses a numeric token. The error describes the expected syntax.
 pub(super) fn number(token: &str) -> Result<Value, &'static str> {
     let token = token.strip_prefix('+').unwrap_or(token);
     let (negative, magnitude) = match token.strip_prefix('-') {

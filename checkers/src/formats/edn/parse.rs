@@ -15,7 +15,7 @@ use super::token::{ends_token, is_blank};
 
 pub(in crate::formats) struct Edn<'t> {
     pub cursor: Cursor<'t>,
-    /// The end of the text ends a token; otherwise the token may go on in text not yet read.
+    /// Whether the text is complete. If not, a token at its end may continue in unread input.
     text_is_whole: bool,
 }
 
@@ -32,7 +32,7 @@ impl<'t> Edn<'t> {
         }
     }
 
-    /// For a text known to be all there is, such as a line.
+    /// Creates a parser for a complete text, such as a line.
     pub fn whole(text: &'t str, scratch: &'t mut Scratch) -> Edn<'t> {
         Edn {
             cursor: Cursor::new(text, scratch),
@@ -81,7 +81,7 @@ impl<'t> Edn<'t> {
         self.space()
     }
 
-    /// A key of an operation with its value.
+    /// Parses one key and value of an operation.
     fn entry(&mut self, fields: &mut Fields<'_>) -> Parsed<()> {
         let key_at = self.cursor.at;
         let field = match self.cursor.peek() {
@@ -107,7 +107,7 @@ impl<'t> Edn<'t> {
         }
     }
 
-    /// A key that is no keyword of a field, with its value.
+    /// Parses an entry whose key is not a standard field keyword.
     #[cold]
     fn other_entry(&mut self, fields: &mut Fields<'_>) -> Parsed<()> {
         let key_at = self.cursor.at;
@@ -179,7 +179,7 @@ impl<'t> Edn<'t> {
         Ok(value)
     }
 
-    /// Steps over blanks, comments and discards.
+    /// Skips whitespace, comments and discards.
     #[inline]
     pub fn space(&mut self) -> Parsed<()> {
         if self.cursor.peek() == Some(b' ') {
@@ -206,21 +206,21 @@ impl<'t> Edn<'t> {
         Ok(())
     }
 
-    /// Steps over `#_` and the value it hides.
+    /// Skips `#_` and the value after it.
     pub fn discard(&mut self) -> Parsed<()> {
         self.cursor.at += "#_".len();
         self.nested()?;
         Ok(())
     }
 
-    /// Steps over `^` and the metadata after it.
+    /// Skips `^` and the metadata after it.
     fn metadata(&mut self) -> Parsed<()> {
         self.cursor.at += 1;
         self.nested()?;
         Ok(())
     }
 
-    /// Moves the cursor to where the token it is in ends.
+    /// Advances to the end of the current token.
     #[inline]
     pub(super) fn token_end(&mut self, expected: &'static str) -> Parsed<()> {
         while let Some(byte) = self.cursor.peek() {
@@ -312,7 +312,7 @@ impl<'t> Edn<'t> {
         Ok(members)
     }
 
-    /// What begins with `#`.
+    /// Parses a form that starts with `#`.
     fn dispatch(&mut self) -> Parsed<Value> {
         match self.cursor.peek_second() {
             None => Err(Fault::cut(self.cursor.text.len(), TAG)),

@@ -1,4 +1,4 @@
-//! Where EDN's tokens end, and which texts are keywords and symbols.
+//! EDN token boundaries, and the syntax of keywords and symbols.
 
 /// True for a byte that ends a keyword, symbol or number. `,` is white space.
 #[inline]

@@ -1,7 +1,7 @@
 //! Writing EDN that Elle, Knossos and Jepsen read.
 //!
-//! An operation is a map on one line. A keyed one has `[k v]` for its value, as Jepsen's own
-//! histories do, and says so with `:keyed true`, which other readers pass over.
+//! Each operation is a map on one line. An operation with a key has the value `[k v]`, as in
+//! Jepsen, and is marked `:keyed true`. Other tools ignore the mark.
 
 use std::fmt::{self, Write as _};
 use std::io::Write as _;
@@ -11,9 +11,9 @@ use crate::history::{Op, Process};
 
 use super::token::{is_keyword, is_symbol};
 
-/// Appends the operation and a line end.
+/// Appends the operation and a newline.
 pub fn write(op: &Op, out: &mut Vec<u8>) {
-    writeln!(out, "{}", Line(op)).expect("a Vec takes every write");
+    writeln!(out, "{}", Line(op)).expect("writing to a Vec cannot fail");
 }
 
 struct Line<'a>(&'a Op);
@@ -50,10 +50,10 @@ impl fmt::Display for Line<'_> {
     }
 }
 
-/// Writes the value as EDN, the form the field reads.
+/// Formats the value as EDN.
 ///
-/// A keyword, symbol or tag whose text EDN cannot express, such as one with a blank, becomes a
-/// string (a tagged value loses such a tag).
+/// A keyword or symbol that EDN cannot express, such as one containing a space, becomes a string. A
+/// tag that EDN cannot express is dropped.
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -82,7 +82,7 @@ fn is_tag(text: &str) -> bool {
     is_symbol(text) && text.starts_with(|c: char| c.is_ascii_alphabetic() || !c.is_ascii())
 }
 
-/// A keyword, or a string where the name makes none.
+/// Writes a keyword, or a string if the name is not a valid keyword.
 fn write_name(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
     if is_keyword(name) {
         write!(f, ":{name}")

@@ -1,14 +1,14 @@
-//! Requests and responses of etcd in short forms:
+//! Compact forms of etcd requests and responses:
 //!
-//! | function | asks | is answered |
+//! | function | request | response |
 //! |---|---|---|
 //! | `etcd/txn` | `[guards then else]` | `[revision failed? results]` |
 //! | `etcd/range` | `[range revision]`, 0 for the newest | `[revision false [result]]` |
 //! | others | the id of a lease, or a revision | `[revision]` |
 //!
-//! A guard is `[key revision version]`, what is done `[:put key value lease]`, `[:delete key]` or
-//! `[:range begin end limit]`, with `:keys-only` at its end if so, a result what was deleted, or
-//! `[count [key value revision] …]`.
+//! A guard is `[key revision version]`. An action is `[:put key value lease]`, `[:delete key]` or
+//! `[:range begin end limit]`, where a range may end with `:keys-only`. A result is the number of
+//! deleted keys or `[count [key value revision] …]`.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -24,13 +24,13 @@ pub(super) fn int(json: &mut Json<'_>) -> Parsed<i64> {
     int.ok_or_else(|| Fault::bad(at, "an integer"))
 }
 
-/// A list without room for more: a report is held in memory until its calls are in order.
+/// Drops spare capacity, because the whole report stays in memory until it is sorted.
 fn list(mut items: Vec<Value>) -> Value {
     items.shrink_to_fit();
     Value::List(items)
 }
 
-/// Reads members of an object that are values of these names, in their order.
+/// Parses an object and returns the values of the members `names`, in that order.
 fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Value; N]> {
     let mut values = [const { Value::Nil }; N];
     json.members(|key, json| {
@@ -70,7 +70,7 @@ fn stored(json: &mut Json<'_>) -> Parsed<Value> {
     })
 }
 
-/// What is asked, as a function and its arguments.
+/// Parses a request into a function and its arguments.
 pub(super) fn request(json: &mut Json<'_>) -> Parsed<(Cow<'static, str>, Value)> {
     let (mut kind, mut argument) = (Value::Nil, Value::Nil);
     json.members(|key, json| {
@@ -110,7 +110,7 @@ fn range_at(json: &mut Json<'_>) -> Parsed<Value> {
     Ok(Value::List(vec![range, revision]))
 }
 
-/// `[:range begin end limit]` from the three and whether only keys are asked for.
+/// Builds `[:range begin end limit]`, with `:keys-only` if requested.
 fn range([begin, end, limit, keys_only]: [Value; 4]) -> Value {
     let keys_only = (keys_only == Value::Bool(true)).then(|| Value::keyword("keys-only"));
     let range = [Value::keyword("range"), begin, end, limit].into_iter();
@@ -127,11 +127,11 @@ fn transaction(json: &mut Json<'_>) -> Parsed<Value> {
                 Ok(())
             })?,
             "OperationsOnSuccess" => json.items(|json| {
-                parts[1].push(done(json)?);
+                parts[1].push(action(json)?);
                 Ok(())
             })?,
             "OperationsOnFailure" => json.items(|json| {
-                parts[2].push(done(json)?);
+                parts[2].push(action(json)?);
                 Ok(())
             })?,
             _ => return Ok(false),
@@ -141,8 +141,8 @@ fn transaction(json: &mut Json<'_>) -> Parsed<Value> {
     Ok(Value::List(parts.map(list).into()))
 }
 
-/// What a transaction does, with the arguments in an object of their own or beside the type.
-fn done(json: &mut Json<'_>) -> Parsed<Value> {
+/// Parses one action of a transaction. Its arguments are either nested or next to the type.
+fn action(json: &mut Json<'_>) -> Parsed<Value> {
     let at = json.cursor.at;
     let mut kind = Value::Nil;
     let mut put = [const { Value::Nil }; 3];
@@ -183,7 +183,7 @@ fn done(json: &mut Json<'_>) -> Parsed<Value> {
     })
 }
 
-/// The first key after all that begin so; no end where there is none.
+/// The first key after all keys with this prefix, or etcd's open range end if there is none.
 fn after_prefix(prefix: &str) -> Value {
     let mut bytes = prefix.as_bytes().to_vec();
     while let Some(last) = bytes.pop() {
@@ -195,7 +195,6 @@ fn after_prefix(prefix: &str) -> Value {
     Value::str("\0")
 }
 
-/// An answer, or why there is none.
 #[derive(Default)]
 pub(super) struct Response {
     pub error: Option<Value>,
@@ -203,7 +202,7 @@ pub(super) struct Response {
 }
 
 impl Response {
-    /// Whoever got an error does not know whether the request was carried out.
+    /// After an error, the client cannot know whether the request was applied.
     pub fn kind(&self) -> OpType {
         match self.error {
             Some(_) => OpType::Info,
@@ -272,8 +271,8 @@ fn result(json: &mut Json<'_>) -> Parsed<Value> {
     Ok(list(shown))
 }
 
-/// The events of all responses to a watch that no other had, and their hashes: most clients watch
-/// the same, and to step over an event costs a fraction of reading it.
+/// Returns a watch's previously unseen events and their hashes. Most clients see the same events,
+/// and skipping an event is much cheaper than parsing it.
 pub(super) fn watched(json: &mut Json<'_>, known: &HashSet<u64>) -> Parsed<(Vec<Value>, Vec<u64>)> {
     let (mut seen, mut hashes) = (Vec::new(), Vec::new());
     json.items(|json| {
@@ -303,9 +302,9 @@ pub(super) fn watched(json: &mut Json<'_>, known: &HashSet<u64>) -> Parsed<(Vec<
 fn event(json: &mut Json<'_>) -> Parsed<Value> {
     let [kind, key, value, revision] = values(json, ["Type", "Key", "Value", "Revision"])?;
     let kind = kind.as_name().unwrap_or_default();
-    let done = match kind.strip_suffix("-operation").unwrap_or(kind) {
+    let action = match kind.strip_suffix("-operation").unwrap_or(kind) {
         "delete" => vec![Value::keyword("delete"), key],
         _ => vec![Value::keyword("put"), key, value],
     };
-    Ok(Value::List(vec![revision, Value::List(done)]))
+    Ok(Value::List(vec![revision, Value::List(action)]))
 }

@@ -1,8 +1,7 @@
-//! The members of an operation that go by other names than ours, in histories whose writers chose
-//! their own.
+//! Recognizes operation fields by the names that other tools use.
 //!
-//! Names are compared in [plain](other_names::plain) words. A field's own name comes first,
-//! whatever else an operation holds, and among others the first that has a value of the right kind.
+//! Names are [normalized](other_names::plain) before comparison. The standard name always wins.
+//! Among aliases, the first with a value of the right type wins.
 
 use crate::formats::outcome::{self, Outcome};
 use crate::formats::{other_names, times};
@@ -10,19 +9,19 @@ use crate::history::{OpType, Process, Value};
 
 use super::{Field, Fields};
 
-/// What only operations say whose members go by other names.
+/// Extra state for an operation with non-standard fields.
 #[derive(Debug, Default)]
 pub(super) struct Guessed {
     outcome: Outcome,
-    /// Its type says that it ended, not how.
+    /// The type marks a completion but does not give the outcome.
     has_just_ended: bool,
-    /// Those that are arguments, by name.
+    /// Named arguments.
     arguments: Vec<(Value, Value)>,
-    /// What was returned, and cannot have been an argument.
+    /// A value that is unambiguously a result rather than an argument.
     answer: Option<Value>,
 }
 
-/// Members that hold what was asked or answered, with members of their own.
+/// Names of nested objects that wrap a request or response.
 const ENVELOPES: [&str; 14] = [
     "data", "input", "in", "request", "req", "args", "arg", "output", "out", "response", "resp",
     "result", "reply", "payload",
@@ -33,7 +32,7 @@ const NEWS: [&str; 3] = ["new", "newvalue", "to"];
 const AMOUNT: &str = "amount";
 
 impl Field {
-    /// The field that goes by this name elsewhere, in plain words.
+    /// Looks up a field by a normalized alias.
     fn from_plain_name(name: &str) -> Option<Field> {
         Some(match name {
             "type" | "status" | "event" | "phase" | "outcome" | "kind" => Field::Type,
@@ -55,15 +54,14 @@ impl Field {
         })
     }
 
-    /// The field that goes by this name elsewhere.
+    /// Looks up a field by an alias.
     #[cold]
     pub fn from_other_name(name: &str) -> Option<Field> {
         Field::from_plain_name(&other_names::plain(name))
     }
 }
 
-/// The argument that an object names the parts of: what a compare-and-set expects and writes, as a
-/// pair, or a transfer with its amount.
+/// Assembles named arguments into a compare-and-set pair, or a transfer if there is an amount.
 pub(in crate::formats) fn argument(object: &Value) -> Option<Value> {
     let old = other_names::named(object, &OLDS)?.clone();
     let new = other_names::named(object, &NEWS)?.clone();
@@ -84,7 +82,7 @@ fn is_argument(name: &str) -> bool {
     OLDS.contains(&name) || NEWS.contains(&name) || name == AMOUNT
 }
 
-/// Whether a value is an object whose members say something of the operation, and nothing else.
+/// Whether the value is a wrapper object that contains only operation fields.
 fn is_envelope(name: &str, value: &Value) -> bool {
     let Value::Map(parts) = value else {
         return false;
@@ -101,8 +99,8 @@ fn is_envelope(name: &str, value: &Value) -> bool {
 }
 
 impl Fields<'_> {
-    /// Takes a member whose key is no field's own name, unless its field is known or this is no
-    /// value for it: others may mean something else by that name.
+    /// Handles a member with a non-standard name. Ignores it if the field is already set or the
+    /// value has the wrong type, since the name may mean something else to the writer.
     #[cold]
     pub fn guess(&mut self, name: &str, value: Value, at: usize) {
         let name = other_names::plain(name);
@@ -118,8 +116,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Takes what an object tells of the operation that it is a member of. Where it stands for the
-    /// function, its type is that.
+    /// Handles the members of a nested object. If the object describes the function, its `type` is
+    /// the function's name.
     fn guess_parts(&mut self, parts: Vec<(Value, Value)>, is_function: bool, at: usize) {
         let names_one = |(name, _): &(Value, Value)| {
             name.as_name().and_then(Field::from_other_name) == Some(Field::F)
@@ -185,8 +183,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Takes a word for the type of the event. That it is an invocation counts more than how it
-    /// went, which some write into both events.
+    /// Sets the event type from `word`. A word for an invocation overrides an outcome, because some
+    /// tools write the outcome into both events.
     fn guess_kind(&mut self, word: &str) {
         let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
             return;
@@ -201,13 +199,13 @@ impl Fields<'_> {
         }
     }
 
-    /// Notes that the type of the operation says that it ended, not how.
+    /// Records that the type marks a completion without giving the outcome.
     #[cold]
     pub(super) fn note_end(&mut self) {
         self.others.get_or_insert_default().has_just_ended = true;
     }
 
-    /// Completes the operation by what its other members say.
+    /// Derives the value and outcome from the non-standard members.
     #[cold]
     pub(super) fn finish_guessed(&mut self, guessed: Guessed) {
         if !self.has(Field::Value)

@@ -1,9 +1,11 @@
-//! Writing the native format, quickly: the recorder does it for every event of a run.
+//! Writes the native format. This is a hot path: the recorder calls it for every event.
 //!
-//! JSON has fewer types than histories do. Keywords and symbols become strings, sets become sorted
-//! arrays, so that equal ones stay equal, ratios and the numbers JSON lacks (`##NaN`, `##Inf`,
-//! `1e400M`) become strings, tagged values become strings of EDN, keys of maps become strings (EDN
-//! where they are neither name nor integer), and an `error` of nil is left out.
+//! JSON has fewer types than histories do, so some values are converted:
+//! - Keywords, symbols, ratios and unrepresentable numbers (`##NaN`, `1e400M`) become strings.
+//! - Sets become sorted arrays, so that equal sets stay equal.
+//! - Tagged values become strings of EDN.
+//! - Map keys become strings, in EDN unless they are names or integers.
+//! - A nil `error` is omitted.
 
 use std::io::Write as _;
 
@@ -11,7 +13,7 @@ use crate::formats::json::is_number;
 use crate::history::Value;
 use crate::history::{Op, Process};
 
-/// Appends the operation and a line end.
+/// Appends the operation and a newline.
 pub fn write(op: &Op, out: &mut Vec<u8>) {
     out.extend_from_slice(b"{\"index\":");
     write_unsigned(op.index, out);
@@ -55,7 +57,7 @@ fn write_value(value: &Value, out: &mut Vec<u8>) {
         Value::Bool(false) => out.extend_from_slice(b"false"),
         Value::Int(int) => write_int(*int, out),
         Value::Float(float) if float.is_finite() => {
-            write!(out, "{float:?}").expect("a Vec takes every write");
+            write!(out, "{float:?}").expect("writing to a Vec cannot fail");
         }
         Value::BigNumber(number) if is_number(number) => {
             out.extend_from_slice(number.as_bytes());

@@ -1,5 +1,5 @@
-//! Transactions whose lines stand between those of others, as in a log that several clients write
-//! to: all are held until the text ends, then handed out in the order in which they began.
+//! Regroups interleaved transactions, as in a log shared by several clients. They are buffered
+//! until the end of the input, then yielded in the order of their first lines.
 
 use rustc_hash::FxHashMap;
 
@@ -13,9 +13,9 @@ use super::{ABORTED, Line};
 #[derive(Default)]
 pub(super) struct Gathered {
     transactions: Vec<Whole>,
-    /// By session and transaction, its place among all.
+    /// Maps `(session, transaction)` to an index into `transactions`.
     places: FxHashMap<(i64, i64), usize>,
-    /// By session, the transaction of its last line.
+    /// The transaction of each session's latest line.
     last: FxHashMap<i64, i64>,
     handed_out: usize,
     lines: usize,
@@ -35,7 +35,7 @@ impl Gathered {
         self.lines += 1;
         let owner = (line.session, line.transaction);
         let before = self.last.insert(line.session, line.transaction);
-        // Aborted transactions share a number: another of the session ends one.
+        // Aborted transactions share an ID, so each ends when its session uses another ID.
         let goes_on = line.transaction != ABORTED || before == Some(ABORTED);
         let known = self.places.get(&owner).filter(|_| goes_on).copied();
         let place = known.unwrap_or_else(|| {

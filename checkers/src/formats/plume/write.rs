@@ -1,9 +1,9 @@
 //! Writing Plume's text, for PolySI, Plume, AWDIT and dbcop to read.
 //!
-//! Only committed and aborted transactions of integers have words in it. A single read or write of
-//! a keyed register is a transaction of one. A read of nil, the state before all writes, is
-//! written as 0, which is refused where 0 is also written: readers could not tell the two apart.
-//! Invocations, and operations of processes that are not clients, are left out.
+//! The format supports only committed and aborted transactions on integers. A single read or write
+//! of a keyed register becomes its own transaction. A read of nil (the initial state) is written as
+//! 0, so a history that also writes 0 is rejected as ambiguous. Invocations and non-client
+//! operations are omitted.
 
 use std::io::Write as _;
 
@@ -21,9 +21,9 @@ pub(super) struct Lines {
     zero_was_written: bool,
 }
 
-const INDEFINITE: &str = "a transaction that may or may not have happened";
-const FOREIGN: &str = "no transaction of reads and writes of integers";
-const AMBIGUOUS: &str = "both a read of nil and a write of 0, which plume's readers take for one";
+const INDEFINITE: &str = "the transaction may or may not have happened";
+const FOREIGN: &str = "the format supports only reads and writes of integers";
+const AMBIGUOUS: &str = "the history has a read of nil and a write of 0, but nil is written as 0";
 
 impl OpWriter for Lines {
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable> {
@@ -55,16 +55,16 @@ impl OpWriter for Lines {
             let f = if writes { 'w' } else { 'r' };
             let value = value.unwrap_or(0);
             writeln!(out, "{f}({key},{value},{session},{transaction})")
-                .expect("a Vec takes every write");
+                .expect("writing to a Vec cannot fail");
         }
         Ok(())
     }
 }
 
-/// Whether it writes, its key, and its value unless that is a nil read.
+/// A write flag, a key and a value. The value is `None` for a read of nil.
 type Parts = (bool, i64, Option<i64>);
 
-/// The micro-operations of a transaction, each `None` if it is not one that plume knows.
+/// The micro-operations of a transaction, with `None` for each that Plume cannot express.
 fn micro_ops(op: &Op) -> Option<Vec<Option<Parts>>> {
     if let Some(key) = &op.key {
         return Some(vec![parts(&op.f, key, &op.value)]);

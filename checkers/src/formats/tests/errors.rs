@@ -1,4 +1,4 @@
-//! The words of errors: one golden line for each class of bad input.
+//! The exact error message for each class of bad input.
 
 use super::*;
 
@@ -7,10 +7,10 @@ fn check(text: impl Into<Vec<u8>>, expected: &str) {
     assert_eq!(read(text).expect_err("a bad input").to_string(), expected);
 }
 
-const FIX: &str = "correct it, or pass --skip-bad-lines to go on without this line";
+const FIX: &str = "correct it, or pass --skip-bad-lines to skip this line";
 const TORN: &str = "if the run that wrote it was killed, pass --drop-torn-line";
 
-/// An EDN operation with more text in it, on line 2, after a good one.
+/// Checks the error for an EDN operation on line 2 that ends with `rest`.
 #[track_caller]
 fn check_edn(rest: &str, expected: &str) {
     let good = "{:type :ok, :process 0, :f :r}";
@@ -43,12 +43,12 @@ fn wrong_fields() {
         ),
         (
             "{:type :ok, :process 0, :f :r, :time \"noon\"}",
-            "history:1:38: `\"noon\"}`, expected `time` to be an integer of nanoseconds, \
-             or a date such as 2024-05-01T10:00:00.5Z",
+            "history:1:38: `\"noon\"}`, expected `time` to be a whole number of nanoseconds, or a \
+             date such as 2024-05-01T10:00:00.5Z",
         ),
         (
             "{:type :ok, :process 0, :f :r, :index -1}",
-            "history:1:39: `-1}`, expected `index` to be an integer from 0",
+            "history:1:39: `-1}`, expected `index` to be a non-negative integer",
         ),
         (
             "{:type :ok, :process 0, :f [:r]}",
@@ -56,7 +56,7 @@ fn wrong_fields() {
         ),
         (
             "{:type :ok, :process 0, :f :r, :type :ok}",
-            "history:1:32: a second key of the same name, expected each key once",
+            "history:1:32: a duplicate key, expected each key once",
         ),
         (
             "{:process 0, :f :r}",
@@ -73,7 +73,7 @@ fn wrong_fields() {
         ),
         (
             "{\"type\":\"ok\",\"process\":0,\"f\":\"r\",\"f\":\"r\"}",
-            "history:1:34: a second key of the same name, expected each key once",
+            "history:1:34: a duplicate key, expected each key once",
         ),
     ] {
         check(text, &format!("{what}; {FIX}"));
@@ -81,7 +81,7 @@ fn wrong_fields() {
     check(
         "{:type :ok, :f :r}",
         "history:1:1: an operation without `process`, expected `process` to be an integer or a \
-         name such as nemesis; add it, or pass --lenient to take the operations as one process's",
+         name such as nemesis; add it, or pass --lenient to assign such operations to one process",
     );
 }
 
@@ -149,8 +149,7 @@ fn wrong_edn() {
         ),
         (
             ":key 1 :value #jepsen.independent.Tuple[1 2]",
-            "history:2:46: an independent tuple beside a `key`, expected the key in one of the two \
-             places",
+            "history:2:46: both an independent tuple and a `key`, expected only one of them",
         ),
     ] {
         check_edn(rest, &format!("{what}; {FIX}"));
@@ -178,7 +177,7 @@ fn wrong_edn() {
     );
 }
 
-/// A JSON operation with more text in it.
+/// Checks the error for a JSON operation that ends with `rest`.
 #[track_caller]
 fn check_json(rest: &str, what: &str) {
     let line = format!("{{\"type\":\"ok\",\"process\":0,\"f\":\"r\"{rest}\n");
@@ -233,7 +232,7 @@ fn wrong_json() {
 }
 
 #[test]
-fn torn_lines_say_how_to_go_on() {
+fn torn_lines_suggest_the_flag() {
     check(
         "{\"type\":\"ok\",\"process\":0,\"f\":\"r\"}\n{\"type\":\"o",
         "history:2:11: the file ends too early, expected the closing quote of a string; if the run \
@@ -261,7 +260,7 @@ fn bytes_that_are_not_text() {
     check(
         bytes,
         &format!(
-            "history:2:30: the byte 0xff, which is not UTF-8, expected the closing quote of a \
+            "history:2:30: the byte 0xff (invalid UTF-8), expected the closing quote of a \
              string; {FIX}"
         ),
     );
@@ -270,13 +269,14 @@ fn bytes_that_are_not_text() {
 #[test]
 fn unknown_formats() {
     let known = "expected one of jepsen-log, history-txt, porcupine-kv, plume, awdit, dbcop, \
-                 dbcop-yaml, cobra, chronos, etcd-report, calls, json-lines, json-array, edn; check that this is a history, and name its format if it is one of these";
+                 dbcop-yaml, cobra, chronos, etcd-report, calls, json-lines, json-array, edn; \
+                 check that this is a history, or specify its format";
     check(
         "x(1,0,0,0)\n",
-        &format!("history:1:1: `x(1,0,0,0)` begins no known history, {known}"),
+        &format!("history:1:1: `x(1,0,0,0)` matches no known format, {known}"),
     );
     check(
         b"\xff\xfe".as_slice(),
-        &format!("history:1:1: the byte 0xff, which is not UTF-8 begins no known history, {known}"),
+        &format!("history:1:1: the byte 0xff (invalid UTF-8) matches no known format, {known}"),
     );
 }

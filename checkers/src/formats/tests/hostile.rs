@@ -1,4 +1,4 @@
-//! Inputs that are cut, random, endless or deep: errors with a place, bounded memory, no panic.
+//! Truncated, random, endless and deeply nested inputs must not panic or exhaust memory.
 
 use std::io::{BufReader, Read};
 
@@ -22,8 +22,7 @@ const SAMPLES: [&str; 11] = [
     CHRONOS_SAMPLE,
 ];
 
-/// Nothing marks the end of a transaction, or of the last value, in these: one that is cut looks like
-/// a shorter one.
+/// Formats in which a truncated transaction or value looks like a valid shorter one.
 const OPEN_ENDED: [&str; 4] = [PLUME_SAMPLE, AWDIT_SAMPLE, COBRA_SAMPLE, LOG_SAMPLE];
 
 #[track_caller]
@@ -47,7 +46,7 @@ fn forgiving() -> ReadOptions {
     }
 }
 
-/// Reads the bytes in every format, strictly and forgivingly; nothing may panic or lack a place.
+/// Reads the bytes in every format, strictly and leniently. Every error must have a position.
 fn read_in_every_way(bytes: &[u8]) {
     for format in FORMATS.into_iter().map(Some).chain([None]) {
         for options in [ReadOptions::default(), forgiving()] {
@@ -67,7 +66,7 @@ fn read_in_every_way(bytes: &[u8]) {
 }
 
 #[test]
-fn cut_anywhere_a_history_is_shorter_or_an_error() {
+fn truncation_gives_a_prefix_or_an_error() {
     let array = format!("[{}]", JSON_SAMPLE.trim_end().replace('\n', ",\n"));
     let vector = format!("[{}]", EDN_SAMPLE);
     for sample in SAMPLES.into_iter().chain([array.as_str(), vector.as_str()]) {
@@ -103,7 +102,7 @@ fn a_torn_tail_is_dropped_and_reported() {
     for (sample, ops) in [
         (EDN_SAMPLE, 2),
         (LOG_SAMPLE, 3),
-        // The calls are handed out when the text ends.
+        // This format yields its calls at the end of the input.
         (CALLS_SAMPLE, 2),
         (
             "[{\"type\":\"ok\",\"process\":0,\"f\":\"r\"},\n{\"type\":\"ok\"}]",
@@ -115,7 +114,7 @@ fn a_torn_tail_is_dropped_and_reported() {
         assert_eq!(reader.by_ref().map(Result::unwrap).count(), ops, "{sample}");
         assert!(reader.torn_line().is_some(), "{sample}");
     }
-    // A machine without power leaves zeros.
+    // A power loss leaves NUL bytes.
     for sample in [EDN_SAMPLE, JSON_SAMPLE, PLUME_SAMPLE, CALLS_SAMPLE] {
         let whole = sample.trim_end();
         for written in [whole.len(), whole.len() - 3] {
@@ -211,7 +210,7 @@ fn nesting_is_bounded() {
     assert_eq!(op.value.to_string(), deepest);
 }
 
-/// A history whose second line repeats a pattern for ever.
+/// An input that yields `start` and then repeats `pattern` forever.
 struct Endless {
     start: &'static [u8],
     pattern: &'static [u8],
@@ -229,7 +228,7 @@ impl Read for Endless {
         }
         assert!(
             self.read < 3 * OP_BYTES_MAX as u64,
-            "the reader goes on past its limit"
+            "the reader exceeded its limit"
         );
         Ok(buffer.len())
     }
@@ -259,7 +258,7 @@ fn endless_lines_are_refused_with_bounded_memory() {
         assert!(
             error
                 .to_string()
-                .contains("more than 64 MiB without an end"),
+                .contains("an operation longer than 64 MiB"),
             "{error}"
         );
         assert_eq!(error.position(), (1, 1));
@@ -299,7 +298,7 @@ fn a_long_operation_is_read_whole() {
 }
 
 #[test]
-fn characters_shared_by_two_reads_are_whole() {
+fn characters_may_span_two_reads() {
     for capacity in 1..9 {
         let input = BufReader::with_capacity(capacity, EDN_SAMPLE.as_bytes());
         let ops: Result<Vec<Op>, _> = open(Box::new(input), "history", ReadOptions::default())
@@ -313,7 +312,7 @@ fn characters_shared_by_two_reads_are_whole() {
 }
 
 #[test]
-fn an_operation_used_again_keeps_nothing_of_the_last() {
+fn a_reused_operation_is_fully_reset() {
     for sample in SAMPLES {
         let mut again = reader(sample, ReadOptions::default()).unwrap();
         let mut op = Op {
@@ -331,24 +330,24 @@ fn an_operation_used_again_keeps_nothing_of_the_last() {
     }
 }
 
-/// Bytes a parser turns on, more often than chance would have them.
-fn telling_bytes() -> impl Strategy<Value = Vec<u8>> {
-    let telling =
+/// Random bytes, biased toward syntax characters.
+fn syntax_bytes() -> impl Strategy<Value = Vec<u8>> {
+    let syntax =
         proptest::sample::select(b"{}[]()#\"\\:;^_,/-+.0123eEnNMtrufl \n\xff\xc3".to_vec());
-    prop::collection::vec(prop_oneof![4 => telling, 1 => any::<u8>()], 0..80)
+    prop::collection::vec(prop_oneof![4 => syntax, 1 => any::<u8>()], 0..80)
 }
 
 proptest! {
     #[test]
-    fn random_bytes_never_panic(bytes in telling_bytes()) {
+    fn random_bytes_never_panic(bytes in syntax_bytes()) {
         read_in_every_way(&bytes);
     }
 
-    /// Valid histories with pieces cut out, put elsewhere or overwritten.
+    /// Valid histories with random deletions and insertions.
     #[test]
     fn mutated_histories_never_panic(
         sample in proptest::sample::select([&SAMPLES[..], &[ETCD_SAMPLE]].concat()),
-        edits in prop::collection::vec((any::<prop::sample::Index>(), 0..20usize, telling_bytes()), 1..6),
+        edits in prop::collection::vec((any::<prop::sample::Index>(), 0..20usize, syntax_bytes()), 1..6),
     ) {
         let mut bytes = sample.as_bytes().to_vec();
         for (at, removed, inserted) in edits {

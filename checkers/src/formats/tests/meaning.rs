@@ -1,4 +1,4 @@
-//! What well-formed inputs mean, format by format.
+//! How well-formed input is parsed in each format.
 
 use std::io::Write;
 
@@ -209,7 +209,7 @@ fn jepsen_log_values_and_errors() {
     assert_eq!(read_one(newer).error, Some(Value::keyword("gone")));
 }
 
-/// As Jepsen writes it: entries of several lines, and errors without quotes.
+/// Real Jepsen logs have multi-line entries and unquoted errors.
 #[test]
 fn jepsen_logs_hold_more_than_operations() {
     let log = "\
@@ -258,13 +258,17 @@ fn porcupine_kv_keys() {
 }
 
 /// Each event as `process type f key value`.
-fn told(text: &str) -> Vec<String> {
+fn summaries(text: &str) -> Vec<String> {
     let key = |op: &Op| op.key.as_ref().map(Value::to_string).unwrap_or_default();
-    let tell = |op: &Op| {
+    let summarize = |op: &Op| {
         let (process, kind) = (&op.process, op.kind.name());
         format!("{process} {kind} {} {} {}", op.f, key(op), op.value)
     };
-    read(text).expect("a history").iter().map(tell).collect()
+    read(text)
+        .expect("a history")
+        .iter()
+        .map(summarize)
+        .collect()
 }
 
 #[test]
@@ -275,11 +279,11 @@ fn calls_become_events_in_order_of_time() {
         "0 ok put \"x\" \"\"",
         "1 ok get \"x\" \"a\"",
     ];
-    assert_eq!(told(CALLS_SAMPLE), events);
+    assert_eq!(summaries(CALLS_SAMPLE), events);
     let plain = r#"{"client":"c1","op":"CAS","old":1,"new":2,"start":1,"end":2,"ok":false}
 {"client":"c1","op":"read","start":3,"end":null}
 {"client":"c2","op":"write","value":7,"start":4,"end":6,"err":"timeout"}"#;
-    let events = told(plain);
+    let events = summaries(plain);
     assert_eq!(events[1].split(' ').nth(1), Some("fail"));
     assert!(events[0].ends_with("invoke cas  [1 2]"), "{events:?}");
     assert!(events[4].contains(" info write"), "{events:?}");
@@ -287,7 +291,7 @@ fn calls_become_events_in_order_of_time() {
 }
 
 #[test]
-fn reports_of_etcd_hold_requests_and_what_was_watched() {
+fn etcd_reports_have_requests_and_watches() {
     let events = [
         "watch info watch  [[2 [:put \"a\" \"1\"]]]",
         "1 invoke etcd/txn  [[[\"a\" 0 nil]] [[:put \"a\" \"1\" 0]] []]",
@@ -295,25 +299,25 @@ fn reports_of_etcd_hold_requests_and_what_was_watched() {
         "2 invoke etcd/range  [[:range \"a\" \"b\" 0] 0]",
         "2 ok etcd/range  [2 false [[1 [\"a\" \"1\" 2]]]]",
     ];
-    assert_eq!(told(ETCD_SAMPLE), events);
-    // Read in pieces, and with a second client that watched the same.
+    assert_eq!(summaries(ETCD_SAMPLE), events);
+    // The padding forces several reads. A second client watches the same events.
     let watch = ETCD_SAMPLE.lines().last().unwrap_or_default();
     let twice = format!("{ETCD_SAMPLE}{}{watch}\n", " ".repeat(100_000));
-    assert_eq!(told(&twice).len(), events.len() + 1);
+    assert_eq!(summaries(&twice).len(), events.len() + 1);
 }
 
-/// As newer versions of etcd write reports: each member on a line, and ranges that ask for keys.
+/// Newer versions of etcd pretty-print their reports and have keys-only ranges.
 #[test]
-fn reports_of_etcd_may_take_many_lines_and_ask_for_keys_alone() {
+fn newer_etcd_reports() {
     let newer = ETCD_SAMPLE.replace("\"Limit\":0,", "\"Limit\":0,\"KeysOnly\":true,");
     let lines = newer.replace(",\"", ",\n  \"").replace(":{\"", ": {\n  \"");
-    let [newer, lines] = [newer, lines].map(|text| told(&text));
+    let [newer, lines] = [newer, lines].map(|text| summaries(&text));
     assert_eq!(newer, lines);
     assert_eq!(
         newer[3],
         "2 invoke etcd/range  [[:range \"a\" \"b\" 0 :keys-only] 0]"
     );
-    assert_eq!(newer.len(), told(ETCD_SAMPLE).len());
+    assert_eq!(newer.len(), summaries(ETCD_SAMPLE).len());
 }
 
 #[test]
@@ -324,11 +328,11 @@ fn transactions_of_chronos_begin_and_commit_by_their_timestamps() {
         "1 invoke txn  [[:r 1 nil] [:r 2 nil]]",
         "1 ok txn  [[:r 1 5] [:r 2 nil]]",
     ];
-    assert_eq!(told(CHRONOS_SAMPLE), events);
+    assert_eq!(summaries(CHRONOS_SAMPLE), events);
 }
 
 #[test]
-fn operations_of_others_have_other_names() {
+fn field_aliases() {
     let ours = r#"{"type":"invoke","process":3,"f":"write","value":7,"key":"x","time":5}"#;
     for theirs in [
         r#"{"client":3,"type":"INVOKE","op":"write","value":7,"key":"x","timestamp":5}"#,
@@ -341,7 +345,7 @@ fn operations_of_others_have_other_names() {
 }
 
 #[test]
-fn what_is_done_in_the_end_is_marked() {
+fn final_operations_are_marked() {
     assert!(read_one("{:type :ok, :process 0, :f :read, :value 1, :final? true}").is_final);
     assert!(!read_one("{:type :ok, :process 0, :f :read, :value 1}").is_final);
 }
@@ -373,7 +377,7 @@ fn every_format_is_recognised() {
     assert_eq!(FORMATS.len(), 14);
 }
 
-/// However an editor, a shell or another program saves them.
+/// Encoding, line endings and line numbers must not affect the result.
 #[test]
 fn the_same_text_is_the_same_history() {
     let utf16 =
@@ -416,7 +420,7 @@ fn the_same_text_is_the_same_history() {
     }
 }
 
-/// As `jq` prints operations, and as some join them.
+/// `jq` spreads an operation over several lines, and some tools join operations on one line.
 #[test]
 fn operations_may_take_several_lines_or_share_one() {
     let whole = read(JSON_SAMPLE).unwrap();
@@ -431,7 +435,7 @@ fn operations_may_take_several_lines_or_share_one() {
     ] {
         assert_eq!(read(text.as_str()).unwrap(), whole, "{text}");
     }
-    // What is wrong is told where it stands, and only that operation is left out.
+    // The error has the exact position, and only the bad operation is skipped.
     let wrong = long.replacen("\"cas\"", "7", 1);
     let error = read(wrong.as_str()).unwrap_err();
     assert_eq!(error.position(), (6, 7), "{error}");

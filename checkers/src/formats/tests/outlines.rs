@@ -1,5 +1,5 @@
-//! Operations whose keys come in one order are read by what the last one taught. A carriage return
-//! before the line end keeps that away, and must change nothing.
+//! The key prediction fast path must agree with the full parser. CRLF line endings disable the fast
+//! path, so the test compares LF input with CRLF input.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -121,7 +121,7 @@ const NOTATIONS: [Notation; 2] = [
     },
 ];
 
-/// Lines of a writer that puts members in one order, but for a few.
+/// Generates lines with a fixed key order and occasional deviations.
 fn lines(notation: Notation) -> impl Strategy<Value = String> {
     let order = prop::sample::subsequence(MEMBERS.to_vec(), 3..9).prop_shuffle();
     order.prop_flat_map(move |members| {
@@ -164,7 +164,7 @@ fn read(text: &str, format: &str, packs: bool) -> (Vec<Op>, u64) {
 
 proptest! {
     #[test]
-    fn what_the_last_operation_taught_changes_nothing(
+    fn fast_path_agrees_with_the_parser(
         (notation, text) in select(&NOTATIONS[..]).prop_flat_map(|n| (Just(n), lines(n))),
         packs: bool,
     ) {

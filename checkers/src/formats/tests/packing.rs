@@ -1,4 +1,4 @@
-//! A packed transaction is what the parser of its format reads, or is left to it.
+//! The fast path for packed transactions must agree with the full parser.
 
 use proptest::prelude::*;
 
@@ -7,8 +7,7 @@ use crate::formats::{edn, json_lines};
 use crate::history::Value;
 use crate::history::{OpType, Process};
 
-/// What reading answers, as text: operations without packing, how many of them were packed, and the
-/// error it ended with.
+/// Returns the unpacked operations and any error as text, and the number of packed operations.
 fn outcome(text: &str, packs: bool) -> (String, usize) {
     let mut reader = match reader(text, ReadOptions::default()) {
         Ok(reader) => reader,
@@ -34,7 +33,7 @@ fn outcome(text: &str, packs: bool) -> (String, usize) {
     }
 }
 
-/// How many transactions are packed, after a look that both ways read the same.
+/// Asserts that packing does not change the result, and returns the number of packed operations.
 #[track_caller]
 fn packed(text: &str) -> usize {
     let (plain, _) = outcome(text, false);
@@ -97,10 +96,10 @@ fn unusual_transactions_are_left_to_the_parser() {
 }
 
 #[test]
-fn long_histories_are_cut_anywhere() {
+fn packing_works_across_chunk_boundaries() {
     let op =
         "{:type :ok, :process 0, :f :txn, :value [[:r 1 [1 2 3 4 5 6 7 8 9]] [:append 1 10]]}\n";
-    // More than a chunk of the window, whose end then falls into an operation.
+    // Longer than one window chunk, so a chunk boundary falls inside an operation.
     assert_eq!(packed(&op.repeat(9_001)), 9_001);
 }
 
@@ -160,7 +159,7 @@ fn pieces(json: bool) -> impl Strategy<Value = String> {
     prop::collection::vec(piece, 0..9).prop_map(|pieces| pieces.concat())
 }
 
-/// Values of every kind in the places of keys, elements and functions.
+/// Generates micro-operations with arbitrary functions, keys and values.
 fn micro_op() -> impl Strategy<Value = Value> {
     let name = proptest::sample::select(vec!["r", "w", "append", "x"]);
     let number = || {
@@ -180,7 +179,7 @@ fn micro_op() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn whatever_is_written_reads_the_same(micro_ops in prop::collection::vec(micro_op(), 0..5)) {
+    fn packing_preserves_transactions(micro_ops in prop::collection::vec(micro_op(), 0..5)) {
         let op = Op {
             kind: OpType::Ok,
             process: Process::Client(0),
@@ -196,7 +195,7 @@ proptest! {
     }
 
     #[test]
-    fn whatever_stands_there_reads_the_same(edn in pieces(false), json in pieces(true)) {
+    fn packing_agrees_on_arbitrary_text(edn in pieces(false), json in pieces(true)) {
         packed(&format!("{{:type :ok, :process 0, :f :txn, :value [{edn}]}}\n{{:type :ok}}"));
         packed(&format!("{{:value [{edn}"));
         packed(&format!(

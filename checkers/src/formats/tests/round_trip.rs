@@ -1,4 +1,4 @@
-//! Writing and reading again: exact through EDN, and through JSON up to the types JSON lacks.
+//! Round trips are exact through EDN, and through JSON except for the types it lacks.
 
 use std::borrow::Cow;
 
@@ -74,7 +74,7 @@ fn value() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Names of functions, processes and nodes, also such as no keyword can be.
+/// Names of functions, processes and nodes, including names that are not valid keywords.
 fn name() -> impl Strategy<Value = Cow<'static, str>> {
     let usual = proptest::sample::select(vec!["read", "txn", "nemesis", "n1"]);
     prop_oneof![
@@ -84,7 +84,7 @@ fn name() -> impl Strategy<Value = Cow<'static, str>> {
     ]
 }
 
-/// Who is no client: those may be named after their number.
+/// Names of non-client processes. A name that ends in a digit could be read as a client.
 fn worker() -> impl Strategy<Value = Cow<'static, str>> {
     name().prop_filter("a client", |name| {
         !name.ends_with(|c: char| c.is_ascii_digit())
@@ -108,7 +108,7 @@ prop_compose! {
     }
 }
 
-/// What JSON makes of a value: the losses that `json_lines::write` documents.
+/// Applies the lossy conversions that `json_lines::write` documents.
 fn through_json(value: Value) -> Value {
     match value {
         Value::Keyword(text) | Value::Symbol(text) => Value::Str(text),

@@ -1,4 +1,4 @@
-//! Formats of transactions: what they mean, their errors, and plume written and read again.
+//! Parsing, errors and round trips of the transaction formats.
 
 use std::io::BufRead;
 
@@ -110,7 +110,7 @@ const COBRA_TRANSACTIONS: [&str; 3] = [
     "1 ok [[:w 7 11]]",
 ];
 
-/// The logs that [`COBRA_SAMPLE`] is the text of, with a 5 for every stored value.
+/// Encodes [`COBRA_SAMPLE`] as binary logs, with 5 as every stored value.
 fn cobra_logs() -> Vec<Vec<u8>> {
     let log = |text: &str| {
         let mut log = Vec::new();
@@ -163,9 +163,9 @@ fn cobra_logs_that_are_cut_or_damaged() {
 }
 
 #[test]
-fn errors_have_a_place_and_a_way_out() {
-    const FIX: &str = "correct it, or pass --skip-bad-lines to go on without this line";
-    const PLUME: &str = "a line such as `w(key,value,session,transaction)`, all of them integers";
+fn errors_have_a_position_and_advice() {
+    const FIX: &str = "correct it, or pass --skip-bad-lines to skip this line";
+    const PLUME: &str = "a line such as `w(key,value,session,transaction)`, with four integers";
     for (text, expected) in [
         (
             "w(1,0,0,0)\nw(1,x,0,0)\n",
@@ -181,14 +181,14 @@ fn errors_have_a_place_and_a_way_out() {
         ),
         (
             "w 1 0\nw 1\n",
-            "history:2:1: `w 1`, expected `r key value` or `w key value` of integers, `-----` or \
-             `=====`"
+            "history:2:1: `w 1`, expected `r key value` or `w key value` with integers, `-----` \
+             or `=====`"
                 .to_owned(),
         ),
         (
             "[[{\"events\":[{\"Read\":{\"variable\":0}}],\"committed\":true}]]",
             "history:1:3: `{\"events\":[{\"Read\":{\"variable\":0…`, expected an event such as \
-             {\"Write\":{\"variable\":0,\"version\":1}}, of integers"
+             {\"Write\":{\"variable\":0,\"version\":1}}, with integers"
                 .to_owned(),
         ),
         (
@@ -212,16 +212,16 @@ fn errors_have_a_place_and_a_way_out() {
 }
 
 #[test]
-fn lines_of_a_transaction_may_stand_between_others() {
+fn transactions_may_be_interleaved() {
     let together =
         "w(1,5,100,1)\nw(2,7,100,1)\nw(1,6,200,2)\nr(1,6,200,-1)\nr(1,6,200,3)\nw(3,7,200,3)\n";
     let apart = "w(1,5,100,1)\nw(1,6,200,2)\nw(2,7,100,1)\nr(1,6,200,-1)\nr(1,6,200,3)\n\
                  r(2,7,100,-1)\nw(3,7,200,3)\nr(1,5,100,-1)";
     let (ops, read_apart) = (read(together).unwrap(), read(apart).unwrap());
     assert_eq!(read_apart[..ops.len()], ops);
-    // Aborted lines of a session with none of its others between them are one transaction.
+    // Consecutive aborted lines of a session form one transaction.
     assert_eq!(read_apart.len(), ops.len() + 2);
-    // Known only after more than is looked at first.
+    // Interleaving that starts after the first window is an error.
     let many: String = (0..20_000).map(|n| format!("w(1,{n},0,{n})\n")).collect();
     let late = read(format!("{many}w(1,3,0,3)\n")).unwrap_err().to_string();
     assert!(late.contains("transaction 3 of session 0 again"), "{late}");
@@ -258,7 +258,7 @@ fn plume_written() {
 }
 
 #[test]
-fn what_plume_cannot_say_is_refused() {
+fn plume_writer_rejects_unsupported_operations() {
     for (ops, what) in [
         (
             "{:type :info :process 1 :f :txn :value [[:w 1 2]]}",

@@ -3,9 +3,8 @@
 use crate::history::events::{FaultWindow, HARNESS, LEADER, Leader, NEMESIS, Phase};
 use crate::{Op, OpType, Process, Value};
 
-/// Jepsen's functions that begin a fault, those that end it, and its family. `start-F` and `stop-F`
-/// are understood for every family F beside these. A function that can end an open fault ends it,
-/// so `start` restarts killed nodes where there are any.
+/// Jepsen's nemesis functions, as `(inject, heal, family)`. `start-F` and `stop-F` also work for
+/// any family F. Healing takes precedence, so `start` means "restart" while nodes are killed.
 const JEPSEN_PAIRS: [(&str, &str, &str); 7] = [
     ("kill", "start", "kill"),
     ("kill", "restart", "kill"),
@@ -16,28 +15,26 @@ const JEPSEN_PAIRS: [(&str, &str, &str); 7] = [
     ("start", "stop", "fault"),
 ];
 
-/// What is known of the phases and faults after the operations pushed so far.
-///
-/// Events without a time are counted and otherwise passed over: windows are intervals of time.
+/// The phases and faults seen so far. Events without a time are counted but otherwise ignored.
 #[derive(Debug, Clone, Default)]
 pub struct Timeline {
     phases: Vec<(Phase, i64)>,
     leaders: Vec<Leader>,
     windows: Vec<FaultWindow>,
-    /// Positions in `windows` of the faults in place.
+    /// Indices into `windows` of the active faults.
     active: Vec<usize>,
-    /// Positions in `windows` of the faults that ended, in that order.
+    /// Indices into `windows` of the healed faults, in order of healing.
     lifted: Vec<usize>,
     /// When a fault last began or ended.
     changed: Option<i64>,
     skipped: u64,
     untimed: u64,
-    /// The function the nemesis of a Jepsen history has invoked and not completed.
+    /// The pending invocation of a Jepsen nemesis.
     jepsen_open: Option<String>,
 }
 
 impl Timeline {
-    /// Takes the next operation; those of clients and of unknown processes say nothing.
+    /// Adds the next event. Events from clients and unknown processes are ignored.
     pub fn push(&mut self, op: &Op) {
         let Process::Named(name) = &op.process else {
             return;
@@ -66,36 +63,36 @@ impl Timeline {
         }
     }
 
-    /// Phases with their begins, in the order they were entered.
+    /// The phases and their start times, in order.
     pub fn phases(&self) -> &[(Phase, i64)] {
         &self.phases
     }
 
-    /// The nodes that led, one after another, as far as they said so.
+    /// The nodes that claimed to be leader, in order.
     pub fn leaders(&self) -> &[Leader] {
         &self.leaders
     }
 
-    /// Every fault that was in place, in the order of their begins.
+    /// All injected faults, by start time.
     pub fn windows(&self) -> &[FaultWindow] {
         &self.windows
     }
 
-    /// Positions in [`Timeline::windows`] of the faults in place now.
+    /// Indices into [`Timeline::windows`] of the active faults.
     pub fn active(&self) -> &[usize] {
         &self.active
     }
 
-    /// Positions in [`Timeline::windows`] of the faults that ended, in the order of their ends.
+    /// Indices into [`Timeline::windows`] of the healed faults, in order of healing.
     pub fn lifted(&self) -> &[usize] {
         &self.lifted
     }
 
-    /// Shows the faults that were in place at some time between `begin` and now, which is `end`,
-    /// each with the nanoseconds it was.
+    /// Calls `show` with each fault that overlaps `begin..end` and the overlap in nanoseconds.
+    /// `end` must be the current time.
     pub fn during(&self, begin: i64, end: i64, mut show: impl FnMut(usize, u64)) {
         if self.changed.is_none_or(|changed| changed <= begin) {
-            // As for most calls, which no fault begins or ends under.
+            // The common case: no fault started or ended during the operation.
             for fault in &self.active {
                 show(*fault, end.abs_diff(begin));
             }
@@ -110,12 +107,12 @@ impl Timeline {
         }
     }
 
-    /// Planned faults that could not be put in place.
+    /// The number of planned faults that could not be injected.
     pub fn skipped(&self) -> u64 {
         self.skipped
     }
 
-    /// Events that had no time.
+    /// The number of events without a time.
     pub fn untimed(&self) -> u64 {
         self.untimed
     }

@@ -1,4 +1,4 @@
-//! Pairing against small histories, and against a search for the last open invocation.
+//! Tests pairing on small histories and against a naive implementation.
 
 use proptest::prelude::*;
 
@@ -28,7 +28,6 @@ fn call(number: usize, process: i64) -> CallId {
     CallId { number, process }
 }
 
-/// Places the event and takes it.
 fn push(pairing: &mut Pairing, op: &Op) -> Result<Paired, OpError> {
     let paired = pairing.place(op)?;
     pairing.take(op, paired);
@@ -78,8 +77,8 @@ fn names_each_contradiction() {
     let second = pairing.place(&client(2, 1, OpType::Invoke, "write"));
     assert_eq!(
         second.unwrap_err().to_string(),
-        "operation 2: process 1 invokes `write` while its operation 1 is open; expected that one \
-         to complete first; is an operation missing between the two?"
+        "operation 2: process 1 invokes `write` while its operation 1 is open; expected a \
+         completion first; is an operation missing between the two?"
     );
     let other = pairing.place(&client(3, 1, OpType::Ok, "write"));
     assert_eq!(
@@ -111,16 +110,16 @@ fn warns_of_reuse_and_of_order_and_keeps_only_the_first() {
     assert_eq!(shown.len() as u64, Warnings::KEPT_MAX + 2);
     assert_eq!(
         shown[0],
-        "operation 2: process 1 is used again after its indefinite operation 1; that one is taken \
-         to be open for ever"
+        "operation 2: process 1 is reused after operation 1, whose outcome is unknown; that \
+         operation may still take effect at any time"
     );
     assert_eq!(
         shown[4],
-        "operation 5 comes after operation 19; order is the file's"
+        "operation 5 comes after operation 19; using file order"
     );
     assert_eq!(
         shown[5],
-        "operation 5: time goes back from 190 ns to 3 ns; order is the file's"
+        "operation 5: time goes back from 190 ns to 3 ns; using file order"
     );
 }
 
@@ -129,7 +128,7 @@ fn any_kind() -> impl Strategy<Value = OpType> {
 }
 
 proptest! {
-    /// Each push is judged again by looking back through the operations taken so far.
+    /// The reference implementation searches backward through the accepted events.
     #[test]
     fn agrees_with_a_search_backwards(
         steps in prop::collection::vec((0..3i64, any_kind(), 0..2usize), 0..60),
@@ -141,7 +140,7 @@ proptest! {
             let next = client(index as u64, process, kind, ["read", "write"][f]);
             let last = taken.iter().rev().find(|op| op.process == next.process);
             let open = last.filter(|op| op.kind == OpType::Invoke);
-            // A call for each event but the completions of what was open.
+            // Every event starts a call, unless it completes a pending one.
             let new = call(calls.len(), process);
             let expected = match (open, kind) {
                 (None, OpType::Invoke) => Some(Paired::Invoked(new)),

@@ -1,26 +1,25 @@
-//! A transaction without a list for each of its micro-operations.
+//! A compact representation of transactions.
 //!
-//! As nested lists, a transaction is dozens of small values, made and taken apart for every event
-//! of a history of millions. Packed, its micro-operations lie in one row, and the lists that reads
-//! returned stay the digits they were read as: whoever knows the list of a key already compares
-//! them as text, and makes numbers only of what is new.
+//! As nested lists, every transaction would allocate and free dozens of small values. Here, its
+//! micro-operations share one vector, and lists returned by reads stay unparsed. A checker can
+//! compare such a list as text with the key's known list and parse only the new elements.
 
 use crate::history::Value;
 
-/// What a micro-operation does.
+/// The function of a micro-operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MicroF {
     Read,
     Write,
     Append,
-    /// An element of a set.
+    /// Adds an element to a set.
     Add,
-    /// To a counter.
+    /// Increments a counter.
     Inc,
 }
 
 impl MicroF {
-    /// The name histories write.
+    /// The name used in history files.
     pub fn name(self) -> &'static str {
         match self {
             MicroF::Read => "r",
@@ -43,12 +42,12 @@ impl MicroF {
     }
 }
 
-/// What a micro-operation wrote or found.
+/// The value that a micro-operation wrote or read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MicroValue {
     Nil,
     Int(i64),
-    /// A list of natural numbers: where its digits begin and end, see [`MicroOps::digits`].
+    /// A list of natural numbers, as a range for [`MicroOps::digits`].
     List(u32, u32),
 }
 
@@ -63,14 +62,14 @@ pub struct MicroOp {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MicroOps {
     ops: Vec<MicroOp>,
-    /// The numbers of all lists in decimal, a blank between two of one list.
+    /// The elements of all lists in decimal, space-separated within each list.
     digits: Vec<u8>,
     /// Functions were written as keywords, not as strings.
     pub keywords: bool,
 }
 
 impl MicroOps {
-    /// Forgets all but the room.
+    /// Empties the transaction but keeps its capacity.
     pub fn clear(&mut self) {
         self.ops.clear();
         self.digits.clear();
@@ -80,7 +79,7 @@ impl MicroOps {
         self.ops.push(op);
     }
 
-    /// Keeps the digits of a list: numbers without leading zeros, a separator between two of them.
+    /// Stores the text of a list, which must have single separators and no leading zeros.
     #[inline]
     pub fn list(&mut self, numbers: &[u8], separator: u8) -> MicroValue {
         let begin = self.digits.len();
@@ -99,18 +98,18 @@ impl MicroOps {
         &self.ops
     }
 
-    /// The numbers of a [`MicroValue::List`] in decimal, a blank between two.
+    /// The elements of a [`MicroValue::List`] as space-separated decimal numbers.
     #[inline]
     pub fn digits(&self, begin: u32, end: u32) -> &[u8] {
         &self.digits[begin as usize..end as usize]
     }
 
-    /// The transaction as readers make it where nobody asks them to pack it: a list of lists.
+    /// Converts the transaction to a list of lists.
     pub fn unpacked(&self) -> Value {
         Value::List(self.ops.iter().map(|op| self.unpacked_op(op)).collect())
     }
 
-    /// One of its micro-operations as a list.
+    /// Converts one micro-operation to a list.
     pub fn unpacked_op(&self, op: &MicroOp) -> Value {
         let name = match self.keywords {
             true => Value::keyword(op.f.name()),
@@ -129,14 +128,14 @@ impl MicroOps {
     }
 }
 
-/// The numbers in the digits of a list.
+/// Splits the text of a list into numbers.
 pub fn numbers(digits: &[u8]) -> impl Iterator<Item = &[u8]> {
     digits
         .split(|byte| *byte == b' ')
         .filter(|number| !number.is_empty())
 }
 
-/// The natural number of these digits, if it fits.
+/// Parses decimal digits. Returns `None` on overflow.
 #[inline]
 pub fn natural(digits: &[u8]) -> Option<i64> {
     let digit = |byte: &u8| i64::from(byte - b'0');
@@ -156,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_unpacks_to_what_it_says() {
+    fn unpacks_to_nested_lists() {
         let mut packed = MicroOps {
             keywords: true,
             ..MicroOps::default()

@@ -1,6 +1,5 @@
-//! When two values are the same, as their formats have it: lists have an order, the members of sets
-//! and of maps have none. A number is what it is written as in EDN, where 1 and 1.0 differ; JSON
-//! has numbers of one sort, so its reader makes whole ones of both.
+//! Equality of values. Lists are ordered; sets and maps are not. As in EDN, 1 and 1.0 differ. JSON
+//! has a single number type, so its reader parses both as the integer 1.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -28,7 +27,7 @@ impl PartialEq for Value {
     }
 }
 
-/// Numbers and strings by what they are, everything else by what it is written as.
+/// Numbers and strings compare by value. Everything else compares by canonical text.
 impl PartialOrd for Value {
     fn partial_cmp(&self, other: &Value) -> Option<Ordering> {
         match (self, other) {
@@ -45,12 +44,12 @@ fn are_same(a: &Value, b: &Value) -> bool {
 }
 
 impl Value {
-    /// A text that equal values share, and no others.
+    /// Canonical text: two values have the same text exactly when they are equal.
     pub(crate) fn identity(&self) -> String {
         self.in_order().to_string()
     }
 
-    /// The value with what has no order sorted.
+    /// The value with all sets and maps sorted.
     pub(crate) fn in_order(&self) -> Cow<'_, Value> {
         let all = |items: &[Value]| -> Vec<Value> {
             items
@@ -59,7 +58,7 @@ impl Value {
                 .collect()
         };
         match self {
-            // One zero equals the other.
+            // Normalize -0.0 to 0.0.
             Value::Float(0.0) => Cow::Owned(Value::Float(0.0)),
             _ if self.is_in_order() => Cow::Borrowed(self),
             Value::List(items) => Cow::Owned(Value::List(all(items))),
@@ -84,7 +83,7 @@ impl Value {
         }
     }
 
-    /// Whether there is nothing in it to be sorted.
+    /// Whether the value is already canonical.
     fn is_in_order(&self) -> bool {
         match self {
             Value::Set(_) | Value::Map(_) | Value::Float(0.0) => false,
@@ -124,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_otherwise_differs() {
+    fn distinct_values_have_distinct_identities() {
         let ints = |ints: &[i64]| -> Vec<Value> { ints.iter().copied().map(Value::Int).collect() };
         let values = [
             Value::Nil,

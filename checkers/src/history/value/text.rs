@@ -1,8 +1,7 @@
 //! Short text without an allocation.
 //!
-//! Histories are full of names and keys of a few bytes, read by the million; one allocation each
-//! would cost more than all the parsing. Up to 23 bytes live in the value itself, longer texts are
-//! shared.
+//! A history has millions of short names and keys, and allocating each would cost more than
+//! parsing. Up to 23 bytes are stored inline. Longer strings are reference-counted.
 
 use std::borrow::{Borrow, Cow};
 use std::fmt;
@@ -10,7 +9,7 @@ use std::ops::Deref;
 
 use smol_str::SmolStr;
 
-/// An immutable string, as cheap to make and to clone as a number where it is short.
+/// An immutable string. Short strings are as cheap to create and clone as a number.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Text(SmolStr);
 

@@ -1,22 +1,22 @@
-//! Whether the replicas came to agree on each key after its last write and the last fault.
+//! Whether replicas converged on each key after its last write and the last fault.
 
 use serde::Serialize;
 
 use super::{NEVER, Read, Write};
 use crate::history::sorting::sort_by_number;
 
-/// Agreement of replicas.
+/// The number of keys on which replicas did and did not converge.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Convergence {
-    /// Keys on which the nodes that were read after all writes came to agree.
+    /// Keys on which the last reads from all nodes agree.
     pub converged: u64,
-    /// Keys on which the last answers of two nodes differ.
+    /// Keys on which the last reads from two nodes differ.
     pub diverged: u64,
-    /// Keys that tell nothing: fewer than two nodes were read afterwards, or a write was still
-    /// open and may have taken effect in between.
+    /// Keys that were read from fewer than two nodes afterwards, or that have a write with an
+    /// unknown outcome.
     pub untested: u64,
-    /// The longest time it took, from the last write and the last fault to the first answer of the
-    /// agreement; `None` where no key tells.
+    /// The longest time to converge, measured from the last write or fault, whichever is later.
+    /// `None` if it could not be measured for any key.
     pub slowest_ns: Option<u64>,
 }
 
@@ -24,7 +24,7 @@ pub struct Convergence {
 pub(super) struct Counter(Convergence);
 
 impl Counter {
-    /// Takes a key. `reads` are in the order of their begins; `healed`: when the last fault ended.
+    /// Adds a key. `reads` must be sorted by start. `healed` is the end of the last fault.
     pub fn add(&mut self, writes: &[Write], reads: &[Read], healed: Option<i64>) {
         let quiet = writes
             .iter()
@@ -68,7 +68,7 @@ impl Counter {
 }
 
 impl Convergence {
-    /// `12 keys converged, the slowest 3.1 ms after its last write, 1 diverged, 2 untested`.
+    /// A one-line summary.
     pub fn text(&self) -> String {
         let mut text = format!("{} keys converged", self.converged);
         if let Some(ns) = self.slowest_ns {

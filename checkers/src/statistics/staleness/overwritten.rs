@@ -1,5 +1,5 @@
-//! How many writes each read of a key missed, in O(n log n): a sweep over time with a tree of
-//! counts (Fenwick, 1994).
+//! Counts the writes that each read missed in O(n log n), by sweeping over time with a binary
+//! indexed tree (Fenwick, 1994).
 
 use rustc_hash::FxHashMap;
 
@@ -7,11 +7,11 @@ use super::{Lag, NEVER, Read, Write};
 use crate::history::intern::{NIL, ValueId};
 use crate::history::sorting::sort_ids;
 
-/// The lag of each read; `None` where its value tells nothing of the write it is from. `writes` are
-/// in the order of their begins, `reads` of theirs, all of one key.
+/// The lag of each read, or `None` if its value does not identify a write. `writes` and `reads`
+/// must belong to one key and be sorted by start.
 pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
     let finished = finished(writes);
-    // Position in `writes` of the next one to finish.
+    // Indices into `writes`, in order of completion.
     let mut by_end: Vec<u32> = (0..writes.len() as u32).collect();
     by_end.retain(|write| writes[*write as usize].end.at != NEVER);
     sort_ids(&mut by_end, |write| writes[write as usize].end.at);
@@ -43,7 +43,7 @@ pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
     reads.iter().map(lag).collect()
 }
 
-/// When the write of each value had finished; `None` where several wrote it.
+/// Maps each value to the completion of its write, or to `None` if it was written repeatedly.
 fn finished(writes: &[Write]) -> FxHashMap<ValueId, Option<u32>> {
     let mut finished = FxHashMap::default();
     for write in writes {
@@ -55,7 +55,7 @@ fn finished(writes: &[Write]) -> FxHashMap<ValueId, Option<u32>> {
     finished
 }
 
-/// For each write: which of it and those begun after it finished first.
+/// For each `i`, the index of the write in `writes[i..]` that completed first.
 fn earliest_ends(writes: &[Write]) -> Vec<u32> {
     let mut earliest: Vec<u32> = (0..writes.len() as u32).collect();
     for at in (1..writes.len()).rev() {
@@ -67,7 +67,7 @@ fn earliest_ends(writes: &[Write]) -> Vec<u32> {
     earliest
 }
 
-/// Counts by position whose sums of a prefix take O(log n).
+/// A Fenwick tree, with prefix sums in O(log n).
 struct Counts(Vec<u32>);
 
 impl Counts {
@@ -79,7 +79,7 @@ impl Counts {
         }
     }
 
-    /// The count of all positions before this one.
+    /// The sum over `0..position`.
     fn before(&self, position: usize) -> u64 {
         let mut at = position;
         let mut sum = 0;

@@ -1,4 +1,4 @@
-//! Lags against the definition by brute force, and by hand; agreement by hand.
+//! Tests staleness against examples and a brute-force definition, and convergence against examples.
 
 use proptest::prelude::*;
 
@@ -19,13 +19,13 @@ fn at_node(recording: &mut Recording, node: &'static str) {
 }
 
 #[test]
-fn a_read_is_stale_by_what_finished_before_it_began() {
+fn staleness_counts_writes_completed_before_the_read() {
     let mut recording = Recording::default();
     for value in 1..=3 {
         recording.call(0, "write", value);
         at_node(&mut recording, "n1");
     }
-    // Two writes late: the first of them, of 2, finished in event 3, this begins in event 6.
+    // This read misses two writes. The first completed at event 3, and the read starts at event 6.
     recording.call(1, "read", 1);
     at_node(&mut recording, "n2");
     recording.call(1, "read", 3);
@@ -50,17 +50,17 @@ fn a_read_is_stale_by_what_finished_before_it_began() {
 }
 
 #[test]
-fn what_a_read_overlaps_makes_it_not_stale() {
+fn concurrent_writes_do_not_make_a_read_stale() {
     let mut recording = Recording::default();
     recording.call(0, "write", 1);
     recording.invoke(0, "write", 2);
     recording.call(1, "read", 1);
     recording.ok(0, "write", 2);
-    // Indefinite: it may never happen.
+    // Unknown outcome: this write may never take effect.
     recording.invoke(2, "write", 3);
     recording.info(2, "write", 3);
     recording.call(1, "read", 2);
-    // Written twice: nobody knows which it is.
+    // 2 is written twice, so the read of 2 is ambiguous.
     recording.call(0, "write", 2);
     let staleness = measured(&recording);
     assert_eq!((staleness.overall.reads, staleness.overall.stale), (1, 0));
@@ -77,7 +77,7 @@ fn replicas_agree_after_the_last_write() {
         at_node(&mut recording, node);
     }
     let agreed = measured(&recording).convergence;
-    // The write ends in event 3, the agreement begins with the answer of event 9.
+    // The last write completes at event 3, and the nodes agree from event 9 on.
     let expected = Convergence {
         converged: 1,
         slowest_ns: Some(6_000_000),
@@ -91,7 +91,7 @@ fn replicas_agree_after_the_last_write() {
     assert_eq!(measured(&recording).convergence.untested, 1);
 }
 
-/// The definition, read off the events.
+/// Computes lags directly from the definition.
 fn lags_by_definition(recording: &Recording) -> Vec<u64> {
     let ops = &recording.ops;
     let end_of = |begin: usize| {
@@ -125,7 +125,7 @@ fn lags_by_definition(recording: &Recording) -> Vec<u64> {
 
 proptest! {
     #[test]
-    fn lags_are_those_of_the_definition(steps in prop::collection::vec((0i64..4, 0u8..3, 0i64..8), 0..60)) {
+    fn lags_match_definition(steps in prop::collection::vec((0i64..4, 0u8..3, 0i64..8), 0..60)) {
         let mut recording = Recording::default();
         let mut open: [Option<bool>; 4] = [None; 4];
         let mut written = 0;

@@ -1,4 +1,4 @@
-//! Both ways of writing faults down.
+//! Tests of native and Jepsen fault events.
 
 use super::*;
 use crate::testing::recording::Recording;
@@ -96,7 +96,7 @@ fn jepsen_writes_invocations_and_completions_alike() {
 }
 
 #[test]
-fn events_without_time_bound_nothing() {
+fn untimed_events_open_no_window() {
     let mut recording = Recording::default();
     recording
         .event(Process::NEMESIS, OpType::Info, "kill", Value::Nil)
