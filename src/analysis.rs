@@ -1,5 +1,4 @@
-//! Reads a recorded history and has it judged: the same way for a run of our own, just ended, and
-//! for a file from elsewhere.
+//! Reads and checks a history, whether it comes from a faultbench run or from another tool.
 
 mod intake;
 pub mod room;
@@ -26,30 +25,27 @@ use crate::targets;
 use crate::verdict::{Findings, Verdict, judge};
 use intake::Intake;
 
-/// What to judge a history by.
+/// Options for analyzing a history.
 pub struct Request {
-    /// What is known of its meaning; the rest is found out from the first operations.
+    /// Explicit choices about the history. The rest is inferred from its first operations.
     pub asked: Asked,
     pub params: Params,
-    /// Each register is taken to have held what was first read of it.
+    /// Infer each register's initial value from its reads.
     pub is_init_unknown: bool,
     pub read: ReadOptions,
-    /// Whether to measure how stale reads of registers are.
+    /// Whether to measure the staleness of register reads.
     pub staleness: bool,
-    /// Whether a page will show the history, with an order that explains it if there is one.
+    /// Whether a report page will show the history. The page needs a witness order, if one exists.
     pub is_drawn: bool,
-    /// Called when a violation was found, and only its examples are still made smaller.
+    /// Called once a violation is found, before its examples are shrunk.
     pub on_violation: Box<dyn Fn() + Send + Sync>,
-    /// Threads to use, at the most one for each core.
+    /// The maximum number of threads. The number of cores is also a limit.
     pub threads_max: usize,
     pub budget: Limits,
 }
 
 impl Request {
-    /// By what a run of this setting is judged.
-    ///
-    /// # Errors
-    /// The setting names something that does not exist.
+    /// The request for a run. Fails if the setting names an unknown workload, model or target.
     pub fn of_run(setting: &Setting, limits: Limits) -> Result<Request, String> {
         let workload = setting.workload().map_err(|error| error.to_string())?;
         let claim = workload.claim();
@@ -80,10 +76,7 @@ impl Request {
         })
     }
 
-    /// What the checker is told of a history in this format.
-    ///
-    /// # Errors
-    /// A sentence about what has no meaning for the model.
+    /// The checker's parameters for this history. Fails if an option does not apply to the model.
     fn params_for(&self, history: &Understood, format: &Format) -> Result<Params, String> {
         let model = history.model;
         model.fits(&self.params.consistency)?;
@@ -122,8 +115,8 @@ impl Request {
         }
         if params.sessions_only && params.assume.needs_times() {
             return Err(
-                "the history has no times, so nothing that rests on them can be assumed; say \
-                 `--assume one-order` where that holds"
+                "the history has no times, so real-time assumptions cannot be used; pass \
+                 `--assume one-order` if all sessions see each key's writes in the same order"
                     .to_owned(),
             );
         }
@@ -136,7 +129,7 @@ impl Request {
 pub struct Limits {
     /// Wall-clock time, reading included.
     pub wall: Duration,
-    /// What a search may hold in memory beside the history.
+    /// The memory that a search may use, excluding the history.
     pub bytes: u64,
     pub examples: Examples,
 }
@@ -151,23 +144,23 @@ impl Default for Limits {
     }
 }
 
-/// What became of a history.
+/// The result of analyzing a history.
 pub struct Analysis {
     pub model: &'static ModelKind,
-    /// How it was read, where another reading is possible.
+    /// Notes on how ambiguous input was interpreted.
     pub notes: Vec<String>,
-    /// The words of the history in those of the model.
+    /// The translation from the history's conventions to the model's.
     pub words: Words,
     pub report: Report,
     pub statistics: Statistics,
     /// Client operations that succeeded.
     pub ok_ops: u64,
-    /// What was left out on the way: bad lines, a torn line, oddities of the history.
+    /// Skipped or truncated lines, and irregularities in the history.
     pub warnings: Vec<String>,
 }
 
 impl Analysis {
-    /// The verdict on a history from elsewhere, of whose run nothing is known.
+    /// The verdict based on the history alone, for histories recorded by other tools.
     pub fn verdict(&self) -> Verdict {
         judge(&Findings {
             report: Some(&self.report),
@@ -178,7 +171,7 @@ impl Analysis {
     }
 }
 
-/// Why a history could not be judged at all.
+/// An error that prevents checking a history.
 #[derive(Debug, thiserror::Error)]
 pub enum AnalysisError {
     #[error(transparent)]
@@ -193,13 +186,13 @@ pub enum AnalysisError {
     #[error("{source_name}{}: {error}", line.map(|line| format!(":{line}")).unwrap_or_default())]
     Op {
         source_name: String,
-        /// Where the operation stands, if it has a line of its own.
+        /// The operation's line number, if known.
         line: Option<u64>,
         error: OpError,
     },
 }
 
-/// A thread for each core, and some time for examples.
+/// One worker thread per core, and a time limit for shrinking examples.
 struct Cores<'a> {
     count: usize,
     request: &'a Request,
@@ -208,7 +201,7 @@ struct Cores<'a> {
 }
 
 impl Cores<'_> {
-    /// Counts them: the system reads files to tell, too slow for each who asks.
+    /// Counts the cores once, because doing so reads system files.
     fn new(request: &Request) -> Cores<'_> {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         Cores {
@@ -242,19 +235,19 @@ impl Workers for Cores<'_> {
     }
 }
 
-/// Who sees the examples of a violation, which can be made smaller for long.
+/// How the examples of a violation are used, which determines the time spent shrinking them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Examples {
-    /// They are written down, for programs and pages.
+    /// Saved for other programs and for report pages.
     Kept,
-    /// Only sentences about them are read, and soon.
+    /// Summarized for a waiting user.
     Told,
-    /// Nobody: all that counts is whether there is a violation.
+    /// Not shown. Only the verdict matters.
     Unseen,
 }
 
 impl Limits {
-    /// How long examples may be made smaller.
+    /// The time limit for shrinking examples.
     fn time_for_examples(&self) -> Duration {
         const TOLD: Duration = Duration::from_millis(400);
         let share = self.wall / 10;
@@ -266,14 +259,11 @@ impl Limits {
     }
 }
 
-/// Client operations looked at to understand a history; of transactions their parts, which are
-/// read more slowly than later ones.
+/// The number of client operations used to detect the model. Each micro-operation counts
+/// separately, because this look-ahead cannot use the fast path for transactions.
 const AHEAD_OPS: usize = 1000;
 
-/// Reads and judges one history. `source` names it in messages.
-///
-/// # Errors
-/// The input is no history, or not one of the model's vocabulary.
+/// Reads and checks one history. `source` names it in messages.
 pub fn analyse(
     input: Box<dyn BufRead>,
     source: &str,
@@ -282,10 +272,7 @@ pub fn analyse(
     analyse_watched(input, source, request, &mut |_, _| {})
 }
 
-/// The same, with `watch` shown every operation that is judged, in order.
-///
-/// # Errors
-/// As [`analyse`].
+/// Like [`analyse`], but also passes each checked operation to `watch`, in order.
 pub fn analyse_watched(
     input: Box<dyn BufRead>,
     source: &str,
@@ -342,22 +329,22 @@ pub fn analyse_watched(
     })
 }
 
-/// Understands a history by its first operations, of which those are left that can be judged.
+/// Interprets a history from its first operations, and removes uncheckable ones from `ahead`.
 fn understand(ahead: &mut Vec<Line>, asked: Asked) -> Result<Understood, String> {
     let ops: Vec<Op> = ahead.iter().map(|(_, op)| op.clone()).collect();
     let understood = registry::understand(&ops, asked)?;
     if understood.has_begins_alone {
-        // Of clients that hand the invocation back for an answer: there it stands again.
+        // Some clients record the invocation again instead of a completion. Keep only the first.
         let mut seen = HashSet::new();
         ahead.retain(|(_, op)| op.process.client().is_none_or(|client| seen.insert(client)));
     }
     Ok(understood)
 }
 
-/// An operation, and where it stands if it has a line of its own.
+/// An operation and its line number, if known.
 type Line = (Option<u64>, Op);
 
-/// The first operations, by which a history is understood.
+/// Reads the operations used to detect the model.
 fn look_ahead(reader: &mut OpReader) -> Result<Vec<Line>, ReadError> {
     let mut ahead = Vec::new();
     let mut clients = 0;

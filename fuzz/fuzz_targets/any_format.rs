@@ -1,4 +1,4 @@
-//! Recognition, decompression, and the reader of whatever was recognised.
+//! Decompression, format detection and the detected reader.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

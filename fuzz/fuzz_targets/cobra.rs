@@ -1,4 +1,4 @@
-//! The `cobra` reader, on bytes and on the lines they become.
+//! The `cobra` reader, on both binary logs and their decoded text.
 #![no_main]
 
 use faultbench_checkers::formats::Format;

@@ -1,14 +1,14 @@
-//! What every target does with its input: `cargo +nightly fuzz run edn` (or `json_lines`,
-//! `plume`, `dbcop`, `cobra`, `any_format`) from the root of the repository.
+//! Shared code for the fuzz targets. Run `cargo +nightly fuzz run edn` (or `json_lines`, `plume`,
+//! `dbcop`, `cobra`, `any_format`) from the root of the repository.
 //!
-//! No input may panic, hang or exhaust memory, and whatever was read must be readable again after
-//! it is written.
+//! No input may cause a panic, a hang or memory exhaustion. Every parsed operation must be readable
+//! again after it is written.
 #![forbid(unsafe_code)]
 
 use faultbench_checkers::Op;
 use faultbench_checkers::formats::{self, Format, ReadOptions};
 
-/// Reads the input strictly and forgivingly.
+/// Reads the input in strict and lenient mode.
 pub fn read(bytes: &[u8], format: Option<&'static Format>) {
     let strict = ReadOptions {
         format,
@@ -27,7 +27,7 @@ pub fn read(bytes: &[u8], format: Option<&'static Format>) {
             reader.filter_map(Result::ok).for_each(|op| {
                 write_and_read_again(&op);
                 if let Some(writer) = &mut plume {
-                    // Most operations have no words in it; none may panic.
+                    // Plume cannot express most operations, but the writer must not panic.
                     let _ = writer.write(&op, &mut Vec::new());
                 }
             });
@@ -36,7 +36,7 @@ pub fn read(bytes: &[u8], format: Option<&'static Format>) {
     }
 }
 
-/// Reading into one operation tells what the iterator tells.
+/// Checks that `next_into` with a reused operation agrees with the iterator.
 fn read_again_into_one(bytes: &[u8], options: ReadOptions) {
     let open = || {
         let input = Box::new(std::io::Cursor::new(bytes.to_vec()));
@@ -50,7 +50,7 @@ fn read_again_into_one(bytes: &[u8], options: ReadOptions) {
 }
 
 fn write_and_read_again(op: &Op) {
-    // The vector of key and value is one level more, which may be one too many.
+    // Drop the key: `[key value]` adds a nesting level, which could exceed the limit.
     let unkeyed = Op {
         key: None,
         ..op.clone()

@@ -1,5 +1,4 @@
-//! The way of a history to its checker: in the words of the model, counted, and with what could not
-//! be used left out and told.
+//! Feeds a history to its checker: translates and counts operations, and reports skipped ones.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +11,9 @@ use faultbench_checkers::{Op, OpType, Value};
 
 use super::{AnalysisError, Line};
 
-/// Takes a history in, an operation at a time.
 pub(super) struct Intake<'a> {
     pub checker: Check,
-    /// The words of the history in those of the model.
+    /// The translation from the history's conventions to the model's.
     words: Words,
     pub statistics: Collector,
     pub ok_ops: u64,
@@ -23,19 +21,19 @@ pub(super) struct Intake<'a> {
     /// Lines and operations that could not be used.
     pub left_out: u64,
     pub warnings: Vec<String>,
-    /// Leave out what cannot be used instead of ending.
+    /// Skip unusable operations instead of failing.
     pub forgiving: bool,
     /// The name of the history in messages.
     pub source: &'a str,
-    /// Shown every operation that is judged.
+    /// Called with every operation that the checker accepts.
     watch: &'a mut dyn FnMut(&Op, Paired),
 }
 
-const DOUBTFUL_END: &str = "the last line has no line end: if the run that wrote it was killed, its \
-                            value may be cut; --drop-torn-line leaves it out";
+const DOUBTFUL_END: &str = "the last line has no newline, so its value may be truncated; if the \
+                            run was killed, pass --drop-torn-line to ignore that line";
 
-/// Operations left out that are told in full.
-const LEFT_OUT_TOLD_MAX: u64 = 8;
+/// The maximum number of skipped operations that get their own warning.
+const SKIP_WARNINGS_MAX: u64 = 8;
 
 impl<'a> Intake<'a> {
     pub fn new(
@@ -58,8 +56,10 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Takes those that were read `ahead`, then the rest. If it is not known what registers held,
-    /// `is_first_keyed` says whether values hold keys, and all are read before the first is taken.
+    /// Feeds the operations in `ahead`, then the rest of `reader`.
+    ///
+    /// If `is_first_keyed` is set, the whole history is read first to infer the initial values of
+    /// registers. The flag says whether values are `[key value]` pairs.
     pub fn take_all(
         &mut self,
         mut reader: OpReader,
@@ -85,7 +85,6 @@ impl<'a> Intake<'a> {
         Ok(())
     }
 
-    /// Takes an operation, which stands on `line`.
     fn take(&mut self, op: &Op, line: impl FnOnce() -> Option<u64>) -> Result<(), AnalysisError> {
         let said;
         let op = match self.words.are_ours() {
@@ -110,7 +109,7 @@ impl<'a> Intake<'a> {
         Ok(())
     }
 
-    /// Tells the checker what registers held before, as their first reads show it.
+    /// Infers the initial values of registers and passes them to the checker.
     fn hold_first_found(&mut self, ops: &[Line], is_keyed: bool) {
         let ops = ops.iter().map(|(_, op)| self.words.said(op).into_owned());
         let ops: Vec<Op> = ops.collect();
@@ -129,13 +128,13 @@ impl<'a> Intake<'a> {
             return Err(error);
         }
         self.left_out += 1;
-        if self.left_out <= LEFT_OUT_TOLD_MAX {
+        if self.left_out <= SKIP_WARNINGS_MAX {
             self.warnings.push(format!("left out: {error}"));
         }
         Ok(())
     }
 
-    /// What the reader left out.
+    /// Reports the lines that the reader skipped.
     fn note_left_out(&mut self, reader: &OpReader) {
         if let Some(torn) = reader.torn_line() {
             let warning = format!("left out a line that was cut off: {torn}");
@@ -153,7 +152,7 @@ impl<'a> Intake<'a> {
     }
 }
 
-/// How operations ended of which none succeeded.
+/// The outcomes seen before the first successful operation.
 #[derive(Default)]
 pub(super) struct Outcomes {
     begun: u64,
@@ -163,7 +162,7 @@ pub(super) struct Outcomes {
 }
 
 impl Outcomes {
-    /// Different errors that are counted.
+    /// The maximum number of distinct errors to count.
     const ERRORS_MAX: usize = 16;
 
     fn note(&mut self, op: &Op) {
@@ -181,14 +180,14 @@ impl Outcomes {
         }
     }
 
-    /// Why a history without a success shows nothing, in a sentence.
+    /// Explains why a history without successful operations has no verdict.
     pub fn why_nothing_is_shown(&self) -> String {
         let most = self.errors.iter().max_by_key(|(_, count)| **count);
         match (self.begun, self.ended, most) {
-            (0, 0, _) => "no client did anything: it ends before the first operation".to_owned(),
+            (0, 0, _) => "the history contains no client operations".to_owned(),
             (begun, 0, _) => format!(
-                "none of {begun} operations has an answer: clients wrote down no result, or the \
-                 run ended before any came"
+                "none of {begun} operations completed: either the clients recorded no results or \
+                 the run ended too early"
             ),
             (0 | 1, 1, Some((error, _))) => {
                 format!("the only operation ended with {error}: nothing was tested")

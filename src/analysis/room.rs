@@ -1,20 +1,19 @@
-//! Ends the reading of a history before it takes all the memory of the machine: the system would
-//! kill the program, or another, without a word.
+//! Stops reading a history before memory runs out. Otherwise the kernel would kill this process, or
+//! another one, with no explanation.
 
 use std::fs;
 use std::io::{self, Read};
 
-/// The share of what is free when reading begins that a history may take, in percent. Judging it
-/// takes more.
+/// The percentage of initially available memory that a history may use. Checking needs the rest.
 pub const MEMORY_PERCENT_MAX: u64 = 75;
 
-/// Reads between two looks at the memory held.
+/// The number of reads between memory checks.
 const READS: u32 = 16;
 
-/// An input that ends with an error where there is too little memory for more of it.
+/// A reader that fails once the process uses too much memory.
 pub struct Guarded<R> {
     input: R,
-    /// Bytes that the program may hold.
+    /// The limit on resident memory, in bytes.
     most: u64,
     reads: u32,
 }
@@ -35,8 +34,7 @@ impl<R: Read> Read for Guarded<R> {
         self.reads += 1;
         if self.reads.is_multiple_of(READS) && held().is_some_and(|held| held > self.most) {
             let problem = format!(
-                "the history takes more than {} MiB of memory, {MEMORY_PERCENT_MAX} % of what was \
-                 free",
+                "the history needs more than {} MiB ({MEMORY_PERCENT_MAX} % of available memory)",
                 self.most >> 20
             );
             return Err(io::Error::new(io::ErrorKind::OutOfMemory, problem));
@@ -45,13 +43,13 @@ impl<R: Read> Read for Guarded<R> {
     }
 }
 
-/// Bytes that the program holds.
+/// The resident memory of this process, in bytes.
 fn held() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     kibibytes(&status, "VmRSS:")
 }
 
-/// Bytes that the machine has left, or the limit set for the program if that is less.
+/// The available memory in bytes, capped by the cgroup limit.
 fn free() -> Option<u64> {
     const LIMITS: [&str; 2] = [
         "/sys/fs/cgroup/memory.max",
@@ -64,7 +62,7 @@ fn free() -> Option<u64> {
     Some(limits.fold(free, u64::min))
 }
 
-/// The bytes of a line such as `VmRSS:  5120 kB`.
+/// Parses a line such as `VmRSS: 5120 kB` into bytes.
 fn kibibytes(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let number: u64 = line.split_whitespace().next()?.parse().ok()?;
@@ -76,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reading_ends_where_the_memory_does() {
+    fn reading_stops_at_the_memory_limit() {
         let read = |most| {
             let input = Guarded {
                 input: io::repeat(b' ').take(1 << 20),

@@ -1,8 +1,7 @@
-//! Verdicts of Elle and elle-cli on recorded histories and on the cases of Elle's own unit tests.
+//! Compares results with Elle and elle-cli, on recorded histories and on Elle's unit tests.
 //!
-//! Every asserted verdict, anomaly and ruled-out model must be ours as well, but for the
-//! differences argued in `docs/elle-differences.md`, listed in [`DIFFERENCES`]. Which cycle
-//! witnesses an anomaly is free.
+//! Every verdict, anomaly and ruled-out model that Elle asserts must match, except for
+//! [`DIFFERENCES`]. The cycle that witnesses an anomaly may differ.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -64,7 +63,7 @@ fn rows(path: &Path) -> Vec<Row> {
         .collect()
 }
 
-/// The keywords of an EDN text, colons left off.
+/// The keywords in an EDN text, without their colons.
 fn keywords(text: &str) -> Vec<&str> {
     text.split(|c: char| c.is_whitespace() || "[]{}#,".contains(c))
         .filter_map(|word| word.strip_prefix(':'))
@@ -95,18 +94,18 @@ fn params_of(row: &Row) -> Params {
     params
 }
 
-/// Files whose rows differ: see `docs/elle-differences.md`.
+/// Files with known differences, explained in `docs/elle-differences.md`.
 const DIFFERENCES: [&str; 4] = [
-    // Two transactions of one process at once: refused.
+    // Rejected: one process has two concurrent transactions.
     "042-unobserved-write.edn",
     "025-checker-initial-state.edn",
-    // A value nobody wrote.
+    // A read returns a value that was never written.
     "014-checker-read-doesnt-return-what-was-just-been-written.edn",
-    // That a write follows a read of its own transaction is no assumption.
+    // faultbench orders a write after its transaction's read without needing an assumption.
     "026-checker-wfr.edn",
 ];
 
-/// Files whose registers do not begin as nil.
+/// Files whose registers have a non-nil initial value.
 const INITIAL: [(&str, i64); 2] = [("023-checker-g2-item.edn", 1), ("026-checker-wfr.edn", 1)];
 
 fn compare(dir: &Path, row: &Row) -> Option<String> {
@@ -152,7 +151,7 @@ fn compare(dir: &Path, row: &Row) -> Option<String> {
     for name in keywords(&row.not) {
         let model = Model::from_name(name).expect("a model");
         if !ruled_out.contains_key(model.name()) {
-            return Some(format!("{name} stands: {found:?}"));
+            return Some(format!("{name} is not ruled out: {found:?}"));
         }
     }
     let expected = match row.valid.as_str() {
@@ -180,7 +179,7 @@ fn elles_unit_tests_agree() -> Outcome {
     ] {
         let dir = folder.join("peer-tests").join(dir);
         for row in rows(&dir.join("expected.tsv")) {
-            // Orders given by hand are no part of a history.
+            // An explicit transaction order cannot be expressed in a history.
             if row.options.contains(":transaction-order") {
                 continue;
             }
@@ -273,7 +272,7 @@ fn elle_clis_verdicts_agree() -> Outcome {
     let folder = folder("")?;
     let dir = folder.join("elle-cli/histories/elle");
     for (file, model, expected) in [
-        // Valid for Elle, which does not ask who wrote the 3 that is read.
+        // Elle accepts this because it does not check that the 3 was ever written.
         ("rw-register.edn", "rw-register", Validity::Invalid),
         ("rw-register.json", "rw-register", Validity::Invalid),
         ("paper-example.edn", "list-append", Validity::Invalid),

@@ -1,5 +1,5 @@
-//! Histories that other projects recorded, read without options and judged as their authors' own
-//! checkers did, but for what `docs/histories.md` gives reasons for.
+//! Checks other projects' histories without options. Verdicts must match the authors' own, except
+//! as explained in `docs/histories.md`.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,9 +7,9 @@ use std::process::Command;
 use crate::folder;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![histories_of_others_are_read_and_judged_without_options,];
+pub const TESTS: &[Test] = tests![verdicts_match_without_options,];
 
-/// How `check` exits, and what it prints as JSON.
+/// The exit code and JSON output of `faultbench check`.
 fn check(history: &Path) -> (Option<i32>, serde_json::Value) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_faultbench"));
     let output = command.args(["check", "--json"]).arg(history).output();
@@ -18,15 +18,15 @@ fn check(history: &Path) -> (Option<i32>, serde_json::Value) {
     (output.status.code(), document)
 }
 
-/// Whether a verdict may differ from the authors': where nothing succeeded, and where they took
-/// text for another value than the number.
-fn has_reasons(code: Option<i32>, document: &serde_json::Value) -> bool {
+/// Whether the verdict may differ from the authors': either nothing succeeded, or they treated
+/// numeric strings as different from numbers.
+fn may_differ(code: Option<i32>, document: &serde_json::Value) -> bool {
     let notes = document["notes"].as_array().into_iter().flatten();
     let mut notes = notes.filter_map(|note| note.as_str());
     code == Some(4) || notes.any(|note| note.contains("--numbers-in-text"))
 }
 
-fn histories_of_others_are_read_and_judged_without_options() -> Outcome {
+fn verdicts_match_without_options() -> Outcome {
     let folder = folder("wild")?;
     let table = std::fs::read_to_string(folder.join("expected.tsv")).expect("a table of verdicts");
     let mut wrong = Vec::new();
@@ -36,8 +36,8 @@ fn histories_of_others_are_read_and_judged_without_options() -> Outcome {
         let (code, document) = check(&folder.join(name));
         let agrees = match (authors, code) {
             (_, None | Some(5..)) => false,
-            (Some("True"), code) => code == Some(0) || has_reasons(code, &document),
-            (Some("False"), code) => code == Some(1) || has_reasons(code, &document),
+            (Some("True"), code) => code == Some(0) || may_differ(code, &document),
+            (Some("False"), code) => code == Some(1) || may_differ(code, &document),
             _ => true,
         };
         if !agrees {

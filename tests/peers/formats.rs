@@ -1,4 +1,4 @@
-//! Histories other projects recorded: every file of a known format is read whole.
+//! Every history in the corpus that has a supported format must parse completely.
 
 use std::collections::HashSet;
 use std::fs::{self, File};
@@ -13,7 +13,7 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![peer_histories_are_read_whole,];
 
-/// Those whose files all hold one history in a format we know.
+/// Directories in which each file is one history in a supported format.
 const PEERS: [&str; 7] = [
     "elle",
     "elle-cli",
@@ -40,7 +40,7 @@ fn files_under(folder: &Path, files: &mut Vec<PathBuf>) {
     }
 }
 
-/// Operations in a file, counted without our parsers; `None` where that cannot be done.
+/// Counts a file's operations without using the parsers under test, if possible.
 fn count(path: &Path, text: &str) -> Option<usize> {
     if text.starts_with(['r', 'w']) {
         return Some(2 * transactions(text));
@@ -60,7 +60,7 @@ fn count(path: &Path, text: &str) -> Option<usize> {
     }
 }
 
-/// Transactions in a text of plume or AWDIT.
+/// Counts the transactions in a Plume or AWDIT file.
 fn transactions(text: &str) -> usize {
     if text.contains('(') {
         let owners: HashSet<Vec<&str>> = text

@@ -1,5 +1,4 @@
-//! The verdicts of other projects on the histories they recorded: Porcupine, Knossos, elle-cli and
-//! Jepsen's checkers.
+//! Compares linearizability verdicts with Porcupine, Knossos, elle-cli and Jepsen.
 
 use std::fs;
 use std::path::Path;
@@ -20,7 +19,7 @@ pub const TESTS: &[Test] = tests![
     jepsen_queues,
 ];
 
-/// The rows of a table of verdicts, without its head.
+/// The rows of a table of verdicts, without the header.
 fn rows(table: &Path) -> Vec<Vec<String>> {
     let text = fs::read_to_string(table).expect("a table of verdicts");
     let rows = text.lines().skip(1).filter(|line| !line.is_empty());
@@ -44,7 +43,7 @@ fn check(path: &Path, model: &str, params: &Params) -> Report {
     report
 }
 
-/// Fails with every history judged otherwise.
+/// Asserts that all verdicts match, and lists any that do not.
 fn all_agree(judged: Vec<(String, Validity, Validity)>) {
     let wrong: Vec<_> = judged
         .iter()
@@ -101,7 +100,7 @@ fn porcupine_key_values() -> Outcome {
     Ok(())
 }
 
-/// What Knossos starts from: `0`, `nil`, `{:x 0 :y 0}` or nothing.
+/// Parses Knossos' initial state: `0`, `nil`, `{:x 0 :y 0}` or nothing.
 fn init(text: &str) -> Option<Value> {
     if text.starts_with('{') {
         let zero = |name| (Value::keyword(name), Value::Int(0));
@@ -121,8 +120,7 @@ fn knossos(initial: &str) -> Params {
     }
 }
 
-/// The verdict of a peer, but `unknown` where no violation could have shown: peers call such
-/// histories valid, though nothing was tested by them.
+/// The peer's verdict, or `unknown` if the history tests nothing. Peers call such histories valid.
 fn unless_untested(report: &Report, verdict: &str) -> Validity {
     match report.shows_nothing {
         true => Validity::Unknown,
@@ -130,7 +128,7 @@ fn unless_untested(report: &Report, verdict: &str) -> Validity {
     }
 }
 
-/// Judges the rows that have these columns: the file, the model, what it starts from, the verdict.
+/// Checks each row of `expected.tsv`. The array gives the column indices.
 fn judge_knossos(folder: &Path, [file, model, initial, verdict]: [usize; 4]) {
     let is_there = |row: &&Vec<String>| {
         let path = folder.join(&row[file]);
@@ -182,7 +180,7 @@ fn jepsen_queues() -> Outcome {
         (row[0].clone(), report.validity, theirs)
     };
     let rows = rows(&folder.join("expected.tsv"));
-    // Completions alone do not say what was concurrent: they are refused.
+    // Histories without invocations are rejected, because they do not show concurrency.
     let is_paired = |row: &&Vec<String>| row[7] != "completions-only";
     let queues = rows.iter().filter(|row| row[1] == "queue");
     all_agree(queues.filter(is_paired).map(judge).collect());

@@ -1,5 +1,4 @@
-//! Histories other projects judge, against their verdicts: weak isolation (IsoVista, AWDIT) and the
-//! checkers after Jepsen's.
+//! Compares verdicts with IsoVista and AWDIT (weak isolation) and with Jepsen's checkers.
 
 use std::fs;
 use std::path::Path;
@@ -14,12 +13,12 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     isolation_agrees_with_isovista_and_awdit,
-    checkers_after_jepsens_agree_with_them,
-    logs_are_judged_as_by_jepsen,
-    comments_are_judged_as_jepsens_causal_reverse,
+    invariant_checkers_agree_with_jepsen,
+    kafka_agrees_with_jepsen,
+    comments_agrees_with_jepsens_causal_reverse,
 ];
 
-/// The verdicts on read committed, read atomic and causal, snapshot isolation and serializability.
+/// The verdicts for five isolation levels, from read committed to serializable.
 fn judged(path: &Path) -> Vec<Validity> {
     use Model::{ReadAtomic, ReadCommitted, Serializable, SnapshotIsolation, TransactionalCausal};
     let claims = [
@@ -54,7 +53,7 @@ fn isolation_agrees_with_isovista_and_awdit() -> Outcome {
             "isovista-yugabyte_tcc.txt",
             [Valid, Invalid, Invalid, Invalid, Invalid],
         ),
-        // Of serializability dbcop could not tell.
+        // dbcop could not decide serializability for this history.
         (
             "isovista-sample_history.txt",
             [Valid, Valid, Valid, Valid, Valid],
@@ -63,7 +62,7 @@ fn isolation_agrees_with_isovista_and_awdit() -> Outcome {
     for (name, expected) in cases {
         assert_eq!(judged(&folder.join(name)), expected, "{name}");
     }
-    // The file says causality is violated; of what is weaker, nothing.
+    // The file is labeled as violating causality, with no verdict for weaker levels.
     let yaml = judged(&folder.join("dbcop-old-yaml/non_cc.yaml"));
     assert_eq!(yaml[2..], [Invalid, Invalid, Invalid]);
     let mut files = 0;
@@ -96,9 +95,8 @@ fn check_by(path: &Path, model: &str, params: &Params) -> Report {
     crate::check(path, model, params).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// File, model, verdict and figures of what Jepsen's own tests assert. An empty history is valid
-/// for Jepsen, and so is a counter that nobody read (elle-cli's); here nothing was tested, so both
-/// are unknown.
+/// The file, model, verdict and figures from Jepsen's own tests. Jepsen calls an empty history
+/// valid, and also elle-cli's counter that is never read. Both test nothing, so they are unknown.
 const CASES: [(&str, &str, Validity, &str); 15] = [
     (
         "001-queue-empty.edn",
@@ -194,7 +192,7 @@ const CASES: [(&str, &str, Validity, &str); 15] = [
     ),
 ];
 
-fn checkers_after_jepsens_agree_with_them() -> Outcome {
+fn invariant_checkers_agree_with_jepsen() -> Outcome {
     let folder = folder("peer-tests/jepsen-checkers")?;
     for (name, model, validity, figures) in CASES {
         let figures: Json = serde_json::from_str(figures).expect("JSON");
@@ -225,9 +223,9 @@ fn checkers_after_jepsens_agree_with_them() -> Outcome {
     Ok(())
 }
 
-/// What Jepsen's kafka tests assert of each history: the error they look at, and how many of it; 0
-/// where it must be absent. Left out: completions without invocations (030), write dependencies
-/// between transactions (065, 067), which Kafka does not isolate, and lags in real time (062).
+/// The file, error type and error count that each of Jepsen's Kafka tests asserts. Omitted:
+/// completions without invocations (030), real-time lag (062), and write dependencies between
+/// transactions (065, 067), which Kafka does not isolate.
 const KAFKA: [(&str, &str, u64); 34] = [
     (
         "031-version-orders-a-real-world-example.edn",
@@ -325,7 +323,7 @@ const KAFKA: [(&str, &str, u64); 34] = [
     ("068-precommitted-read.edn", "precommitted-read", 1),
 ];
 
-fn logs_are_judged_as_by_jepsen() -> Outcome {
+fn kafka_agrees_with_jepsen() -> Outcome {
     let folder = folder("peer-tests/jepsen-checkers")?;
     let mut wrong = Vec::new();
     for (name, figure, expected) in KAFKA {
@@ -343,15 +341,15 @@ fn logs_are_judged_as_by_jepsen() -> Outcome {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    // Nothing at all is wrong with this one.
+    // This history has no anomaly of any type.
     let good = check(&folder.join("042-poll-skip-txn-abort-good.edn"), "kafka");
     assert_eq!(good.validity, Validity::Valid, "{:?}", good.findings);
     Ok(())
 }
 
-/// Jepsen's causal-reverse is the check of comments. Two of its cases have a process invoke while
-/// it is busy: refused.
-fn comments_are_judged_as_jepsens_causal_reverse() -> Outcome {
+/// Jepsen's causal-reverse corresponds to the `comments` model. Two of its cases are omitted
+/// because a process has two pending operations, which faultbench rejects.
+fn comments_agrees_with_jepsens_causal_reverse() -> Outcome {
     let folder = folder("peer-tests/jepsen-checkers")?;
     for (number, expected) in [
         ("069", Validity::Valid),

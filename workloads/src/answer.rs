@@ -1,18 +1,18 @@
-//! What a call returns when it succeeds, for clients whose answers come from outside: an `ok`
-//! without the value its call needs would be taken for an empty store.
+//! Validates the results from external clients. Without this, an `ok` that lacks its value would
+//! look like a read of an empty store.
 
 use faultbench_checkers::Value;
 
 use crate::call::{Call, Step, ints};
 
-/// What the `ok` of a call carries.
+/// The type of a call's result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Returns {
-    /// That it happened. Whatever else is said, such as its arguments again, is left out.
+    /// No result. Any value, such as echoed arguments, is dropped.
     Nothing,
     Number,
     NumberOrNull,
-    /// A fencing token, where the store has them.
+    /// A fencing token, if the store issues them.
     Token,
     Identifier,
     Numbers,
@@ -23,7 +23,6 @@ enum Returns {
 }
 
 impl Returns {
-    /// The table: what each call needs of its `ok`.
     fn of(call: &Call) -> Returns {
         match call {
             Call::Write { .. }
@@ -50,31 +49,29 @@ impl Returns {
 
     fn in_words(self) -> &'static str {
         match self {
-            Returns::Nothing => "no value; a call that was declined is a `fail`",
+            Returns::Nothing => "no value; report a declined call as `fail`",
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
             Returns::Token => "a fencing token, which is a whole number, or null",
-            Returns::Identifier => "an identifier: a whole number or a text",
+            Returns::Identifier => "an identifier: a whole number or a string",
             Returns::Numbers => "a list of whole numbers, [] or null if there are none",
             Returns::Balances => "a map of every account to its balance, such as {\"0\": 10}",
             Returns::Steps => {
-                "the steps of the call, each \"r\" with what it found: a list, [] or null if there is \
-                 none, or what a register holds, null if nothing"
+                "the transaction's steps, with a result in each \"r\": a list ([] or null if \
+                 empty) or a register's value (null if unset)"
             }
-            Returns::Leader => "who leads, and the term, a whole number: [\"n1\", 3]",
+            Returns::Leader => "the leader and its term number, such as [\"n1\", 3]",
             Returns::States => {
-                "the breaker's rest and last states, such as {\"rest_ms\": 1000, \"states\": \
-                 [[\"closed\", 0]]}"
+                "the breaker's cooldown and recent states, such as {\"rest_ms\": \
+                 1000, \"states\": [[\"closed\", 0]]}"
             }
         }
     }
 }
 
 impl Call {
-    /// What is recorded of an `ok` that says `value`; `None` if it says none at all.
-    ///
-    /// # Errors
-    /// The call needs another value: which, in words.
+    /// Validates the value of an `ok` and returns the result to record, or `None` if the call has
+    /// no result. The error describes the expected value.
     pub fn returned(&self, value: Option<&Value>) -> Result<Option<Value>, &'static str> {
         let returns = Returns::of(self);
         let fits = match (returns, value) {
@@ -102,7 +99,7 @@ impl Call {
         fits.map(Some).ok_or(returns.in_words())
     }
 
-    /// A transaction with what its reads found; `None` if `value` is not this transaction.
+    /// The transaction with its read results, or `None` if `value` does not match its steps.
     fn completed(&self, value: &Value) -> Option<Value> {
         let Call::Txn { ops } = self else {
             return None;
@@ -133,7 +130,7 @@ impl Call {
     }
 }
 
-/// A list of numbers. Many stores say null of a set or a list that nothing was added to.
+/// Parses a list of numbers. Many stores return null for an empty set or list.
 fn numbers(value: &Value) -> Option<Vec<i64>> {
     if *value == Value::Nil {
         return Some(Vec::new());
@@ -145,7 +142,7 @@ fn numbers(value: &Value) -> Option<Vec<i64>> {
     value.as_items()?.iter().map(number).collect()
 }
 
-/// Accounts are numbers, which keys of JSON objects can only be as text.
+/// Parses balances, converting JSON's string keys to account numbers.
 fn balances(value: &Value) -> Option<Value> {
     let Value::Map(entries) = value else {
         return None;
@@ -186,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_call_does_not_need_is_left_out() {
+    fn unneeded_results_are_dropped() {
         let write = Call::Write { key: 1, value: 2 };
         for said in [None, Some(&Value::Nil), Some(&Value::str("OK"))] {
             assert_eq!(write.returned(said), Ok(None));
@@ -239,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_register_is_read_as_what_it_holds() {
+    fn a_register_read_returns_a_scalar() {
         let wrote = step("w", 1, Value::Int(5));
         for (holds, found) in [(Value::Nil, &[][..]), (Value::Int(7), &[7])] {
             let said = Value::List(vec![wrote.clone(), step("r", 2, holds.clone())]);

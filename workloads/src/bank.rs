@@ -1,8 +1,7 @@
-//! The bank: money moves between accounts, and its total stays what it was.
+//! Transfers between bank accounts, whose total must stay constant.
 //!
-//! After Jepsen's `bank` test. A store that runs a transfer as one serializable transaction can
-//! never show a total other than the opening one; one that tears a transfer apart, or loses half of
-//! it, does.
+//! Based on Jepsen's `bank` test. If transfers are serializable, every read sees the opening total.
+//! A non-atomic or partly lost transfer changes it.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -10,8 +9,8 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Sizes of the bank. Balances are small so that transfers run out of funds now and then: a store
-/// that forgets to check shows a negative balance.
+/// The bank's parameters. Balances are small so that some transfers lack funds, which exposes a
+/// store that allows overdrafts.
 #[derive(Debug, Clone)]
 pub struct Bank {
     pub accounts: i64,
@@ -47,7 +46,7 @@ impl Workload for Bank {
 
     fn call(&self, _n: u64) -> BoxedStrategy<Call> {
         let accounts = self.accounts;
-        // `to` is drawn from the others: a transfer to oneself tests nothing.
+        // `to` always differs from `from`, since a transfer to the same account tests nothing.
         let transfer = (0..accounts, 1..accounts, 1..=self.transfer_max).prop_map(
             move |(from, step, amount)| Call::Transfer {
                 from,

@@ -1,7 +1,6 @@
-//! Circuit breakers: writes through every node, and between them the question how its breaker
-//! stands.
+//! Writes through every node, interleaved with queries of the node's circuit breaker.
 //!
-//! Writes need what is behind the breaker, so they meet it in each of its states.
+//! Writes depend on the service behind the breaker, so they exercise each of its states.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -9,11 +8,10 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Writes to a few registers, which nobody reads.
+/// Writes to a few registers that are never read.
 #[derive(Debug, Clone)]
 pub struct Breakers;
 
-/// Registers written.
 const KEYS: i64 = 50;
 
 impl Workload for Breakers {

@@ -3,8 +3,8 @@
 use faultbench_checkers::Value;
 use serde::{Deserialize, Serialize};
 
-/// One call of a client. Targets translate it to their own protocol; the recorder writes it in the
-/// field's vocabulary (`f`, `key`, `value`).
+/// A client request. Targets translate it to their own protocol, and the recorder writes it as
+/// Jepsen's `f`, `key` and `value`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "kebab-case")]
 pub enum Call {
@@ -14,9 +14,9 @@ pub enum Call {
     Write { key: i64, value: i64 },
     /// Compare-and-set of one register: writes `new` if the register holds `old`, fails otherwise.
     Cas { key: i64, old: i64, new: i64 },
-    /// Adds an element to the one set.
+    /// Adds an element to the set.
     Add { element: i64 },
-    /// Adds an element to the one set, which may show it late.
+    /// Adds an element to the set. The element may become visible later.
     Broadcast { element: i64 },
     /// Reads the whole set.
     ReadSet,
@@ -28,28 +28,28 @@ pub enum Call {
     ReadAccounts { accounts: i64 },
     /// Runs the steps in order as one transaction.
     Txn { ops: Vec<Step> },
-    /// Adds `by` to the one counter.
+    /// Adds `by` to the counter.
     Increment { by: i64 },
     /// Reads the counter.
     ReadCounter,
-    /// Adds 1 to one register, which holds nothing at first.
+    /// Adds 1 to a register, which is initially unset.
     Inc { key: i64 },
-    /// Asks for an identifier nobody was given before.
+    /// Requests a unique identifier.
     Generate,
-    /// Puts an element into the one queue.
+    /// Adds an element to the queue.
     Enqueue { element: i64 },
-    /// Takes an element out of the queue; nil if it is empty.
+    /// Removes an element from the queue, or returns nil if it is empty.
     Dequeue,
-    /// Takes all elements out of the queue.
+    /// Removes all elements from the queue.
     Drain,
-    /// Takes the lock; the answer may carry a fencing token. A client that was given one is asked
-    /// for no other until it gave it back.
+    /// Acquires the lock, and may return a fencing token. A client holds at most one lock at a
+    /// time.
     Acquire { lock: i64 },
-    /// Gives the lock back; declined by the store if the client does not hold it.
+    /// Releases the lock. The store declines if the client does not hold it.
     Release { lock: i64 },
-    /// Asks the node who leads, and in which term; not served while it knows of nobody.
+    /// Asks the node for the current leader and term. Not served if the node knows of no leader.
     Inspect,
-    /// Asks the node for its circuit breaker: its last states, and how long it rests.
+    /// Asks the node for its circuit breaker's recent states and cooldown.
     Breaker,
 }
 
@@ -57,13 +57,13 @@ pub enum Call {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
-    /// Appends the element to the list of the key.
+    /// Appends an element to a list.
     Append { key: i64, element: i64 },
-    /// Reads the list of the key.
+    /// Reads a list.
     Read { key: i64 },
-    /// Writes the register of the key.
+    /// Writes a register.
     Write { key: i64, value: i64 },
-    /// Reads the register of the key.
+    /// Reads a register.
     ReadRegister { key: i64 },
 }
 
@@ -81,8 +81,8 @@ impl Step {
         matches!(self, Step::Read { .. } | Step::ReadRegister { .. })
     }
 
-    /// The step as a history records it, with what a read found: of a register one number, or none
-    /// if nothing was written.
+    /// The step as recorded in a history. `found` is the result of a read. For a register, it has
+    /// one element, or none if the register is unset.
     pub fn value(&self, found: Option<&[i64]>) -> Value {
         let (f, argument) = match *self {
             Step::Append { element, .. } => ("append", Value::Int(element)),
@@ -103,7 +103,7 @@ pub fn ints(numbers: &[i64]) -> Value {
 }
 
 impl Call {
-    /// The function name this call is recorded by. All whole-object reads are `read`.
+    /// The function name recorded in the history. All whole-object reads are `read`.
     pub fn f(&self) -> &'static str {
         match self {
             Call::Read { .. } | Call::ReadSet | Call::ReadAccounts { .. } | Call::ReadCounter => {
@@ -128,7 +128,7 @@ impl Call {
         }
     }
 
-    /// Whether the call can have no effect, so that a failure is never in doubt.
+    /// Whether the call is read-only, so that an error never leaves its outcome unknown.
     pub fn is_read(&self) -> bool {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),
@@ -136,7 +136,7 @@ impl Call {
         }
     }
 
-    /// The independent key the call is about, for keyed vocabularies.
+    /// The call's independent key, if any.
     pub fn key(&self) -> Option<Value> {
         match self {
             Call::Read { key }
@@ -149,7 +149,7 @@ impl Call {
         }
     }
 
-    /// The value recorded with the invocation: the call's arguments, nil where it has none.
+    /// The value recorded with the invocation: the call's arguments, or nil.
     pub fn value(&self) -> Value {
         match *self {
             Call::Txn { ref ops } => Value::List(ops.iter().map(|step| step.value(None)).collect()),
@@ -168,8 +168,7 @@ impl Call {
         }
     }
 
-    /// The value of a transaction that succeeded, with what each step found, in order; `None` of
-    /// other calls.
+    /// The value of a successful transaction, given each step's result. `None` for other calls.
     pub fn txn_value<'a>(&self, found: impl Iterator<Item = Option<&'a [i64]>>) -> Option<Value> {
         let Call::Txn { ops } = self else {
             return None;
@@ -178,7 +177,7 @@ impl Call {
         Some(Value::List(steps.collect()))
     }
 
-    /// The value recorded when the call succeeded: what a read returned, else the arguments.
+    /// The value recorded on success: the result if there is one, otherwise the arguments.
     pub fn ok_value(&self, returned: Option<Value>) -> Value {
         returned.unwrap_or_else(|| self.value())
     }

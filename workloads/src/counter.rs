@@ -1,6 +1,6 @@
 //! A counter: no acknowledged increment is lost.
 //!
-//! After Jepsen's `counter` test.
+//! Based on Jepsen's `counter` test.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

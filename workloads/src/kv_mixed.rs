@@ -1,9 +1,9 @@
-//! Registers under the mixes of reads and writes that databases are measured with.
+//! Registers under standard benchmark mixes of reads and writes.
 //!
-//! After YCSB (Cooper et al., *Benchmarking Cloud Serving Systems with YCSB*, SoCC 2010), whose
-//! workloads A to F come one after another, a second each at the usual rate. Most calls are of few
-//! keys, by Zipf's law: the key of rank `r` is chosen `1/r` as often as the first. Where YCSB scans
-//! a range, each key of it is read by itself, and a read-modify-write is a compare-and-set.
+//! Based on YCSB (Cooper et al., *Benchmarking Cloud Serving Systems with YCSB*, SoCC 2010).
+//! Workloads A to F run in turn, for one second each at the default rate. Keys follow Zipf's law:
+//! the key of rank `r` is chosen `1/r` as often as the first. A range scan becomes individual
+//! reads, and a read-modify-write becomes a compare-and-set.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,20 +14,19 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// The keys there are from the beginning, with how often each is chosen.
+/// The YCSB mixes and their key distribution.
 #[derive(Debug, Clone)]
 pub struct Mixes {
-    /// Sums of the weights of the keys up to each one.
+    /// The cumulative weights of the keys.
     sums: Arc<[u64]>,
 }
 
-/// Keys there are from the beginning.
+/// The number of initial keys.
 const KEYS: i64 = 50;
-/// Calls before the next mix begins.
 const CALLS_PER_MIX: u64 = 400;
-/// Of D and E, every so many calls one writes a new key.
+/// Mixes D and E write a new key at this interval.
 const CALLS_PER_INSERT: u64 = 20;
-/// Weight of the first key. Whole numbers, so that a seed gives the same keys on every machine.
+/// The first key's weight. Integer weights make a seed produce the same keys on every machine.
 const WEIGHT: u64 = 1 << 20;
 
 impl Default for Mixes {
@@ -44,7 +43,7 @@ impl Default for Mixes {
 }
 
 impl Mixes {
-    /// A rank from 0, small ones most often.
+    /// Generates a 0-based, Zipf-distributed rank.
     fn rank(&self) -> impl Strategy<Value = i64> + use<> {
         let sums = Arc::clone(&self.sums);
         let points: Range<u64> = 0..sums[sums.len() - 1];
@@ -62,7 +61,7 @@ impl Mixes {
     }
 }
 
-/// The key that was new last.
+/// The most recently inserted key.
 fn newest(n: u64) -> i64 {
     KEYS + (n / CALLS_PER_INSERT) as i64
 }
@@ -76,7 +75,7 @@ fn insert(n: u64) -> BoxedStrategy<Call> {
     .boxed()
 }
 
-/// Writes the first key, or replaces what the call before wrote there.
+/// Alternates between a write to key 0 and a compare-and-set that expects the previous write.
 fn modify(n: u64) -> BoxedStrategy<Call> {
     let (key, value) = (0, n as i64);
     let call = match n % 2 {
@@ -161,7 +160,7 @@ mod tests {
             let rank = mixes.rank().new_tree(&mut runner).unwrap().current();
             reads[rank as usize] += 1;
         }
-        // By Zipf's law the first of 50 is chosen 22 % of the time, and half as often the second.
+        // With 50 keys, the first is chosen 22 % of the time and the second half as often.
         assert!((4000..5000).contains(&reads[0]), "{reads:?}");
         assert!((1900..2600).contains(&reads[1]), "{reads:?}");
         assert!(reads.iter().all(|count| *count > 0), "{reads:?}");

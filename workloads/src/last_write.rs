@@ -1,10 +1,9 @@
-//! Registers that are only written while there are faults, and read when all is healed: every node
-//! must have the last write then.
+//! Writes registers during faults and reads them only after healing, when every node must return
+//! the last write.
 //!
-//! A store that resolves conflicts by the newest write (*last writer wins*) promises no more. What
-//! was read before the replicas had met would not count, so nothing is read. With unique values, a
-//! read then proves a violation if another write began after the one it shows had been
-//! acknowledged, and was acknowledged too: no order of the calls explains that.
+//! This is all that a *last writer wins* store promises, so earlier reads would prove nothing.
+//! Values are unique. A read of write A is therefore a violation if another acknowledged write
+//! started after A was acknowledged.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -12,10 +11,10 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// How many registers there are.
+/// Writes to randomly chosen registers.
 #[derive(Debug, Clone)]
 pub struct LastWrite {
-    /// Registers, written at random.
+    /// The number of registers.
     pub keys: i64,
 }
 

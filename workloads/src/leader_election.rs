@@ -1,8 +1,8 @@
-//! Elections: every node is asked who leads, and in which term.
+//! Asks every node for the current leader and term.
 //!
-//! After figure 3 of Ongaro & Ousterhout, *In search of an understandable consensus algorithm*,
-//! USENIX ATC 2014. A node that knows of no leader does not serve the call, so how much was served
-//! tells how long nobody led.
+//! Based on figure 3 of Ongaro & Ousterhout, *In search of an understandable consensus algorithm*,
+//! USENIX ATC 2014. A node that knows of no leader does not serve the call, so unavailability
+//! measures the time without a leader.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

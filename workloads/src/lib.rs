@@ -1,8 +1,8 @@
-//! What clients do to a store under test: the calls they make, the generators that draw them from
-//! a seed, the reads that close a run, and which checker judges the result.
+//! Workloads: the calls that clients make, seeded generators for them, the final reads, and the
+//! checker to use.
 //!
-//! A workload knows no process, no socket and no target. Adding one means one new file and one row
-//! in [`WORKLOADS`].
+//! Workloads are independent of processes, sockets and targets. To add one, write a module and add
+//! an entry to [`WORKLOADS`].
 #![forbid(unsafe_code)]
 
 mod answer;

@@ -1,8 +1,8 @@
-//! Locks that clients take and give back.
+//! Clients acquire and release locks.
 //!
-//! After Jepsen's lock tests of etcd 3.4.3 (2020). A lock with a lease excludes nobody while its
-//! holder does not know yet that the lease has ended; with fencing tokens that is no violation as
-//! long as they grow.
+//! Based on Jepsen's lock tests of etcd 3.4.3 (2020). A lease can expire without its holder
+//! noticing, so two clients may both believe they hold the lock. This is not a violation if the
+//! store issues increasing fencing tokens.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -10,15 +10,13 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// A few locks, so that most clients hold one at any time: whichever node is struck, it has
-/// holders.
+/// Enough locks for most clients to hold one, so that a fault on any node affects a holder.
 #[derive(Debug, Clone)]
 pub struct Locks;
 
 const LOCKS: i64 = 4;
 
-/// Calls a second, and how many acquire for each that releases: holders are to outlast a lease
-/// before they give back, and to find others waiting.
+/// The rate is low and releases are rare, so that locks are contended and held past their lease.
 const RATE_PER_S: u32 = 24;
 const ACQUIRES_PER_RELEASE: u32 = 7;
 
@@ -43,7 +41,7 @@ impl Workload for Locks {
     }
 
     fn probe(&self) -> Call {
-        // Whoever asks holds nothing, so a store that serves declines this.
+        // The probing client holds no lock, so a healthy store declines this.
         Call::Release { lock: 0 }
     }
 

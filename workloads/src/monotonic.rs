@@ -1,7 +1,7 @@
-//! Registers that only grow: whoever reads one twice must not find less.
+//! Registers that only increase. No client may see a value decrease.
 //!
-//! After Jepsen's `monotonic` tests. What a client reads after a failover or at another replica may
-//! be old, but time never runs back for it.
+//! Based on Jepsen's `monotonic` tests. A read after a failover or from another replica may be
+//! stale, but never older than the same client's previous read.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -13,7 +13,7 @@ use crate::workload::{Claim, Workload};
 #[derive(Debug, Clone)]
 pub struct Growing;
 
-/// Registers, few enough for each client to come back to all of them often.
+/// Few enough that each client reads every register often.
 const KEYS: i64 = 4;
 
 impl Workload for Growing {

@@ -2,30 +2,30 @@
 
 use faultbench_checkers::Value;
 
-/// The end of a call. The invoked arguments are not part of it: the recorder adds them, so that an
-/// indefinite outcome can never lose them.
+/// The outcome of a call. The recorder adds the arguments itself, so they are kept even if the
+/// outcome is unknown.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    /// It happened. Reads carry what they returned; other calls `None`.
+    /// The call took effect. Holds the result, if the call has one.
     Ok(Option<Value>),
-    /// It certainly did not happen and never will.
+    /// The call did not take effect and never will.
     Fail(Failure),
-    /// It may or may not have happened, now or later. When in doubt a client says this.
+    /// The call may have taken effect, or may do so later. This is the safe choice when unsure.
     Info(String),
-    /// The client ended without an answer, as one may whose node died: it may have happened.
+    /// The client exited without responding, perhaps because its node died. The outcome is unknown.
     ClientEnded(String),
-    /// The client itself is broken, whatever the store does: it cannot be started, or what it
-    /// answers is no answer. Nothing it says counts any more.
+    /// The client failed to start or sent an invalid response. This is not the store's fault, and
+    /// the client's results cannot be trusted.
     ClientBroken(String),
 }
 
-/// Why a call certainly did not happen.
+/// The reason a call definitely had no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {
-    /// The store served the call and declined it, by the rules of the data: a compare-and-set that
-    /// found another value, a transfer without funds. The store was available.
+    /// The store was available but declined the call because of the data, as with a mismatched
+    /// compare-and-set or a transfer without funds.
     Declined(String),
-    /// The store could not be reached or could not serve: it was not available to this client.
+    /// The store was unreachable or unable to serve this client.
     Unavailable(String),
 }
 

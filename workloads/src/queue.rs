@@ -1,7 +1,7 @@
-//! A queue: what is put in comes out, once.
+//! A queue: every enqueued element is dequeued once.
 //!
-//! After Jepsen's `total-queue`: what is left at the end is drained, so that every acknowledged
-//! element must have come out somewhere.
+//! Based on Jepsen's `total-queue`. The queue is drained at the end, so every acknowledged element
+//! must appear in some result.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -9,7 +9,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// One queue, element `n` put in by operation `n`.
+/// A single queue. Operation `n` enqueues element `n`.
 #[derive(Debug, Clone)]
 pub struct Queue;
 
@@ -19,7 +19,7 @@ impl Workload for Queue {
     }
 
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
-        // More goes in than out: a failover finds something to lose.
+        // Keep a backlog, so that a failover has elements to lose.
         prop_oneof![
             3 => Just(Call::Enqueue { element: n as i64 }),
             2 => Just(Call::Dequeue)

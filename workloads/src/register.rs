@@ -1,9 +1,9 @@
-//! Registers: reads, writes and compare-and-sets of keys that come and go.
+//! Reads, writes and compare-and-sets on short-lived registers.
 //!
-//! Linearizability is local (Herlihy & Wing, *Linearizability*, 1990, theorem 1), so a run is
-//! spread over many short-lived keys: each is small enough to decide, together they keep the store
-//! busy. Written values are unique, which makes stale reads unmistakable and the decision
-//! polynomial (Gibbons & Korach, *Testing Shared Memories*, 1997).
+//! Linearizability is local (Herlihy & Wing, *Linearizability*, 1990, theorem 1), so a run can use
+//! many keys, each with a history small enough to check. Written values are unique, which makes
+//! stale reads unambiguous and checking polynomial (Gibbons & Korach, *Testing Shared Memories*,
+//! 1997).
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -11,7 +11,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// How the keys are laid over the operations.
+/// How operations are distributed over keys.
 #[derive(Debug, Clone)]
 pub struct Registers {
     /// Keys in use at a time.
@@ -29,8 +29,8 @@ impl Default for Registers {
     }
 }
 
-/// A compare-and-set guesses the value written by one of this many operations before it on its key:
-/// near enough to succeed often, far enough to fail often.
+/// A compare-and-set expects the value of one of this many preceding operations on its key. The
+/// number is chosen so that both success and failure are common.
 const CAS_GUESSES: u64 = 4;
 
 impl Registers {
@@ -71,7 +71,7 @@ impl Workload for Registers {
     }
 
     fn final_reads(&self, issued: u64) -> Vec<Call> {
-        // Only the keys written last: earlier ones were read by thousands of operations since.
+        // Read only the latest keys. Earlier keys were already read many times.
         let first = self.keys_from(issued.saturating_sub(1));
         (first..first + self.active_keys as i64)
             .map(|key| Call::Read { key })

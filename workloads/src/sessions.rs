@@ -1,9 +1,8 @@
-//! Sessions that go from node to node, and must not go back in time on the way.
+//! Tests session guarantees with clients that move between nodes.
 //!
-//! After Terry et al., *Session Guarantees for Weakly Consistent Replicated Data*, PDIS 1994: a
-//! client reads what it wrote, never reads older values than before, and its writes come after its
-//! earlier ones and after what it had read. A client that stays at its node would see most of this
-//! without any promise.
+//! Based on Terry et al., *Session Guarantees for Weakly Consistent Replicated Data*, PDIS 1994:
+//! read your writes, monotonic reads, monotonic writes, and writes follow reads. A client that
+//! stayed on one node would get most of these for free.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -11,7 +10,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Few registers, so that a client comes back to one it knows.
+/// Uses few registers, so that clients revisit them often.
 #[derive(Debug, Clone)]
 pub struct Sessions {
     /// Registers in use at a time.

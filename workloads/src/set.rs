@@ -1,9 +1,10 @@
-//! A growing set: every acknowledged add must be there at the end.
+//! A grow-only set: every acknowledged element must be present at the end.
 //!
-//! After Jepsen's `set` and `set-full` tests. Adds are unique, reads in between date a loss.
+//! Based on Jepsen's `set` and `set-full` tests. Elements are unique, and intermediate reads show
+//! when an element was lost.
 //!
-//! Recorded as `broadcast`, as in Jepsen's Maelstrom, an add may take its time: a read may miss it
-//! for a while, which is all that eventual consistency promises.
+//! If adds are recorded as `broadcast`, as in Jepsen's Maelstrom, only eventual consistency is
+//! required: reads may miss an element for a while.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -11,21 +12,21 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// One set, element `n` added by operation `n`. Reads grow with the set, so they are rare.
+/// A single set. Operation `n` adds element `n`. Reads are rare because they return the whole set.
 #[derive(Debug, Clone)]
 pub struct GrowingSet {
     add: fn(i64) -> Call,
 }
 
 impl GrowingSet {
-    /// Whose elements are there at once.
+    /// A set whose elements must be visible immediately.
     pub fn of_adds() -> GrowingSet {
         GrowingSet {
             add: |element| Call::Add { element },
         }
     }
 
-    /// Whose elements are there in the end.
+    /// A set whose elements must be visible eventually.
     pub fn of_broadcasts() -> GrowingSet {
         GrowingSet {
             add: |element| Call::Broadcast { element },
@@ -33,7 +34,6 @@ impl GrowingSet {
     }
 }
 
-/// Adds for each read of the whole set.
 const ADDS_PER_READ: u32 = 40;
 
 impl Workload for GrowingSet {

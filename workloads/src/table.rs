@@ -6,7 +6,7 @@ use crate::{
     register, sessions, set, transactions, unique_ids,
 };
 
-/// Names a workload in plans.
+/// A named workload and its constructor.
 #[derive(Debug, Clone, Copy)]
 pub struct WorkloadKind {
     pub name: &'static str,
@@ -15,61 +15,61 @@ pub struct WorkloadKind {
     pub build: fn() -> Box<dyn Workload>,
 }
 
-/// Every workload there is.
+/// All workloads.
 pub const WORKLOADS: &[WorkloadKind] = &[
     WorkloadKind {
         name: "bank",
-        about: "transfers between accounts and reads of all; the total never changes",
+        about: "transfers between accounts and reads of all balances; the total never changes",
         build: || Box::new(bank::Bank::default()),
     },
     WorkloadKind {
         name: "breaker",
-        about: "writes, and asks nodes for their circuit breakers; open ones fail at once, then try again",
+        about: "writes through circuit breakers; an open breaker fails fast, then retries",
         build: || Box::new(breaker::Breakers),
     },
     WorkloadKind {
         name: "broadcast",
-        about: "adds unique elements that may appear late; no acknowledged add is missing in the end",
+        about: "adds unique elements; every acknowledged add eventually becomes visible",
         build: || Box::new(set::GrowingSet::of_broadcasts()),
     },
     WorkloadKind {
         name: "counter",
-        about: "increments of a counter and reads of it; no acknowledged increment is ever lost",
+        about: "increments and reads a counter; no acknowledged increment is ever lost",
         build: || Box::new(counter::Counter),
     },
     WorkloadKind {
         name: "kv-mixed",
-        about: "reads and writes in the mixes of YCSB, A to F in turn, mostly of few keys; linearizable",
+        about: "YCSB workloads A to F in turn, with a few hot keys; linearizable",
         build: || Box::new(kv_mixed::Mixes::default()),
     },
     WorkloadKind {
         name: "last-write",
-        about: "writes registers and reads them when all is healed; every node has the last write",
+        about: "writes registers and reads them after healing; every node has the last write",
         build: || Box::new(last_write::LastWrite::default()),
     },
     WorkloadKind {
         name: "leader-election",
-        about: "asks every node who leads in which term; no term ever has two leaders",
+        about: "asks every node for the leader and term; no term ever has two leaders",
         build: || Box::new(leader_election::Elections),
     },
     WorkloadKind {
         name: "list-append",
-        about: "transactions of appends to lists and reads of them; strictly serializable",
+        about: "transactions that append to and read lists; strictly serializable",
         build: || Box::new(transactions::Transactions::on_lists()),
     },
     WorkloadKind {
         name: "lock",
-        about: "locks taken and given back; one holder at a time, or fencing tokens that grow",
+        about: "acquires and releases locks; one holder at a time, or increasing fencing tokens",
         build: || Box::new(lock::Locks),
     },
     WorkloadKind {
         name: "monotonic",
-        about: "registers that only grow, and reads of them; no client ever reads less than before",
+        about: "increments and reads registers; no client sees a value decrease",
         build: || Box::new(monotonic::Growing),
     },
     WorkloadKind {
         name: "queue",
-        about: "elements put into a queue and taken out; what goes in comes out once",
+        about: "enqueues and dequeues elements; each element is delivered once",
         build: || Box::new(queue::Queue),
     },
     WorkloadKind {
@@ -79,12 +79,12 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
     WorkloadKind {
         name: "rw-register",
-        about: "transactions of writes and reads of registers; strictly serializable",
+        about: "transactions that write and read registers; strictly serializable",
         build: || Box::new(transactions::Transactions::on_registers()),
     },
     WorkloadKind {
         name: "sessions",
-        about: "clients that go from node to node, write and read; each sees what it has seen and done",
+        about: "clients switch nodes between reads and writes; session guarantees hold",
         build: || Box::new(sessions::Sessions::default()),
     },
     WorkloadKind {
@@ -94,7 +94,7 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
     WorkloadKind {
         name: "unique-ids",
-        about: "identifiers asked for at all nodes; none is ever given twice",
+        about: "requests IDs from all nodes; no ID is issued twice",
         build: || Box::new(unique_ids::UniqueIds),
     },
 ];

@@ -1,9 +1,8 @@
 //! Transactions that write and read several keys.
 //!
-//! After Jepsen's `list-append` and `rw-register` (Kingsbury & Alvaro, *Elle*, VLDB 2020). A list
-//! shows in which order its elements were appended, so that reads give away how transactions depend
-//! on each other. A register shows its last value alone: less is known of the order, but every
-//! store has registers.
+//! Based on Jepsen's `list-append` and `rw-register` (Kingsbury & Alvaro, *Elle*, VLDB 2020). A
+//! list records the order of its appends, so reads reveal the dependencies between transactions. A
+//! register reveals only its last value, but every store has registers.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -12,23 +11,23 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::{Call, Step};
 use crate::workload::{Claim, Workload};
 
-/// How keys are laid over the transactions, and what is done with them.
+/// The shape of transactions and their distribution over keys.
 #[derive(Debug, Clone)]
 pub struct Transactions {
     /// Keys in use at a time.
     pub active_keys: i64,
     /// Transactions after which the keys in use are replaced by fresh ones, to keep lists short.
     pub txns_per_generation: u64,
-    /// Steps of a transaction at the most.
+    /// The maximum number of steps per transaction.
     pub steps_max: usize,
-    /// Writes a value, which is unique, to a key.
+    /// Builds a step that writes a unique value to a key.
     write: fn(i64, i64) -> Step,
     read: fn(i64) -> Step,
     model: &'static str,
 }
 
 impl Transactions {
-    /// That append to lists.
+    /// Transactions that append to lists.
     pub fn on_lists() -> Transactions {
         Transactions {
             active_keys: 6,
@@ -40,7 +39,7 @@ impl Transactions {
         }
     }
 
-    /// That write registers.
+    /// Transactions that write registers.
     pub fn on_registers() -> Transactions {
         Transactions {
             write: |key, value| Step::Write { key, value },
@@ -89,7 +88,7 @@ impl Workload for Transactions {
     }
 
     fn final_reads(&self, issued: u64) -> Vec<Call> {
-        // The keys of the last two generations: earlier ones were read by hundreds since.
+        // Read the last two generations of keys. Earlier keys were already read many times.
         let end = self.keys_from(issued.saturating_sub(1)) + self.active_keys;
         let begin = (end - 2 * self.active_keys).max(0);
         (begin..end).map(|key| self.read_alone(key)).collect()

@@ -1,7 +1,7 @@
-//! Identifiers, none of which is given twice.
+//! An ID generator must never issue the same ID twice.
 //!
-//! After Jepsen's `unique-ids` test. A generator that forgets what it gave, or two that believe to
-//! be the only one, give the same again.
+//! Based on Jepsen's `unique-ids` test. Duplicates appear if a generator loses its state or if two
+//! generators are active at once.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -9,7 +9,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// One generator, asked at every node.
+/// A single generator, queried through every node.
 #[derive(Debug, Clone)]
 pub struct UniqueIds;
 
@@ -27,7 +27,7 @@ impl Workload for UniqueIds {
     }
 
     fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        // One more through every node: who forgot shows it now at the latest.
+        // One more ID from every node exposes any node that lost its state.
         vec![Call::Generate]
     }
 

@@ -1,17 +1,17 @@
-//! The seam between workloads and the harness.
+//! The interface between workloads and the harness.
 
 use proptest::strategy::BoxedStrategy;
 
 use crate::call::Call;
 
-/// What a workload claims of a store: the checker's model and what it needs to judge.
+/// The property that a workload tests: a checker model and its parameters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {
     /// The checker's model name, as in `faultbench check --model`.
     pub model: &'static str,
     /// For `bank`: the total every read must see.
     pub total: Option<i64>,
-    /// The consistency models claimed, by name; the checker's own where there are none.
+    /// The names of the consistency models to check. Empty means the checker's default.
     pub consistency: &'static [&'static str],
 }
 
@@ -26,8 +26,8 @@ impl Claim {
     }
 }
 
-/// A workload: pure functions of an operation's position, so that leaving one operation out of a
-/// plan changes no other.
+/// Generates calls as a pure function of their position, so removing one operation from a plan does
+/// not change the others.
 pub trait Workload: Sync + Send {
     /// Calls that prepare the store before the load, made once each, in order.
     fn setup(&self) -> Vec<Call>;
@@ -35,28 +35,26 @@ pub trait Workload: Sync + Send {
     /// The generator of the `n`-th call of the load. Values that must be unique derive from `n`.
     fn call(&self, n: u64) -> BoxedStrategy<Call>;
 
-    /// One call of each kind the load has, in an order in which a store can serve them all.
+    /// One call of each kind, in an order in which all of them can succeed.
     fn examples(&self) -> Vec<Call>;
 
-    /// Calls made after the faults are healed, for a load of `issued` calls; each is made through
-    /// every node.
+    /// The calls to send to every node after healing. `issued` is the number of calls in the load.
     fn final_reads(&self, issued: u64) -> Vec<Call>;
 
-    /// A cheap call that shows that a node serves again, be it by declining.
+    /// A cheap call that tests whether a node is serving. A declined call counts as served.
     fn probe(&self) -> Call;
 
     fn claim(&self) -> Claim;
 
-    /// Whether clients go on to another node after each call, wherever the target has them.
+    /// Whether clients switch nodes after each call, regardless of where the target places them.
     fn moves_sessions(&self) -> bool {
         false
     }
 
-    /// Calls a second, all clients together, that suit it.
+    /// The default number of calls per second, across all clients.
     fn rate_per_s(&self) -> u32 {
         RATE_PER_S
     }
 }
 
-/// What suits most workloads.
 const RATE_PER_S: u32 = 400;

@@ -1,4 +1,4 @@
-//! What every workload owes the harness.
+//! Properties that every workload must have.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use proptest::test_runner::TestRunner;
 use super::*;
 use crate::call::{Call, Step};
 
-fn draw(workload: &dyn Workload, n: u64, runner: &mut TestRunner) -> Call {
+fn generate(workload: &dyn Workload, n: u64, runner: &mut TestRunner) -> Call {
     workload
         .call(n)
         .new_tree(runner)
@@ -18,7 +18,9 @@ fn draw(workload: &dyn Workload, n: u64, runner: &mut TestRunner) -> Call {
 
 fn first_calls(workload: &dyn Workload, count: u64) -> Vec<Call> {
     let mut runner = TestRunner::deterministic();
-    (0..count).map(|n| draw(workload, n, &mut runner)).collect()
+    (0..count)
+        .map(|n| generate(workload, n, &mut runner))
+        .collect()
 }
 
 #[test]
@@ -40,7 +42,7 @@ fn every_workload_has_several_functions() {
         let calls = first_calls(&*workload, 2000);
         let all = calls.iter().cloned().chain(workload.final_reads(2000));
         let fs: BTreeSet<_> = all.map(|call| call.f()).collect();
-        // These tell all there is to tell by themselves.
+        // Each of these functions can reveal a violation by itself.
         let is_enough = ["txn", "generate", "inspect"]
             .iter()
             .any(|f| fs.contains(f));
@@ -84,7 +86,7 @@ fn transfers_join_two_different_existing_accounts() {
     }
 }
 
-/// What a call writes, with its key, where values are to be unique.
+/// The `(key, value)` pairs that a call writes and that must be unique.
 fn written(call: &Call) -> Vec<(i64, i64)> {
     match call {
         Call::Write { key, value } => vec![(*key, *value)],
