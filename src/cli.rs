@@ -8,6 +8,7 @@ mod completions;
 mod convert;
 mod doctor;
 mod elle_cli;
+mod explain;
 mod fabric;
 #[cfg(target_os = "linux")]
 mod findings;
@@ -54,7 +55,8 @@ use crate::verdict::Exit;
 
 /// Property-based fault injection for distributed stores.
 #[derive(Parser)]
-#[command(name = "faultbench", version, about, after_help = EXAMPLES, max_term_width = 100)]
+#[command(name = "faultbench", version, about, max_term_width = 100)]
+#[command(after_help = format!("{EXAMPLES}\n\n{}", Exit::help()))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -70,10 +72,8 @@ Examples:
   faultbench gate gate.toml --junit gate.xml
   faultbench selftest
   faultbench serve
-  faultbench list
-
-Exit codes: 0 valid, 1 safety violation, 2 unknown, 3 did not serve or recover, 4 too little
-happened to conclude anything, 254 wrong usage or unreadable input, 255 the harness failed.";
+  faultbench explain write-skew
+  faultbench list";
 
 #[derive(Subcommand)]
 enum Command {
@@ -102,6 +102,7 @@ enum Command {
     Serve(serve::ServeArgs),
     Index(index::IndexArgs),
     List(list::ListArgs),
+    Explain(explain::ExplainArgs),
     Doctor(doctor::DoctorArgs),
     Completions(completions::CompletionsArgs),
     #[cfg(target_os = "linux")]
@@ -159,6 +160,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Command::Serve(args) => serve::main(&args),
         Command::Index(args) => index::main(&args),
         Command::List(args) => list::main(&args),
+        Command::Explain(args) => explain::main(&args),
         Command::Doctor(args) => doctor::main(&args),
         Command::Completions(args) => completions::main(&args),
         #[cfg(target_os = "linux")]

@@ -15,9 +15,9 @@ use faultbench_checkers::check::shrink::least;
 use faultbench_checkers::formats::{self, OpReader, json_lines};
 
 use crate::analysis::{Analysis, Examples, Limits, Request, analyse};
+use crate::explanation::{Context, Explanation};
 use crate::gate::record::command;
 use crate::plan::Setting;
-use crate::report::operations::Operations;
 use crate::report::text;
 use crate::store::RunDir;
 use crate::verdict::{Findings, judge};
@@ -116,10 +116,10 @@ pub fn make(
     let analysis = check(&kept, &request)?;
     let history = written(&parts.history(&kept));
     let reader = read(&history, path, &request)?.map_while(Result::ok);
-    let operations = Operations::of(reader, &analysis.words, &analysis.report);
+    let explained = Context::of(&analysis).explain(&analysis.report.findings, reader);
     let lengths = [kept.len(), all.len()];
     Ok(Fixture {
-        document: document(setting, path, &request, &analysis, &operations, lengths),
+        document: document(setting, path, &request, &analysis, &explained, lengths),
         history,
         calls: all.len(),
         left: kept.len(),
@@ -188,7 +188,7 @@ fn document(
     path: &str,
     request: &Request,
     analysis: &Analysis,
-    operations: &Operations,
+    explained: &[Explanation],
     [left, calls]: [usize; 2],
 ) -> String {
     let verdict = judge(&Findings {
@@ -217,7 +217,7 @@ fn document(
             setting.seed
         ),
     };
-    let printed = text::checked(path, analysis, operations, &verdict, false);
+    let printed = text::checked(path, analysis, explained, &verdict, false);
     format!(
         "`{}`{} {faults}. Minimized to {left} of {calls} operations.\n\n\
          {made}```console\n$ {}\n? {}\n{}\n```\n",

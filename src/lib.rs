@@ -20,9 +20,11 @@ pub mod compare;
 mod duration;
 #[cfg(target_os = "linux")]
 pub mod execute;
+pub mod explanation;
 pub mod faults;
 pub mod fixture;
 pub mod gate;
+pub mod glossary;
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code)]
 pub mod host;

@@ -1,19 +1,24 @@
 //! What a run comes to: its history judged, and all that is known of it told in its directory.
 
-use std::io::BufRead;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use faultbench_checkers::Op;
+use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::consistency::{Model, ModelSet};
 use faultbench_checkers::history::Pairing;
+use faultbench_checkers::registry::{Judged, Words};
 
-use crate::analysis::{Analysis, Limits, Request, analyse_watched};
+use crate::analysis::{Analysis, Examples, Limits, Request, analyse, analyse_watched};
+use crate::explanation::Context;
 use crate::host::machine;
 use crate::plan::{Plan, Setting};
 use crate::report::html::lookup;
 use crate::report::html::survey::Survey;
 use crate::report::html::{self, Story};
-use crate::report::text;
+use crate::report::sentence;
 use crate::results::{RESULTS_VERSION, Results, Times};
 use crate::runner::RunFacts;
 use crate::store::RunDir;
@@ -89,11 +94,11 @@ impl Ran {
         };
         warnings.extend(clients::warnings(&setting, &self.facts));
         warnings.extend(statistics.as_ref().and_then(coverage::unfelt));
-        Results {
+        let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
             started: humantime::format_rfc3339_millis(started).to_string(),
-            sentence: text::sentence(&setting, &verdict, report.as_ref(), &self.facts),
+            sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
             setting,
             verdict,
             report,
@@ -106,7 +111,10 @@ impl Ran {
             target_version: self.target_version,
             times_ms: self.times,
             dir: String::new(),
-        }
+            explanations: Vec::new(),
+        };
+        results.sentence += &sentence::evidence(&results);
+        results
     }
 
     /// `None` if the history tells nothing of the store, which did not start or was spoken to by a
@@ -152,15 +160,78 @@ pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, S
 /// # Errors
 /// A file cannot be written.
 pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, String> {
-    let results = Results {
+    let mut results = Results {
         dir: dir.path().display().to_string(),
         ..results
     };
+    explain(dir, &mut results);
     let written = results.write(&dir.results());
     written.map_err(|error| format!("cannot write {}: {error}", dir.results().display()))?;
     tracing::info!(exit = results.verdict.exit_code, "{}", results.sentence);
     write_page(dir, &results, survey)?;
     Ok(results)
+}
+
+/// Adds nodes, faults and operations to the findings, and the weaker models that still hold.
+fn explain(dir: &RunDir, results: &mut Results) {
+    let verdict_bytes = results.sentence.len() - sentence::evidence(results).len();
+    let (Some(report), Some(statistics)) = (&mut results.report, &results.statistics) else {
+        return;
+    };
+    let context = Context {
+        words: &Words::default(),
+        statistics,
+        faults: &results.faults,
+    };
+    let history = dir
+        .history_reader()
+        .into_iter()
+        .flatten()
+        .map_while(Result::ok);
+    results.explanations = context.explain(&report.findings, history);
+    if report.validity == Validity::Invalid
+        && report.claims.len() <= 1
+        && let Some(models) = models_that_hold(dir, &results.setting)
+    {
+        let names: Vec<&str> = models.strongest().into_iter().map(Model::name).collect();
+        report.figure("strongest_standing", names);
+    }
+    results.sentence.truncate(verdict_bytes);
+    results.sentence += &sentence::evidence(results);
+}
+
+/// Checks a history of registers against the models below linearizability. Checkers of
+/// transactions answer this question by themselves.
+fn models_that_hold(dir: &RunDir, setting: &Setting) -> Option<ModelSet> {
+    /// A model that takes longer to decide is not named.
+    const BUDGET: Duration = Duration::from_millis(500);
+    let weaker = ModelSet::all()
+        .iter()
+        .filter(|model| *model > Model::Linearizable);
+    let setting = Setting {
+        consistency: weaker.map(|model| model.name().to_owned()).collect(),
+        ..setting.clone()
+    };
+    let limits = Limits {
+        wall: BUDGET,
+        examples: Examples::Unseen,
+        ..Limits::default()
+    };
+    let request = Request::of_run(&setting, limits).ok()?;
+    request
+        .asked
+        .model
+        .filter(|model| model.judged == Judged::Registers)?;
+    let input = Box::new(BufReader::new(File::open(dir.history()).ok()?));
+    let claims = analyse(input, "", &request).ok()?.report.claims;
+    let valid = claims
+        .iter()
+        .filter(|claim| claim.validity == Validity::Valid);
+    Some(
+        valid
+            .filter_map(|claim| Model::from_name(claim.model))
+            .collect(),
+    )
 }
 
 fn write_page(dir: &RunDir, results: &Results, survey: Survey) -> Result<(), String> {

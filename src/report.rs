@@ -5,6 +5,7 @@ pub mod compare;
 pub mod diagram;
 #[cfg(target_os = "linux")]
 pub mod doctor;
+mod explanation;
 pub mod findings;
 pub mod folder;
 pub mod gate;
@@ -12,8 +13,6 @@ pub mod html;
 pub mod index;
 pub mod layout;
 pub mod markup;
-mod names;
-pub mod operations;
 pub mod outage;
 pub mod probe;
 pub mod progress;
@@ -21,6 +20,7 @@ pub mod reading;
 #[cfg(target_os = "linux")]
 pub mod reruns;
 pub mod selftest;
+pub mod sentence;
 mod service;
 #[cfg(target_os = "linux")]
 pub mod shrunk;

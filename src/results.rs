@@ -9,6 +9,7 @@ use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
 use serde::Serialize;
 
+use crate::explanation::Explanation;
 use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
 use crate::verdict::Verdict;
@@ -30,6 +31,9 @@ pub struct Results {
     pub sentence: String,
     /// The checker's answer; `None` if there was nothing to check.
     pub report: Option<Report>,
+    /// The report's findings with their nodes, faults and operations.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub explanations: Vec<Explanation>,
     pub statistics: Option<Statistics>,
     pub warnings: Vec<String>,
     pub faults: Vec<FaultRecord>,

@@ -10,6 +10,7 @@
 //!
 //! Nothing here knows how a plan is tried, nor what it means to fail: that is a [`Trial`].
 
+pub mod example;
 pub mod odds;
 #[cfg(target_os = "linux")]
 pub mod of_run;

@@ -14,13 +14,13 @@ use faultbench_checkers::{Op, Value};
 use super::input::{histories, open};
 use super::{Ended, Failure, folder, typed};
 use crate::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse_watched};
+use crate::explanation::{Context, Explanation};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
 use crate::report::html::{self, Story};
 use crate::report::layout::fitted;
-use crate::report::operations::Operations;
 use crate::report::reading::Reading;
-use crate::report::text;
+use crate::report::{sentence, text};
 use crate::verdict::{Exit, Verdict};
 
 /// Check recorded histories: EDN or JSON, of Jepsen, of faultbench, or of others
@@ -130,7 +130,7 @@ pub struct CheckArgs {
     #[arg(long)]
     json: bool,
 
-    /// Print all figures
+    /// Print more findings, their proofs, and all statistics
     #[arg(long, short)]
     verbose: bool,
 
@@ -192,30 +192,45 @@ fn check(
     drop(progress);
     let mut analysis = analysed?;
     let verdict = analysis.verdict();
+    let explanations = explain(args, file, request.read, &analysis);
     if let Some(dir) = &args.pictures {
         failures.extend(pictures(dir, &analysis).err());
     }
     if let (Some(path), Some(collector)) = (&args.html, collector) {
-        failures.extend(draw(path, &source, &analysis, &verdict, collector).err());
+        failures.extend(draw(path, &source, &analysis, &explanations, collector).err());
     }
     if !args.witness {
         // It was for the picture.
         analysis.report.witness.clear();
     }
-    let operations = match args.json || verdict.exit() != Exit::Safety || file == Path::new("-") {
-        true => Operations::default(),
-        false => operations(file, &source, request.read, &analysis),
-    };
-    print_analysis(args, &source, &analysis, &operations, &verdict);
+    print_analysis(args, &source, &analysis, &explanations, &verdict);
     Ok(verdict.exit())
 }
 
-/// What the first finding is about, read once more: nobody knew before what it would be.
-fn operations(file: &Path, source: &str, read: ReadOptions, analysis: &Analysis) -> Operations {
-    let input = open(file, None).ok();
-    let reader = input.and_then(|input| formats::open(input, source, read).ok());
+/// Reads the history again for the operations of the findings that will be shown.
+fn explain(
+    args: &CheckArgs,
+    file: &Path,
+    read: ReadOptions,
+    analysis: &Analysis,
+) -> Vec<Explanation> {
+    let findings = &analysis.report.findings;
+    let shown = findings.len().min(match args {
+        CheckArgs { html: Some(_), .. } => usize::MAX,
+        CheckArgs { json: true, .. } => 0,
+        CheckArgs { verbose: true, .. } => text::FINDINGS_SHOWN,
+        _ => 1,
+    });
+    // A pipe cannot be read twice.
+    if shown == 0 || !(file.is_file() || file.is_dir()) {
+        return Vec::new();
+    }
+    let source = file.display().to_string();
+    let reader = open(file, None)
+        .ok()
+        .and_then(|input| formats::open(input, &source, read).ok());
     let history = reader.into_iter().flatten().map_while(Result::ok);
-    Operations::of(history, &analysis.words, &analysis.report)
+    Context::of(analysis).explain(&findings[..shown], history)
 }
 
 impl CheckArgs {
@@ -289,14 +304,15 @@ fn draw(
     path: &Path,
     source: &str,
     analysis: &Analysis,
-    verdict: &Verdict,
+    explanations: &[Explanation],
     collector: Collector,
 ) -> Result<(), String> {
-    let sentence = format!("{source}: {}", text::says(&analysis.report));
+    let sentence = format!("{source}: {}", sentence::of_history(&analysis.report));
     let story = Story {
         title: source,
         sentence: &sentence,
-        verdict: Some(verdict),
+        verdict: Some(&analysis.verdict()),
+        explanations,
         report: Some(&analysis.report),
         statistics: Some(&analysis.statistics),
         warnings: &analysis.warnings,
@@ -324,7 +340,7 @@ fn print_analysis(
     args: &CheckArgs,
     source: &str,
     analysis: &Analysis,
-    operations: &Operations,
+    explanations: &[Explanation],
     verdict: &Verdict,
 ) {
     let text = if args.json {
@@ -342,7 +358,7 @@ fn print_analysis(
         fitted(&text::checked(
             source,
             analysis,
-            operations,
+            explanations,
             verdict,
             args.verbose,
         ))

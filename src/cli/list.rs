@@ -13,12 +13,13 @@ use crate::faults::choice::CHOICES;
 use crate::faults::{FAMILIES, Family};
 use crate::gate::record::command;
 use crate::gate::selftest;
+use crate::glossary;
 use crate::targets::description::Choices;
 use crate::targets::{self, TARGETS, TargetKind};
 use crate::verdict::Exit;
 
-/// List targets, workloads, nemeses, bugs, promises, checkers, consistency models and history
-/// formats
+/// List targets, workloads, nemeses, bugs, promises, checkers, consistency models, anomalies and
+/// history formats
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -45,6 +46,7 @@ enum Kind {
     Promises,
     Checkers,
     Consistency,
+    Anomalies,
     Formats,
 }
 
@@ -53,7 +55,9 @@ struct Row {
     kind: &'static str,
     name: String,
     about: String,
-    /// What shows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    definition: Option<&'static str>,
+    /// The command that shows a bug.
     #[serde(skip_serializing_if = "Option::is_none")]
     command: Option<String>,
     /// Of a target: the versions it was tried with.
@@ -67,6 +71,7 @@ impl Row {
             kind,
             name: name.into(),
             about: about.into(),
+            definition: None,
             command: None,
             tried: Vec::new(),
         }
@@ -85,6 +90,10 @@ impl Kind {
             Kind::Promises => TARGETS.iter().flat_map(promise_rows).collect(),
             Kind::Checkers => rows("checker", MODELS.iter().map(|m| (m.name, m.about))),
             Kind::Consistency => consistency::MODELS.iter().map(consistency_row).collect(),
+            Kind::Anomalies => rows(
+                "anomaly",
+                glossary::anomalies().map(|a| (a.name, a.definition)),
+            ),
             Kind::Formats => rows("format", FORMATS.iter().map(|f| (f.name, f.about))),
         }
     }
@@ -165,7 +174,10 @@ fn consistency_row(kind: &consistency::models::ModelKind) -> Row {
     if !kind.aliases.is_empty() {
         about += &format!("; also {}", kind.aliases.join(", "));
     }
-    Row::new("consistency", kind.name, about)
+    Row {
+        definition: Some(glossary::model(kind.model).definition),
+        ..Row::new("consistency", kind.name, about)
+    }
 }
 
 pub fn main(args: &ListArgs) -> Ended {
@@ -191,13 +203,17 @@ pub fn main(args: &ListArgs) -> Ended {
         let heading = group.first().map_or("", |row| row.kind);
         text += &format!("{heading}\n");
         for row in group {
-            text += &format!("  {:width$}  {}\n", row.name, row.about);
-            if let Some(command) = row.command {
-                text += &format!("  {:width$}  {command}\n", "");
-            }
-            if !row.tried.is_empty() {
-                let tried = row.tried.join(", ");
-                text += &format!("  {:width$}  tried with {tried}\n", "");
+            let tried =
+                (!row.tried.is_empty()).then(|| format!("tried with {}", row.tried.join(", ")));
+            let lines = [
+                row.definition.map(str::to_owned),
+                Some(row.about),
+                row.command,
+                tried,
+            ];
+            let mut name = row.name;
+            for line in lines.into_iter().flatten() {
+                text += &format!("  {:width$}  {line}\n", std::mem::take(&mut name));
             }
         }
     }

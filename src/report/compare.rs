@@ -7,8 +7,8 @@ use std::fmt::Write;
 
 use faultbench_checkers::statistics::FunctionStatistics;
 
+use super::layout::field;
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::text::field;
 use crate::compare::{Row, Situation};
 
 /// Columns of one function: how much was served, and the latencies of that.

@@ -2,8 +2,9 @@
 
 use std::fmt::Write;
 
+use super::sentence;
 use super::style::DIM;
-use super::text::{plain_word, says_why, tally, word};
+use super::text::{plain_word, tally, word};
 use crate::analysis::{Analysis, AnalysisError};
 use crate::verdict::Exit;
 
@@ -24,7 +25,11 @@ impl Row {
                 exit: analysis.verdict().exit(),
                 model: analysis.model.name,
                 ok_ops: analysis.ok_ops,
-                sentence: format!("{source}: {}", says_why(&analysis.report)),
+                sentence: format!(
+                    "{source}: {}",
+                    sentence::of_history(&analysis.report)
+                        + &sentence::first_finding(&analysis.report, &[])
+                ),
                 source,
             },
             Err(error) => Row {

@@ -2,8 +2,9 @@
 
 use std::fmt::Write;
 
+use super::layout::field;
 use super::style::{BAD, DIM, GOOD};
-use super::text::{field, tally, word};
+use super::text::{tally, word};
 use crate::gate::class::classes;
 use crate::gate::conduct::Ended;
 use crate::gate::service::Service;

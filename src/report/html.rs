@@ -19,7 +19,7 @@ pub mod survey;
 pub mod texts;
 mod tracks;
 mod window;
-mod words;
+pub(super) mod words;
 
 use std::io;
 use std::path::Path;
@@ -31,9 +31,10 @@ use self::collect::Collector;
 use self::failures::STORY_CHARS_MAX;
 use self::picture::Picture;
 use self::window::Window;
+use crate::explanation::Explanation;
 use crate::plan::Setting;
 use crate::report::markup::{escape, fill};
-use crate::report::text;
+use crate::report::{sentence, text};
 use crate::results::Results;
 use crate::verdict::{Exit, Verdict};
 
@@ -71,6 +72,7 @@ pub struct Story<'a> {
     pub verdict: Option<&'a Verdict>,
     /// `None` if there was nothing to judge.
     pub report: Option<&'a Report>,
+    pub explanations: &'a [Explanation],
     pub statistics: Option<&'a Statistics>,
     pub warnings: &'a [String],
     /// What was asked for; `None` for a history from elsewhere.
@@ -83,11 +85,10 @@ impl<'a> Story<'a> {
     /// Of a run.
     pub fn of_run(title: &'a str, results: &'a Results) -> Story<'a> {
         let report = results.report.as_ref();
-        let sentence = results.sentence.as_str();
         Story {
             title,
-            // The findings follow.
-            sentence: report.map_or(sentence, |report| text::without_finding(sentence, report)),
+            sentence: sentence::headline(results),
+            explanations: &results.explanations,
             verdict: Some(&results.verdict),
             report,
             statistics: results.statistics.as_ref(),
@@ -104,6 +105,7 @@ impl<'a> Story<'a> {
             sentence,
             verdict: None,
             report: None,
+            explanations: &[],
             statistics: None,
             warnings: &[],
             setting: Some(setting),
@@ -197,7 +199,9 @@ fn compose(story: &Story<'_>, picture: &Picture, window: &Window) -> String {
             Some(setting) => setup::table(setting, story.run),
             None => String::new(),
         },
-        "findings" => words::findings(picture),
+        "findings" => story.report.map_or_else(String::new, |report| {
+            words::findings(picture, report, story.explanations)
+        }),
         "problems" => words::notes("problems", &problems(story)),
         "window" => words::notes("window", &left_out(picture, window)),
         "lattice" => story.report.map_or_else(String::new, words::lattice),

@@ -1,15 +1,35 @@
 //! Text laid out for a terminal: lines are broken between words and go on below their field.
 
+use std::fmt::Write;
 use std::io;
 
 use terminal_size::{Width, terminal_size_of};
+
+use super::style::DIM;
 
 /// Where a line goes on: below the text of a field.
 const INDENT: usize = 16;
 /// A narrower terminal breaks lines as it likes.
 const WIDTH_MIN: usize = 60;
 /// Fields to be copied in one piece.
-const UNBROKEN: [&str; 3] = ["again", "page", "plan"];
+const UNBROKEN: [&str; 4] = ["again", "next", "page", "plan"];
+
+/// Appends one named line.
+pub fn field(out: &mut String, name: &str, text: &str) {
+    let _ = writeln!(out, "  {DIM}{name:<13}{DIM:#} {text}");
+}
+
+/// Appends any number of lines under one name.
+pub fn fields(out: &mut String, mut name: &str, lines: impl IntoIterator<Item = impl AsRef<str>>) {
+    for line in lines {
+        field(out, std::mem::take(&mut name), line.as_ref());
+    }
+}
+
+/// `1 fault`, `2 faults`.
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
 
 /// The text as it fits standard output; unchanged if that is no terminal.
 pub fn fitted(text: &str) -> String {
@@ -36,6 +56,7 @@ fn fit(text: &str, width: usize) -> String {
 
 /// Adds a line in pieces of at most `width` columns, if its words are no longer.
 fn broken(out: &mut String, line: &str, width: usize) {
+    let indent = if line.starts_with(' ') { INDENT } else { 0 };
     let mut column = 0;
     for (n, word) in line.split(' ').enumerate() {
         // Escape sequences take no room.
@@ -46,8 +67,8 @@ fn broken(out: &mut String, line: &str, width: usize) {
         let is_first = n == 0;
         if !is_first && column > INDENT && column + 1 + length > width {
             out.push('\n');
-            out.push_str(&" ".repeat(INDENT));
-            column = INDENT;
+            out.push_str(&" ".repeat(indent));
+            column = indent;
         } else if !is_first {
             out.push(' ');
             column += 1;

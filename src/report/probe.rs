@@ -4,8 +4,9 @@ use std::fmt::Write;
 
 use serde_json::Value as Json;
 
+use super::layout::field;
 use super::style::{DIM, DOUBT};
-use super::text::{field, problems, word};
+use super::text::{problems, word};
 use crate::probe::Probed;
 use crate::verdict::{Exit, Verdict};
 

@@ -6,8 +6,8 @@ use std::io::{self, IsTerminal};
 
 use indicatif::ProgressBar;
 
+use super::layout::counted;
 use super::reading::spinner;
-use super::shrunk::counted;
 use crate::plan::Plan;
 use crate::shrink::reruns::{Reproduction, Watch};
 

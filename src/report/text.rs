@@ -3,113 +3,26 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use faultbench_checkers::check::report::{Report, Validity};
-use faultbench_checkers::consistency::{Model, ModelSet};
+use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
 
-use super::operations::Operations;
+use super::layout::{counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::{names, service};
+use super::{explanation, sentence, service};
 use crate::analysis::Analysis;
-use crate::gate::record::command;
+use crate::explanation::Explanation;
+use crate::gate::record::{command, quote};
+use crate::glossary;
 use crate::plan::Setting;
 use crate::results::Results;
-use crate::runner::RunFacts;
 use crate::store::RunDir;
-use crate::verdict::{Exit, Part, Verdict};
+use crate::verdict::{Exit, Verdict};
 
-/// Findings shown; `results.json` has more.
-const FINDINGS_SHOWN: usize = 5;
+/// Findings shown; the JSON output has more.
+pub const FINDINGS_SHOWN: usize = 5;
 /// Orders of operations shown, and operations of each.
 const WITNESSES_SHOWN: usize = 10;
 const WITNESS_OPS_SHOWN: usize = 100;
-
-/// The verdict on a run in one sentence: what was promised, what happened, under which faults.
-pub fn sentence(
-    setting: &Setting,
-    verdict: &Verdict,
-    report: Option<&Report>,
-    facts: &RunFacts,
-) -> String {
-    let who = match &setting.bug {
-        Some(bug) => format!("{} with the bug {bug}", setting.target_name()),
-        None => setting.target_name().to_owned(),
-    };
-    let promise = report.map_or("its promise", |report| report.promise.as_str());
-    let faults = faults_phrase(setting, facts);
-    match verdict.exit() {
-        Exit::Valid => {
-            let is_compared = setting.promised.is_some();
-            let kept = report.filter(|report| is_compared && !report.claims.is_empty());
-            let kept = kept.map_or_else(|| format!("its promise of {promise}"), strongest_kept);
-            format!("{who} kept {kept} on {} nodes {faults}", setting.nodes)
-        }
-        Exit::Safety => {
-            let what = report.map(first_finding).unwrap_or_default();
-            let broken = report.and_then(|report| broken(report, setting));
-            let promise = broken.as_deref().unwrap_or(promise);
-            format!("{who} broke its promise of {promise} {faults}{what}")
-        }
-        Exit::Unknown => {
-            let why = report.and_then(|report| report.unknown.as_deref());
-            let why = why.unwrap_or("there is no history to judge");
-            format!("whether {who} kept its promise of {promise} is not known: {why}")
-        }
-        Exit::Liveness if facts.first_op.is_none() => {
-            format!("{who} did not start: {}", first_problem(&verdict.liveness))
-        }
-        Exit::Liveness => format!(
-            "{who} did not serve when it had to: {}",
-            first_problem(&verdict.liveness)
-        ),
-        Exit::Coverage => format!(
-            "too little happened to judge {who}: {}",
-            first_problem(&verdict.coverage)
-        ),
-        Exit::Harness | Exit::Usage => {
-            format!("{who} is not judged: {}", first_problem(&verdict.harness))
-        }
-    }
-}
-
-/// The sentence without the finding it ends with.
-pub(super) fn without_finding<'a>(sentence: &'a str, report: &Report) -> &'a str {
-    let finding = first_finding(report);
-    sentence.strip_suffix(&finding).unwrap_or(sentence)
-}
-
-/// The first thing held against a part, without what logs say of it, and how many there are.
-fn first_problem(part: &Part) -> String {
-    let first = part.problems.first().map_or("", String::as_str);
-    let first = first.lines().next().unwrap_or_default();
-    match part.problems.len() {
-        0 | 1 => first.to_owned(),
-        all => format!("{first} (and {} more)", all - 1),
-    }
-}
-
-fn faults_phrase(setting: &Setting, facts: &RunFacts) -> String {
-    let cut_short = if facts.interrupted {
-        format!(", interrupted after {:.1} s", facts.load.as_secs_f64())
-    } else {
-        String::new()
-    };
-    let mut kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
-    if kinds.is_empty() {
-        // A plan that was made small has faults that nobody asked for by name.
-        kinds.extend(facts.faults.iter().map(|fault| fault.family.to_owned()));
-        kinds.dedup();
-    }
-    if kinds.is_empty() {
-        return format!("without faults{cut_short}");
-    }
-    let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
-    let plural = if observed == 1 { "fault" } else { "faults" };
-    format!(
-        "through {observed} observed {plural} ({}){cut_short}",
-        kinds.join(", ")
-    )
-}
 
 /// What matters of a run: the verdict, the findings, how clients were served under faults, and
 /// where the page is that has the rest.
@@ -124,11 +37,14 @@ pub fn summary_in_full(results: &Results) -> String {
 
 fn told(results: &Results, in_full: bool) -> String {
     let mut out = String::new();
-    headline(&mut out, results.verdict.exit(), &results.sentence);
+    headline(
+        &mut out,
+        results.verdict.exit(),
+        sentence::headline(results),
+    );
     if let Some(report) = &results.report {
+        findings(&mut out, report, &results.explanations, in_full);
         claims(&mut out, report);
-        let operations = Operations::of_run(&RunDir::open(Path::new(&results.dir)), report);
-        findings(&mut out, report, &operations);
         figures(&mut out, report, in_full);
     }
     if let Some(statistics) = &results.statistics {
@@ -143,6 +59,14 @@ fn told(results: &Results, in_full: bool) -> String {
         field(&mut out, "warning", warning);
     }
     out.push('\n');
+    if results.verdict.exit() == Exit::Safety && results.setting.origin.is_none() {
+        let shrink = format!("faultbench shrink {}", quote(&results.dir));
+        field(
+            &mut out,
+            "next",
+            &format!("{shrink}  {DIM}# finds the smallest failing test{DIM:#}"),
+        );
+    }
     field(&mut out, "again", &again(&results.setting, &results.dir));
     let page = RunDir::open(Path::new(&results.dir)).page();
     field(&mut out, "page", &page.display().to_string());
@@ -152,7 +76,7 @@ fn told(results: &Results, in_full: bool) -> String {
 /// The command that repeats a run.
 pub(super) fn again(setting: &Setting, dir: &str) -> String {
     match setting.asked.is_empty() || setting.simulated {
-        true => format!("faultbench replay {dir}"),
+        true => format!("faultbench replay {}", quote(dir)),
         false => format!("{} --seed {}", command(&setting.asked), setting.seed),
     }
 }
@@ -190,19 +114,19 @@ pub fn tally(exits: &[Exit]) -> String {
 pub fn checked(
     source: &str,
     analysis: &Analysis,
-    operations: &Operations,
+    explanations: &[Explanation],
     verdict: &Verdict,
     in_full: bool,
 ) -> String {
     let mut out = String::new();
     let report = &analysis.report;
-    let says = says_why(report);
+    let says = sentence::of_history(report);
     headline(&mut out, verdict.exit(), &format!("{source}: {says}"));
+    findings(&mut out, report, explanations, in_full);
     for note in &analysis.notes {
         field(&mut out, "read as", note);
     }
     claims(&mut out, report);
-    findings(&mut out, report, operations);
     figures(&mut out, report, in_full);
     witness(&mut out, report);
     measures(&mut out, &analysis.statistics, in_full);
@@ -211,69 +135,6 @@ pub fn checked(
         field(&mut out, "warning", warning);
     }
     out
-}
-
-/// What is said of a recorded history, and of a violation the most telling evidence.
-pub(super) fn says_why(report: &Report) -> String {
-    let evidence = match report.validity {
-        Validity::Invalid => first_finding(report),
-        Validity::Valid | Validity::Unknown => String::new(),
-    };
-    says(report) + &evidence
-}
-
-/// What is said of a recorded history, without the evidence.
-pub fn says(report: &Report) -> String {
-    let promise = &report.promise;
-    match report.validity {
-        Validity::Valid => format!("keeps the promise of {promise}"),
-        Validity::Invalid if report.claims.len() > 1 => claims_told(report),
-        Validity::Invalid => format!("breaks the promise of {promise}"),
-        Validity::Unknown => report.unknown.clone().unwrap_or_default(),
-    }
-}
-
-/// The strongest models that a history keeps, of many it was judged by.
-fn strongest_kept(report: &Report) -> String {
-    let claims = report.claims.iter();
-    let kept = claims.filter(|claim| claim.validity == Validity::Valid);
-    let kept: ModelSet = kept
-        .filter_map(|claim| Model::from_name(claim.model))
-        .collect();
-    let names: Vec<&str> = kept.strongest().iter().map(|model| model.name()).collect();
-    match names.is_empty() {
-        true => "no consistency model, and promises none,".to_owned(),
-        false => names.join(", "),
-    }
-}
-
-/// Those of several claims that are broken, though the store promises them.
-fn broken(report: &Report, setting: &Setting) -> Option<String> {
-    let is_promised = |model: &str| {
-        let promised = setting.promised.as_ref();
-        promised.is_none_or(|promised| promised.iter().any(|name| name == model))
-    };
-    let claims = report.claims.iter();
-    let broken =
-        claims.filter(|claim| claim.validity == Validity::Invalid && is_promised(claim.model));
-    let names: Vec<&str> = broken.map(|claim| claim.model).collect();
-    (!names.is_empty()).then(|| names.join(", "))
-}
-
-/// Which of several claims are broken and which are kept.
-fn claims_told(report: &Report) -> String {
-    let told = |validity, verb: &str| {
-        let claims = report.claims.iter();
-        let with = claims.filter(|claim| claim.validity == validity);
-        let names: Vec<&str> = with.map(|claim| claim.model).collect();
-        (!names.is_empty()).then(|| format!("{verb} {}", names.join(", ")))
-    };
-    let parts = [
-        told(Validity::Invalid, "breaks"),
-        told(Validity::Valid, "keeps"),
-        told(Validity::Unknown, "may keep"),
-    ];
-    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 pub(crate) fn plain_word(exit: Exit) -> &'static str {
@@ -301,37 +162,38 @@ fn headline(out: &mut String, exit: Exit, sentence: &str) {
     let _ = writeln!(out, "{}: {sentence}\n", word(exit));
 }
 
-pub(super) fn field(out: &mut String, name: &str, text: &str) {
-    let _ = writeln!(out, "  {DIM}{name:<13}{DIM:#} {text}");
-}
-
-/// The most telling finding, as the end of a sentence.
-fn first_finding(report: &Report) -> String {
-    let first = report.findings.first();
-    first.map_or_else(String::new, |finding| format!(": {}", finding.summary))
-}
-
-/// The findings with the operations they are about. The headline of a violation has told the first.
-fn findings(out: &mut String, report: &Report, operations: &Operations) {
-    for (n, finding) in report.findings.iter().take(FINDINGS_SHOWN).enumerate() {
-        let usual = names::usual(finding.anomaly);
-        let mut told: Vec<String> = usual.into_iter().map(str::to_owned).collect();
-        if n > 0 || report.validity != Validity::Invalid {
-            told.push(finding.summary.clone());
+/// The first finding with its operations, and a count of the others. `in_full` adds more findings
+/// and the proofs.
+fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: bool) {
+    let mut all = Explanation::of_each(&report.findings, known);
+    for (finding, explained) in all.by_ref().take(if in_full { FINDINGS_SHOWN } else { 1 }) {
+        explanation::write(out, &explained);
+        let name = finding.anomaly;
+        let hint =
+            glossary::anomaly(name).map(|_| format!("; `faultbench explain {name}` defines it"));
+        field(
+            out,
+            "anomaly",
+            &format!("{name}{}", hint.unwrap_or_default()),
+        );
+        if in_full {
+            fields(out, "proof", finding.proof());
+            let indices: Vec<String> = finding.ops.iter().map(u64::to_string).collect();
+            field(out, "indices", &indices.join(" "));
+            out.push('\n');
         }
-        let ops: Vec<String> = finding.ops.iter().map(u64::to_string).collect();
-        told.push(format!("{DIM}operations {}{DIM:#}", ops.join(" ")));
-        field(out, finding.anomaly, &told.join("; "));
-        let lines = if n == 0 {
-            operations.lines(finding)
-        } else {
-            Vec::new()
-        };
-        lines.iter().for_each(|line| field(out, "", line));
     }
-    let hidden = report.findings.len().saturating_sub(FINDINGS_SHOWN);
-    if hidden > 0 {
-        field(out, "", &format!("… and {hidden} more in the JSON output"));
+    let mut others: Vec<&str> = all.map(|(finding, _)| finding.anomaly).collect();
+    let count = counted(others.len(), "more finding");
+    others.sort_unstable();
+    others.dedup();
+    if !others.is_empty() {
+        let flag = if in_full { "--json" } else { "-v" };
+        field(
+            out,
+            "also found",
+            &format!("{count} ({}); see {flag}", others.join(", ")),
+        );
     }
 }
 
@@ -339,19 +201,6 @@ fn findings(out: &mut String, report: &Report, operations: &Operations) {
 fn claims(out: &mut String, report: &Report) {
     if !report.assumed.is_empty() {
         field(out, "assumed", &report.assumed.join(", "));
-    }
-    let standing = report.figures.get("strongest_standing");
-    let standing = standing.and_then(serde_json::Value::as_array);
-    let standing = standing
-        .into_iter()
-        .flatten()
-        .filter_map(serde_json::Value::as_str);
-    let standing: Vec<&str> = standing.collect();
-    if report.validity == Validity::Invalid && !standing.is_empty() {
-        let names = standing.join(", ");
-        let option = format!("--consistency {}", standing.join(","));
-        let what = format!("{names}; if the store promises no more, ask for that with {option}");
-        field(out, "still stands", &what);
     }
     if report.claims.len() < 2 {
         return;

@@ -9,10 +9,11 @@ use serde::Serialize;
 
 use super::recorded::Recorded;
 use super::reruns::{Ended, Reproduction, Reruns, Settings, Watch};
-use super::simulations::Simulations;
+use super::simulations::{self, Simulations};
 use super::violation::Violation;
 use super::{Smallest, smallest};
 use crate::analysis::{Examples, Limits, Request, analyse};
+use crate::explanation::Explanation;
 use crate::plan::Plan;
 use crate::plan::origin::Maker;
 use crate::store::RunDir;
@@ -34,6 +35,8 @@ pub struct Shrunk {
     #[serde(skip)]
     pub plan: Plan,
     pub violation: Violation,
+    /// One failing run of the plan, with the answer to each call.
+    pub example: Explanation,
     /// Of the run: its calls, and the faults that were in place.
     pub calls_before: usize,
     pub faults_before: usize,
@@ -106,6 +109,7 @@ pub fn shrink(
     };
     let Found {
         plan,
+        example,
         reproduction,
         is_least,
         runs,
@@ -121,6 +125,7 @@ pub fn shrink(
         calls: plan.ops.len(),
         faults: plan.faults.len(),
         plan,
+        example,
         reproduction,
         is_least,
         runs,
@@ -132,6 +137,7 @@ pub fn shrink(
 /// The smallest plan, and what is known of it.
 struct Found {
     plan: Plan,
+    example: Explanation,
     reproduction: Reproduction,
     is_least: bool,
     runs: usize,
@@ -149,6 +155,7 @@ fn by_simulation(
     let runs = simulations.runs;
     match found {
         Some(Smallest { plan, is_least }) => Ok(Found {
+            example: simulations::example(&plan, violation).unwrap_or_default(),
             plan,
             reproduction: Reproduction {
                 shown: 1,
@@ -186,10 +193,12 @@ fn by_running(
             None => ShrinkError::Rare { violation, runs },
         });
     };
-    let (plan, reproduction) = surest(&mut reruns, until);
+    let (best, reproduction) = surest(&mut reruns, until);
+    let (plan, example) = reruns.failed[best].clone();
     Ok(Found {
-        is_least: is_least && reruns.failed.last() == Some(&plan),
+        is_least: is_least && best + 1 == reruns.failed.len(),
         plan,
+        example,
         reproduction,
         runs: reruns.runs,
     })
@@ -214,8 +223,8 @@ fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String>
 
 /// The smallest of the plans that failed that does so often enough, as measured; else the one that
 /// did most often. Where the user ended the search, it is the smallest, and not measured.
-fn surest(reruns: &mut Reruns<'_>, until: Instant) -> (Plan, Reproduction) {
-    let mut smallest_first = reruns.failed.clone().into_iter().rev();
+fn surest(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
+    let mut smallest_first = (0..reruns.failed.len()).rev();
     if reruns.ended == Some(Ended::Interrupted) {
         let smallest = smallest_first.next().expect("a plan failed");
         return (smallest, Reproduction::default());
@@ -223,13 +232,14 @@ fn surest(reruns: &mut Reruns<'_>, until: Instant) -> (Plan, Reproduction) {
     reruns.until = until;
     let misses_max = ((1.0 - SHARE_MIN) * MEASURED_RUNS as f64).round() as usize;
     let is_hopeless = |seen: &Reproduction| seen.runs - seen.shown > misses_max;
-    let mut best: Option<(Plan, Reproduction)> = None;
-    for plan in smallest_first {
+    let mut best: Option<(usize, Reproduction)> = None;
+    for at in smallest_first {
+        let plan = reruns.failed[at].0.clone();
         let seen = reruns.measure(&plan, MEASURED_RUNS, is_hopeless);
         let is_enough = seen.share() >= SHARE_MIN || reruns.ended.is_some();
         let before = best.as_ref().map(|(_, before)| before.share());
         if before.is_none_or(|before| seen.share() > before) {
-            best = Some((plan, seen));
+            best = Some((at, seen));
         }
         if is_enough {
             break;

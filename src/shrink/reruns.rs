@@ -17,9 +17,12 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::Trial;
+use super::example;
 use super::odds::Odds;
 use super::violation::Violation;
+use crate::explanation::Explanation;
 use crate::plan::Plan;
+use crate::store::RunDir;
 use crate::verdict::Exit;
 
 /// Runs that fail for reasons of their own, in a row, after which there is no use in going on.
@@ -81,8 +84,8 @@ pub struct Reruns<'a> {
     pub until: Instant,
     /// Runs so far.
     pub runs: usize,
-    /// Every plan that still failed, the smallest last.
-    pub failed: Vec<Plan>,
+    /// Every plan that still failed, the smallest last, each with one failing run.
+    pub failed: Vec<(Plan, Explanation)>,
     pub ended: Option<Ended>,
 }
 
@@ -136,10 +139,10 @@ impl<'a> Reruns<'a> {
         let mut seen = Reproduction::default();
         let (violation, watch) = (self.violation, self.watch);
         watch.measuring(&seen);
-        self.run(plan, runs, |report| {
+        self.run(plan, runs, |results| {
             seen.runs += 1;
-            seen.shown += usize::from(report.shows(violation));
-            seen.anomalies.extend(report.anomalies());
+            seen.shown += usize::from(results.shows(violation));
+            seen.anomalies.extend(results.anomalies());
             watch.measuring(&seen);
             match is_enough(&seen) {
                 true => 0,
@@ -155,7 +158,7 @@ impl<'a> Reruns<'a> {
         &mut self,
         plan: &Plan,
         mut wanted: usize,
-        mut note: impl FnMut(&Report) -> usize,
+        mut note: impl FnMut(&Results) -> usize,
     ) -> Option<()> {
         let file = self.settings.scratch.join("plan.json");
         if let Err(problem) = plan.save(&file) {
@@ -178,7 +181,7 @@ impl<'a> Reruns<'a> {
                 };
                 self.runs += 1;
                 match ran.unwrap_or_else(|error| Err(error.to_string())) {
-                    Ok(report) => (wanted, broken) = (note(&report), 0),
+                    Ok(results) => (wanted, broken) = (note(&results), 0),
                     Err(problem) if broken + 1 == BROKEN_MAX => {
                         return Some(Ended::Broken(problem));
                     }
@@ -199,8 +202,10 @@ impl Trial for Reruns<'_> {
         self.watch.trying(plan, self.runs);
         let mut odds = Odds::default();
         let violation = self.violation;
-        self.run(plan, odds.runs_left(), |report| {
-            odds.note(report.shows(violation));
+        let mut example = None;
+        self.run(plan, odds.runs_left(), |results| {
+            example = example.take().or_else(|| results.example(violation));
+            odds.note(results.shows(violation));
             match odds.answer() {
                 Some(_) => 0,
                 None => odds.runs_left(),
@@ -209,7 +214,8 @@ impl Trial for Reruns<'_> {
         let fails = odds.answer()?;
         if fails {
             self.watch.smaller(plan, self.runs);
-            self.failed.push(plan.clone());
+            self.failed
+                .push((plan.clone(), example.unwrap_or_default()));
         }
         Some(fails)
     }
@@ -250,57 +256,65 @@ fn command(settings: &Settings, plan: &Path) -> Command {
     command
 }
 
-/// What is read of the results.
-#[derive(Deserialize)]
+/// The part of a run's results that the search needs.
+#[derive(Deserialize, Default)]
+#[serde(default)]
 struct Results {
     report: Option<Report>,
+    explanations: Vec<Explanation>,
+    dir: PathBuf,
 }
 
-/// What a run showed.
-#[derive(Deserialize, Default)]
+#[derive(Deserialize)]
 struct Report {
     checker: String,
     validity: String,
-    findings: Vec<Finding>,
 }
 
-#[derive(Deserialize)]
-struct Finding {
-    anomaly: String,
-}
+impl Results {
+    fn violated(&self) -> Option<&Report> {
+        self.report
+            .as_ref()
+            .filter(|report| report.validity == Validity::Invalid.name())
+    }
 
-impl Report {
     fn shows(&self, violation: &Violation) -> bool {
-        let anomalies = self.findings.iter().map(|finding| &*finding.anomaly);
-        self.is_broken() && violation.is_among(&self.checker, anomalies)
+        let anomalies = self.explanations.iter().map(|finding| &*finding.anomaly);
+        self.violated()
+            .is_some_and(|report| violation.is_among(&report.checker, anomalies))
     }
 
     fn anomalies(&self) -> impl Iterator<Item = String> {
-        let findings = self.findings.iter().filter(|_| self.is_broken());
+        let findings = self.violated().into_iter().flat_map(|_| &self.explanations);
         findings.map(|finding| finding.anomaly.clone())
     }
 
-    fn is_broken(&self) -> bool {
-        self.validity == Validity::Invalid.name()
+    fn example(&self, violation: &Violation) -> Option<Explanation> {
+        self.violated()?;
+        let finding = self
+            .explanations
+            .iter()
+            .find(|finding| finding.anomaly == violation.anomaly)?;
+        let history = RunDir::open(&self.dir).read_history().unwrap_or_default();
+        Some(example::of(finding.clone(), history))
     }
 }
 
 /// Makes one run. A plan that its target cannot have shows nothing.
-async fn replay(mut command: Command) -> Result<Report, String> {
+async fn replay(mut command: Command) -> Result<Results, String> {
     let ended = command
         .output()
         .await
         .map_err(|error| format!("no run could start: {error}"))?;
     let code = ended.status.code().and_then(|code| u8::try_from(code).ok());
     match code.and_then(Exit::from_code) {
-        Some(Exit::Usage) => return Ok(Report::default()),
+        Some(Exit::Usage) => return Ok(Results::default()),
         None | Some(Exit::Harness) => {
             let told = String::from_utf8_lossy(&ended.stderr);
             return Err(format!("a run failed ({}): {}", ended.status, told.trim()));
         }
         Some(_) => {}
     }
-    let results: Results = serde_json::from_slice(&ended.stdout)
-        .map_err(|error| format!("a run's results cannot be read: {error}"))?;
-    Ok(results.report.unwrap_or_default())
+    serde_json::from_slice(&ended.stdout)
+        .map_err(|error| format!("a run's results cannot be read: {error}"))
 }

@@ -1,12 +1,18 @@
 //! Plans tried in simulations: one each tells for certain.
 
 use std::collections::BTreeSet;
+use std::io::Cursor;
 use std::time::Instant;
 
+use faultbench_checkers::formats::{self, ReadOptions};
+use faultbench_checkers::registry::Words;
+
 use super::Trial;
+use super::example;
 use super::reruns::Watch;
 use super::violation::Violation;
 use crate::analysis::{Examples, Limits};
+use crate::explanation::{Context, Explanation};
 use crate::plan::Plan;
 use crate::simulation::judged::Judged;
 
@@ -54,4 +60,23 @@ impl Trial for Simulations<'_> {
         self.anomalies = findings.map(|finding| finding.anomaly.to_owned()).collect();
         Some(true)
     }
+}
+
+/// Simulates a failing plan once more, for the answers to its calls.
+pub fn example(plan: &Plan, violation: &Violation) -> Option<Explanation> {
+    let Judged {
+        results, history, ..
+    } = Judged::of(plan.clone(), Limits::default()).ok()?;
+    let reader = formats::open(Box::new(Cursor::new(history)), "", ReadOptions::default()).ok()?;
+    let history: Vec<_> = reader.map_while(Result::ok).collect();
+    let context = Context {
+        words: &Words::default(),
+        statistics: &results.statistics?,
+        faults: &results.faults,
+    };
+    let findings = context.explain(&results.report?.findings, history.iter().cloned());
+    let finding = findings
+        .into_iter()
+        .find(|finding| finding.anomaly == violation.anomaly)?;
+    Some(example::of(finding, history))
 }

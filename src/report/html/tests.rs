@@ -82,6 +82,7 @@ fn html(report: &Report, picture: &Picture, calls_max: usize, bytes_max: usize) 
         warnings: &warnings,
         setting: None,
         run: None,
+        explanations: &[],
     };
     sized(&story, picture, calls_max, bytes_max)
 }

@@ -2,15 +2,20 @@
 
 use std::fmt::Write;
 
-use faultbench_checkers::check::report::Report;
+use faultbench_checkers::check::report::{Finding, Report};
+use faultbench_checkers::consistency::Model;
 use faultbench_checkers::statistics::availability::Availability;
 use faultbench_checkers::statistics::{FunctionStatistics, Scope, Statistics};
 
-use super::picture::{Failure, Fault, Picture};
+use super::failures::STORY_CHARS_MAX;
+use super::picture::{Fault, Picture};
 use super::texts::clipped;
+use crate::explanation::Explanation;
+use crate::glossary;
 use crate::report::diagram::lattice::Standing;
+use crate::report::explanation::{self, WRONG};
 use crate::report::markup::escape;
-use crate::report::{names, outage};
+use crate::report::outage;
 
 /// Findings shown at once; the others unfold.
 const FINDINGS_OPEN: usize = 3;
@@ -22,15 +27,13 @@ const SCOPES_MAX: usize = 100;
 const NAME_CHARS_MAX: usize = 80;
 
 /// The findings as a list. The script gives its buttons their meaning.
-pub fn findings(picture: &Picture) -> String {
+pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> String {
     if picture.failures.is_empty() {
         return String::new();
     }
-    let items: Vec<String> = picture
-        .failures
-        .iter()
-        .enumerate()
-        .map(|(n, failure)| finding(picture, n, failure))
+    let items: Vec<String> = Explanation::of_each(&report.findings, known)
+        .zip(0..picture.failures.len())
+        .map(|((found, explained), n)| finding(picture, n, found, &explained))
         .collect();
     let (open, folded) = items.split_at(items.len().min(FINDINGS_OPEN));
     let mut out = format!("<ol class=\"findings\">\n{}</ol>\n", open.concat());
@@ -47,14 +50,51 @@ pub fn findings(picture: &Picture) -> String {
     out
 }
 
-fn finding(picture: &Picture, number: usize, failure: &Failure) -> String {
-    let usual = names::usual(&failure.anomaly).map(|usual| format!(" ({usual})"));
-    let mut out = format!(
-        "<li><p><strong>{}</strong>{} {}</p>\n",
-        escape(&failure.anomaly),
-        usual.unwrap_or_default(),
-        escape(&failure.story)
+/// A finding's sentence and the table of its operations.
+pub fn explained(explained: &Explanation) -> String {
+    let (title, text) = (
+        escape(&explained.title),
+        escape(&clipped(&explained.text, STORY_CHARS_MAX)),
     );
+    let mut out = format!("<p><strong>{title}</strong>: {text}</p>\n");
+    out += "<div class=\"table calls\" tabindex=\"0\"><table>\n";
+    for (n, row) in explanation::table(&explained.operations).iter().enumerate() {
+        let tag = if n == 0 { "th" } else { "td" };
+        out += if row[0].starts_with(WRONG) {
+            "<tr class=\"wrong\">"
+        } else {
+            "<tr>"
+        };
+        out.extend(
+            row.iter()
+                .map(|cell| format!("<{tag}>{}</{tag}>", escape(cell))),
+        );
+        out += "</tr>\n";
+    }
+    out + "</table></div>\n"
+}
+
+fn definition(entry: glossary::Entry, example_is: &str) -> String {
+    let example = escape(&entry.example().collect::<Vec<_>>().join("\n"));
+    let (name, definition) = (entry.name, escape(entry.definition));
+    format!("<p><code>{name}</code>: {definition} {example_is}:</p>\n<pre>{example}</pre>\n")
+}
+
+fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Explanation) -> String {
+    let failure = &picture.failures[number];
+    let mut out = format!(
+        "<li>{}<details><summary>{}: definition and proof</summary>\n",
+        explained(explanation),
+        escape(found.anomaly)
+    );
+    out.extend(glossary::anomaly(found.anomaly).map(|entry| definition(entry, "Example")));
+    if let Some(proof) = found.proof() {
+        let _ = writeln!(
+            out,
+            "<p>Proof: {}</p>",
+            escape(&clipped(&proof, STORY_CHARS_MAX))
+        );
+    }
     if !failure.states.is_empty() {
         let states = failure.states.iter().map(|state| escape(state));
         let states: Vec<String> = states
@@ -65,6 +105,7 @@ fn finding(picture: &Picture, number: usize, failure: &Failure) -> String {
     if let Some(svg) = &failure.diagram {
         out += &diagram(svg);
     }
+    out += "</details>\n";
     let index = |row: &u32| {
         let bar = &picture.ops[*row as usize];
         bar.complete.unwrap_or(bar.invoke).to_string()
@@ -91,9 +132,16 @@ fn diagram(svg: &str) -> String {
 
 /// The consistency models and what the history says of them.
 pub fn lattice(report: &Report) -> String {
+    let checked = report
+        .claims
+        .iter()
+        .filter_map(|claim| Model::from_name(claim.model));
+    let definitions: String = checked
+        .map(|model| definition(glossary::model(model), "Forbidden"))
+        .collect();
     Standing::of(report).map_or_else(String::new, |standing| {
         format!(
-            "<section id=\"models\">\n<h2>Consistency models</h2>\n{}</section>\n",
+            "<section id=\"models\">\n<h2>Consistency models</h2>\n{definitions}{}</section>\n",
             diagram(&standing.svg())
         )
     })
@@ -102,7 +150,7 @@ pub fn lattice(report: &Report) -> String {
 /// Sentences about what went wrong beside the findings.
 pub fn notes(class: &str, notes: &[String]) -> String {
     let items = notes.iter().map(|note| {
-        let note = escape(&clipped(note, super::failures::STORY_CHARS_MAX));
+        let note = escape(&clipped(note, STORY_CHARS_MAX));
         format!("<li>{note}</li>\n")
     });
     let items: String = items.collect();

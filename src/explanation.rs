@@ -1,0 +1,144 @@
+//! Findings for people: a checker's sentence together with the nodes, the fault and the operations.
+//!
+//! Checkers keep neither nodes nor faults, so this module looks both up after the check.
+
+mod fault;
+pub mod operations;
+
+use faultbench_checkers::Op;
+use faultbench_checkers::check::report::Finding;
+use faultbench_checkers::registry::Words;
+use faultbench_checkers::statistics::Statistics;
+use serde::{Deserialize, Serialize};
+
+use self::operations::Operation;
+use crate::analysis::Analysis;
+use crate::glossary;
+use crate::runner::faults::FaultRecord;
+
+/// Events of a finding that are looked up, besides the wrong answers.
+const EVENTS_MAX: usize = 16;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Explanation {
+    pub anomaly: String,
+    /// The everyday name and the nodes that answered wrongly: "Stale read on n3".
+    pub title: String,
+    /// The finding's summary, followed by the fault at that time.
+    pub text: String,
+    pub operations: Vec<Operation>,
+}
+
+/// The facts around a history that explanations draw on.
+pub struct Context<'a> {
+    pub words: &'a Words,
+    pub statistics: &'a Statistics,
+    /// Empty for a history without its run.
+    pub faults: &'a [FaultRecord],
+}
+
+impl Context<'_> {
+    pub fn of(analysis: &Analysis) -> Context<'_> {
+        Context {
+            words: &analysis.words,
+            statistics: &analysis.statistics,
+            faults: &[],
+        }
+    }
+
+    /// Explains each finding, reading the history once.
+    pub fn explain(
+        &self,
+        findings: &[Finding],
+        history: impl Iterator<Item = Op>,
+    ) -> Vec<Explanation> {
+        let wanted = findings.iter().flat_map(events).collect();
+        let found = operations::find(history, self.words, wanted);
+        findings
+            .iter()
+            .map(|finding| self.explain_one(finding, &found))
+            .collect()
+    }
+
+    fn explain_one(&self, finding: &Finding, found: &[Operation]) -> Explanation {
+        let mut explanation = Explanation::bare(finding);
+        let (events, wrong) = (events(finding), finding.wrong());
+        for operation in found {
+            let indices = operation.indices;
+            if indices.iter().any(|index| events.contains(index)) {
+                let label = indices.iter().find_map(|index| finding.label(*index));
+                explanation.operations.push(Operation {
+                    label: label.map(str::to_owned),
+                    wrong: indices.iter().any(|index| wrong.contains(index)),
+                    ..operation.clone()
+                });
+            }
+        }
+        if let Some(nodes) = nodes(explanation.operations.iter().filter(|op| op.wrong)) {
+            explanation.title += &format!(" on {nodes}");
+        }
+        if let Some(fault) = fault::sentence(&explanation.operations, self.statistics, self.faults)
+        {
+            explanation.text += &format!(" {fault}");
+        }
+        explanation
+    }
+}
+
+impl Explanation {
+    /// A finding whose operations were not looked up.
+    pub fn bare(finding: &Finding) -> Explanation {
+        let usual = || glossary::anomaly(finding.anomaly).map(|entry| entry.title);
+        Explanation {
+            anomaly: finding.anomaly.to_owned(),
+            title: finding
+                .title()
+                .or_else(usual)
+                .unwrap_or(finding.anomaly)
+                .to_owned(),
+            text: format!("{}.", finding.summary),
+            operations: Vec::new(),
+        }
+    }
+
+    /// Pairs each finding with its explanation. `known` explains the first findings, or none.
+    pub fn of_each<'a>(
+        findings: &'a [Finding],
+        known: &'a [Explanation],
+    ) -> impl Iterator<Item = (&'a Finding, Explanation)> {
+        findings.iter().enumerate().map(|(n, finding)| {
+            (
+                finding,
+                known
+                    .get(n)
+                    .cloned()
+                    .unwrap_or_else(|| Explanation::bare(finding)),
+            )
+        })
+    }
+}
+
+fn events(finding: &Finding) -> Vec<u64> {
+    let wrong = finding.wrong().into_iter().take(EVENTS_MAX);
+    finding
+        .ops
+        .iter()
+        .copied()
+        .take(EVENTS_MAX)
+        .chain(wrong)
+        .collect()
+}
+
+/// The nodes of some operations, as in "n1, n2 and n4"; `None` if the history names no nodes.
+fn nodes<'a>(operations: impl Iterator<Item = &'a Operation>) -> Option<String> {
+    let mut nodes: Vec<&str> = operations.filter_map(|op| op.node.as_deref()).collect();
+    nodes.sort_by_key(|node| (node.len(), *node));
+    nodes.dedup();
+    Some(match nodes.split_last()? {
+        (only, []) => (*only).to_owned(),
+        (last, others) => format!("{} and {last}", others.join(", ")),
+    })
+}
+
+#[cfg(test)]
+mod tests;

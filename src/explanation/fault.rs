@@ -1,0 +1,112 @@
+//! The sentence that relates a finding to the faults. It states timing and never claims a cause.
+
+use faultbench_checkers::history::events::FaultWindow;
+use faultbench_checkers::statistics::Statistics;
+
+use super::operations::{Operation, cell};
+use crate::runner::faults::FaultRecord;
+
+/// Faults named in one sentence.
+const FAULTS_MAX: usize = 2;
+
+/// Names the faults during the wrong answers; else those between the operations; else the last
+/// earlier fault. `None` if the history has no faults or no times.
+pub fn sentence(
+    operations: &[Operation],
+    statistics: &Statistics,
+    records: &[FaultRecord],
+) -> Option<String> {
+    let windows = &statistics.windows;
+    let spans = || operations.iter().filter_map(span);
+    let whole = (
+        spans().map(|span| span.0).min()?,
+        spans().map(|span| span.1).max()?,
+    );
+    let wrong_during = |window| {
+        let is_hit =
+            move |op: &&Operation| op.wrong && span(op).is_some_and(|s| overlaps(window, s));
+        operations.iter().filter(is_hit)
+    };
+    let active = windows
+        .iter()
+        .filter(|window| wrong_during(window).next().is_some());
+    if let Some(faults) = list(active.clone()) {
+        let cut_off = active.into_iter().find_map(|window| {
+            let record = records
+                .iter()
+                .find(|record| u64::from(record.id) == window.fault)?;
+            wrong_during(window).find_map(|op| cut_off(op, record, statistics))
+        });
+        return Some(match cut_off {
+            Some(cut_off) => format!("{cut_off} at the time: {faults}."),
+            None => format!("Fault at the time: {faults}."),
+        });
+    }
+    if let Some(faults) = list(windows.iter().filter(|window| overlaps(window, whole))) {
+        return Some(format!(
+            "Fault between the first and the last operation: {faults}."
+        ));
+    }
+    let earlier = windows.iter().filter(|window| window.begin < whole.0);
+    match list(earlier.max_by_key(|window| window.end).into_iter()) {
+        Some(fault) => Some(format!(
+            "No fault was active; the previous fault was {fault}."
+        )),
+        None => (!windows.is_empty()).then(|| "This happened before the first fault.".to_owned()),
+    }
+}
+
+fn span(operation: &Operation) -> Option<(i64, i64)> {
+    let begin = operation.begin_ns?;
+    Some((begin, operation.end_ns.unwrap_or(begin)))
+}
+
+fn overlaps(window: &FaultWindow, (begin, end): (i64, i64)) -> bool {
+    window.begin <= end && window.end.is_none_or(|healed| begin <= healed)
+}
+
+/// "n3 was cut off from the leader", if the fault left the operation's node without a majority.
+fn cut_off(op: &Operation, fault: &FaultRecord, statistics: &Statistics) -> Option<String> {
+    let is_minority = |name: &str| {
+        fault
+            .minority_side
+            .iter()
+            .any(|node| node.to_string() == name)
+    };
+    let node = op
+        .node
+        .as_deref()
+        .filter(|node| fault.family == "partition" && is_minority(node))?;
+    let leader = statistics
+        .leaders
+        .iter()
+        .rfind(|leader| Some(leader.since) <= op.begin_ns);
+    Some(match leader.map(|leader| leader.node.as_str()) {
+        Some(leader) if leader == node => format!("{node}, the leader, could not reach a majority"),
+        Some(leader) if !is_minority(leader) => {
+            format!("{node} was cut off from the leader {leader}")
+        }
+        _ => format!("{node} could not reach a majority of the nodes"),
+    })
+}
+
+fn list<'a>(mut windows: impl Iterator<Item = &'a FaultWindow>) -> Option<String> {
+    let mut names: Vec<String> = windows.by_ref().take(FAULTS_MAX).map(describe).collect();
+    match windows.count() {
+        0 => {}
+        more => names.push(format!("and {more} more")),
+    }
+    (!names.is_empty()).then(|| names.join("; "))
+}
+
+fn describe(window: &FaultWindow) -> String {
+    let mut name = cell(&window.what);
+    if !name.contains(&window.family) {
+        name = format!("{} {name}", cell(&window.family));
+    }
+    let (name, begin) = (name.trim_end(), window.begin as f64 / 1e9);
+    match window.end {
+        Some(end) => format!("{name}, {begin:.2}–{:.2} s", end as f64 / 1e9),
+        None => format!("{name}, from {begin:.2} s"),
+    }
+}

@@ -1,0 +1,161 @@
+//! Operations as their clients saw them: each call with its answer, its node and its times.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use faultbench_checkers::registry::Words;
+use faultbench_checkers::{Op, OpType, Process, Value};
+use serde::{Deserialize, Serialize};
+
+/// Characters shown of a value; a list may have thousands of elements.
+const VALUE_CHARS_MAX: usize = 64;
+/// Steps shown of one transaction.
+const STEPS_MAX: usize = 10;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operation {
+    /// The indices of the invocation and the completion; equal if the history has only one of them.
+    pub indices: [u64; 2],
+    pub begin_ns: Option<i64>,
+    pub end_ns: Option<i64>,
+    pub process: String,
+    pub node: Option<String>,
+    /// The call and its answer. A transaction has one pair for each read and write.
+    pub steps: Vec<(String, String)>,
+    /// The name that the finding uses for this operation, such as "T1".
+    pub label: Option<String>,
+    pub wrong: bool,
+}
+
+/// Finds the operations that have an event with one of the `wanted` indices, in order of
+/// invocation. Reads no more of the history than needed.
+pub fn find(
+    mut history: impl Iterator<Item = Op>,
+    words: &Words,
+    mut wanted: BTreeSet<u64>,
+) -> Vec<Operation> {
+    let mut open: BTreeMap<Process, Op> = BTreeMap::new();
+    let mut found = Vec::new();
+    while !wanted.is_empty() {
+        let (first, last) = match history.next() {
+            Some(op) if op.kind == OpType::Invoke => match open.insert(op.process.clone(), op) {
+                Some(unanswered) => (None, unanswered),
+                None => continue,
+            },
+            Some(op) => (open.remove(&op.process), op),
+            None => match open.pop_first() {
+                Some((_, unanswered)) => (None, unanswered),
+                None => break,
+            },
+        };
+        let first = first.as_ref().unwrap_or(&last);
+        if wanted.remove(&first.index) | wanted.remove(&last.index) {
+            found.push(Operation::new(first, &last, words));
+        }
+    }
+    found.sort_by_key(|operation| operation.indices);
+    found
+}
+
+impl Operation {
+    fn new(first: &Op, last: &Op, words: &Words) -> Operation {
+        let node = last.node.as_ref().or(first.node.as_ref());
+        Operation {
+            indices: [first.index, last.index],
+            begin_ns: words.said(first).time,
+            end_ns: words.said(last).time.filter(|_| last.kind.is_completion()),
+            process: cell(&first.process),
+            node: node.map(cell),
+            steps: transaction(first, last).unwrap_or_else(|| vec![single(first, last)]),
+            label: None,
+            wrong: false,
+        }
+    }
+}
+
+/// A call in words: `write 17 to key 3`.
+fn call(f: &str, key: Option<&Value>, argument: &Value) -> String {
+    let (f, value) = (cell(f), cell(argument));
+    let key = key.map_or_else(String::new, |key| format!(" key {}", cell(key)));
+    match (f.as_str(), argument.as_items()) {
+        _ if argument.is_nil() => format!("{f}{key}"),
+        ("cas", Some([old, new])) => format!("cas{key} from {} to {}", cell(old), cell(new)),
+        _ if key.is_empty() => format!("{f} {value}"),
+        ("write" | "append" | "add", _) => format!("{f} {value} to{key}"),
+        _ => format!("{f}{key}: {value}"),
+    }
+}
+
+fn single(first: &Op, last: &Op) -> (String, String) {
+    let is_read = matches!(&*first.f, "read" | "get");
+    let is_echoed = first.value == last.value;
+    let argument = if is_read && is_echoed {
+        &Value::Nil
+    } else {
+        &first.value
+    };
+    let has_result = is_read || !is_echoed && !last.value.is_nil();
+    let key = first.key.as_ref().or(last.key.as_ref());
+    (
+        call(&first.f, key, argument),
+        answer(last, has_result.then_some(&last.value)),
+    )
+}
+
+/// The steps of an operation whose value is a list of `[function key value]`.
+fn transaction(first: &Op, last: &Op) -> Option<Vec<(String, String)>> {
+    let all = last.value.as_items().or(first.value.as_items());
+    let all = all.filter(|all| first.f == "txn" && !all.is_empty())?;
+    let step = |step: &Value| {
+        let [f, key, value] = step.as_items()? else {
+            return None;
+        };
+        Some(match f.as_name()? {
+            "r" | "read" => (
+                call("read", Some(key), &Value::Nil),
+                answer(last, Some(value)),
+            ),
+            "w" => (call("write", Some(key), value), answer(last, None)),
+            f => (call(f, Some(key), value), answer(last, None)),
+        })
+    };
+    let mut steps: Vec<_> = all
+        .iter()
+        .take(STEPS_MAX)
+        .map(step)
+        .collect::<Option<_>>()?;
+    if all.len() > STEPS_MAX {
+        steps.push((
+            format!("… and {} more", all.len() - STEPS_MAX),
+            String::new(),
+        ));
+    }
+    Some(steps)
+}
+
+fn answer(last: &Op, result: Option<&Value>) -> String {
+    match last.kind {
+        OpType::Ok => result.map_or_else(|| "ok".to_owned(), cell),
+        OpType::Fail => "failed".to_owned(),
+        OpType::Info => "unknown".to_owned(),
+        OpType::Invoke => "no answer".to_owned(),
+    }
+}
+
+/// Text from a history, without control characters. Long text loses its middle, because the newest
+/// elements of a list are at the end.
+pub(super) fn cell(text: impl ToString) -> String {
+    let mut text = text.to_string();
+    if text.contains(char::is_control) {
+        text = text.escape_debug().to_string();
+    }
+    let chars: Vec<char> = text.chars().collect();
+    if chars.len() <= VALUE_CHARS_MAX {
+        return text;
+    }
+    let head = String::from_iter(&chars[..VALUE_CHARS_MAX / 4]);
+    let tail = String::from_iter(&chars[chars.len() - VALUE_CHARS_MAX / 2..]);
+    // Cut between words: half a number would look like another number.
+    let head = head.rsplit_once(' ').map_or(&*head, |(whole, _)| whole);
+    let tail = tail.split_once(' ').map_or(&*tail, |(_, whole)| whole);
+    format!("{head} … {tail}")
+}

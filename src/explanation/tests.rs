@@ -1,0 +1,120 @@
+//! Nodes, faults and answers are looked up correctly.
+
+use std::io::Cursor;
+
+use faultbench_checkers::formats::{self, ReadOptions};
+use faultbench_checkers::history::events::{FaultWindow, Leader};
+use faultbench_checkers::statistics::Collector;
+
+use super::*;
+use crate::faults::evidence::Evidence;
+use crate::node::NodeId;
+
+const SECOND: i64 = 1_000_000_000;
+
+/// A write on n1 from 2 to 3 s, a stale read on n3 from 6 to 7 s, and a call without an answer.
+const HISTORY: &str = r#"
+{:time 2000000000 :process 0 :node "n1" :type :invoke :f :txn :value [[:r 4 nil] [:w 3 9]]}
+{:time 3000000000 :process 0 :node "n1" :type :ok :f :txn :value [[:r 4 1] [:w 3 9]]}
+{:time 3000000000 :process 2 :node "n2" :type :invoke :f :cas :value [1 2]}
+{:time 6000000000 :process 1 :node "n3" :type :invoke :f :read :value nil}
+{:time 7000000000 :process 1 :node "n3" :type :ok :f :read :value nil}"#;
+
+/// Explains the stale read under one partition, which cuts off n`minority` while n1 leads.
+fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
+    let mut statistics = Collector::new().finish();
+    statistics.leaders.push(Leader {
+        node: "n1".into(),
+        since: 0,
+    });
+    statistics.windows.push(FaultWindow {
+        fault: 1,
+        family: "partition".into(),
+        what: String::new(),
+        begin: begin_s * SECOND,
+        end: Some(end_s * SECOND),
+    });
+    let record = FaultRecord {
+        id: 1,
+        family: "partition",
+        kind: String::new(),
+        plan: String::new(),
+        what: String::new(),
+        begin_ns: None,
+        end_ns: None,
+        minority_side: vec![NodeId(minority - 1)],
+        stopped: Vec::new(),
+        evidence: Evidence::Installed {
+            observed: String::new(),
+        },
+    };
+    let finding = Finding {
+        anomaly: "stale",
+        summary: "summary".into(),
+        ops: vec![0, 1, 2, 4],
+        time: None,
+        details: serde_json::Value::Null,
+    };
+    let history =
+        formats::open(Box::new(Cursor::new(HISTORY)), "", ReadOptions::default()).unwrap();
+    let context = Context {
+        words: &Words::default(),
+        statistics: &statistics,
+        faults: &[record],
+    };
+    context
+        .explain(&[finding], history.map(Result::unwrap))
+        .remove(0)
+}
+
+#[test]
+fn each_call_has_its_answer_and_the_wrong_one_names_the_node() {
+    let explanation = explained(5, 8, 3);
+    assert_eq!(explanation.title, "Stale read on n3");
+    let steps = explanation.operations.iter().flat_map(|op| {
+        op.steps
+            .iter()
+            .map(|(call, answer)| (&**call, &**answer, op.wrong))
+    });
+    let expected = [
+        ("read key 4", "1", false),
+        ("write 9 to key 3", "ok", false),
+        ("cas from 1 to 2", "no answer", false),
+        ("read", "nil", true),
+    ];
+    assert_eq!(steps.collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn the_fault_is_placed_in_time() {
+    for (begin, end, minority, expected) in [
+        (
+            5,
+            8,
+            3,
+            "n3 was cut off from the leader n1 at the time: partition, 5.00–8.00 s.",
+        ),
+        (5, 8, 2, "Fault at the time"),
+        (4, 5, 3, "Fault between the first and the last operation"),
+        (
+            0,
+            1,
+            3,
+            "No fault was active; the previous fault was partition",
+        ),
+        (8, 9, 3, "before the first fault"),
+    ] {
+        let text = explained(begin, end, minority).text;
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn cells_are_short_and_free_of_control_characters() {
+    assert_eq!(operations::cell("a\n\u{1b}[0m"), r"a\n\u{1b}[0m");
+    let list = format!("{:?}", (1000..1100).collect::<Vec<_>>());
+    assert_eq!(
+        operations::cell(list),
+        "[1000, 1001, … 1095, 1096, 1097, 1098, 1099]"
+    );
+}

@@ -1,0 +1,84 @@
+//! Definitions and examples of all anomalies and consistency models.
+//!
+//! The tables of `docs/glossary.md` are the only copy, so the manual and the program cannot differ.
+
+use faultbench_checkers::consistency::Model;
+
+use crate::names;
+
+const PAGE: &str = include_str!("../docs/glossary.md");
+
+/// How to read an example.
+pub const NOTATION: &str = "Capital letters are clients, and keys start at 0. Steps joined by \
+    commas form one transaction. \"then\" means that everything above has finished.";
+
+#[derive(Debug, Clone, Copy)]
+pub struct Entry {
+    pub name: &'static str,
+    /// The everyday name of the anomaly in the example, such as "Stale read".
+    pub title: &'static str,
+    pub definition: &'static str,
+    example: &'static str,
+}
+
+impl Entry {
+    /// Three lines that show the anomaly, or an anomaly that the model forbids.
+    pub fn example(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.example.split("<br>")
+    }
+}
+
+/// Every anomaly that a checker can report.
+pub fn anomalies() -> impl Iterator<Item = Entry> {
+    rows("anomaly").flat_map(|[names, title, definition, example]| {
+        names.split(", ").map(move |name| Entry {
+            name: name.trim_matches('`'),
+            title,
+            definition,
+            example,
+        })
+    })
+}
+
+pub fn anomaly(name: &str) -> Option<Entry> {
+    anomalies().find(|entry| entry.name == name)
+}
+
+/// The canonical name of an anomaly as a user typed it. The error suggests alternatives.
+pub fn anomaly_name(typed: &str) -> Result<String, String> {
+    let known = || anomalies().map(|entry| entry.name);
+    let found = names::find(typed, known()).map(str::to_owned);
+    found.ok_or_else(|| names::missing("anomaly", typed, known()))
+}
+
+pub fn model(model: Model) -> Entry {
+    let [name, definition, forbidden, _] = model_row(model);
+    Entry {
+        name,
+        definition,
+        ..anomaly(forbidden).expect("a model's example is an anomaly of the glossary")
+    }
+}
+
+fn model_row(model: Model) -> [&'static str; 4] {
+    rows("model")
+        .find(|[name, ..]| *name == model.name())
+        .expect("the glossary has every model")
+}
+
+/// The rows of all tables whose first column has this heading.
+fn rows(heading: &'static str) -> impl Iterator<Item = [&'static str; 4]> {
+    let mut table = "";
+    PAGE.lines().filter_map(move |line| {
+        let cells = line.strip_prefix("| ")?.split_terminator('|');
+        let cells: Vec<&str> = cells.map(|cell| cell.trim_matches([' ', '`'])).collect();
+        if !line.starts_with("| `") {
+            table = cells[0];
+            return None;
+        }
+        cells.try_into().ok().filter(|_| table == heading)
+    })
+}
+
+#[cfg(test)]
+mod tests;

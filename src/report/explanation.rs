@@ -1,0 +1,79 @@
+//! An explained finding on the terminal: one sentence, then a table of its operations.
+
+use std::fmt::Write;
+
+use super::style::{BAD, DIM};
+use crate::explanation::Explanation;
+use crate::explanation::operations::Operation;
+
+/// Marks an operation with a wrong answer.
+pub const WRONG: &str = "✗";
+const HEADINGS: [&str; 6] = ["", "time", "process", "node", "call", "answer"];
+
+pub fn write(out: &mut String, explanation: &Explanation) {
+    let _ = writeln!(
+        out,
+        "{BAD}{}{BAD:#}: {}\n",
+        explanation.title, explanation.text
+    );
+    let rows = table(&explanation.operations);
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
+    for (n, row) in rows.iter().enumerate() {
+        let mut line = String::from("  ");
+        for (column, cell) in row.iter().enumerate() {
+            let _ = write!(line, "{cell:0$}  ", width(column).unwrap_or(0));
+        }
+        let style = match n {
+            0 => DIM,
+            _ if row[0].starts_with(WRONG) => BAD,
+            _ => anstyle::Style::new(),
+        };
+        let _ = writeln!(out, "{style}{}{style:#}", line.trim_end());
+    }
+    if !rows.is_empty() {
+        out.push('\n');
+    }
+}
+
+/// The headings and one row for each step, without columns that would be empty.
+pub fn table(operations: &[Operation]) -> Vec<Vec<String>> {
+    if operations.is_empty() {
+        return Vec::new();
+    }
+    let mut rows = vec![HEADINGS.map(str::to_owned).to_vec()];
+    for op in operations {
+        let mark = if op.wrong { WRONG } else { " " };
+        let label = format!("{mark} {}", op.label.as_deref().unwrap_or_default());
+        let node = op.node.clone().unwrap_or_default();
+        let mut head = [
+            label.trim_end().to_owned(),
+            time(op),
+            op.process.clone(),
+            node,
+        ];
+        for (call, answer) in op.steps.iter().cloned() {
+            rows.push(
+                std::mem::take(&mut head)
+                    .into_iter()
+                    .chain([call, answer])
+                    .collect(),
+            );
+        }
+    }
+    for column in (0..HEADINGS.len()).rev() {
+        if rows[1..].iter().all(|row| row[column].is_empty()) {
+            rows.iter_mut().for_each(|row| drop(row.remove(column)));
+        }
+    }
+    rows
+}
+
+fn time(op: &Operation) -> String {
+    let seconds = |ns: i64| ns as f64 / 1e9;
+    match (op.begin_ns.map(seconds), op.end_ns.map(seconds), op.indices) {
+        (Some(begin), Some(end), _) if begin < end => format!("{begin:.3}–{end:.3} s"),
+        (Some(begin), ..) => format!("{begin:.3} s"),
+        (None, _, [first, last]) if first < last => format!("op {first}–{last}"),
+        (None, _, [only, _]) => format!("op {only}"),
+    }
+}

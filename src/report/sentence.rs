@@ -1,0 +1,226 @@
+//! The verdict line: the promise, whether it was kept, and the consistency models that still hold.
+
+use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
+
+use crate::explanation::Explanation;
+use crate::plan::Setting;
+use crate::results::Results;
+use crate::runner::RunFacts;
+use crate::targets;
+use crate::verdict::{Exit, Part, Verdict};
+
+/// The verdict of a run. A violation continues with [`evidence`].
+pub fn of_run(
+    setting: &Setting,
+    verdict: &Verdict,
+    report: Option<&Report>,
+    facts: &RunFacts,
+) -> String {
+    let target = match &setting.bug {
+        Some(bug) => format!("{} with the bug {bug}", setting.target_name()),
+        None => setting.target_name().to_owned(),
+    };
+    let promise = report.map_or("consistency", |report| report.promise.as_str());
+    let faults = faults_phrase(setting, facts);
+    let nodes = super::layout::counted(setting.nodes, "node");
+    let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
+    match verdict.exit() {
+        Exit::Valid
+            if setting.promised.is_some() && report.is_some_and(|r| !r.claims.is_empty()) =>
+        {
+            match names(with(Validity::Valid).strongest(), ", ") {
+                Some(kept) => format!("{target} kept {kept} in this run, on {nodes} {faults}"),
+                None => format!(
+                    "{target} kept no consistency model on {nodes} {faults}, and promises none"
+                ),
+            }
+        }
+        Exit::Valid if !unpromised(setting).is_empty() => format!(
+            "this run of {target} on {nodes} {faults} showed no violation of {promise}, but \
+             {target} does not promise that: another run may show one"
+        ),
+        Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
+        Exit::Safety => {
+            let (mut broken, unpromised) = (with(Validity::Invalid), unpromised(setting));
+            if broken.is_empty() {
+                broken = models(&setting.consistency);
+            }
+            let promised = broken.without(unpromised);
+            match (names(promised.iter(), ", "), names(broken.iter(), ", ")) {
+                (None, Some(broken)) => {
+                    format!("{target} violated {broken} {faults}; {target} does not promise that")
+                }
+                (Some(some), _) if setting.consistency.len() > 1 => {
+                    format!("{target} broke its promise of {some} {faults}")
+                }
+                _ => format!("{target} broke its promise of {promise} {faults}"),
+            }
+        }
+        Exit::Unknown => {
+            let why = report.and_then(|report| report.unknown.as_deref());
+            let why = why.unwrap_or("there is no history to check");
+            format!("cannot decide whether {target} kept its promise of {promise}: {why}")
+        }
+        Exit::Liveness if facts.first_op.is_none() => {
+            format!(
+                "{target} did not start: {}",
+                first_problem(&verdict.liveness)
+            )
+        }
+        Exit::Liveness => format!(
+            "{target} did not serve when it had to: {}",
+            first_problem(&verdict.liveness)
+        ),
+        Exit::Coverage => format!(
+            "too little happened to judge {target}: {}",
+            first_problem(&verdict.coverage)
+        ),
+        Exit::Harness | Exit::Usage => format!(
+            "{target} is not judged: {}",
+            first_problem(&verdict.harness)
+        ),
+    }
+}
+
+/// The end of a run's sentence: the models that still hold and the first finding.
+pub fn evidence(results: &Results) -> String {
+    match &results.report {
+        Some(report) if results.verdict.exit() == Exit::Safety => {
+            still_holds(report) + &first_finding(report, &results.explanations)
+        }
+        _ => String::new(),
+    }
+}
+
+/// A run's sentence without the first finding, for reports that show the findings below.
+pub(super) fn headline(results: &Results) -> &str {
+    let finding = results
+        .report
+        .as_ref()
+        .map(|report| first_finding(report, &results.explanations));
+    finding
+        .and_then(|finding| results.sentence.strip_suffix(&finding))
+        .unwrap_or(&results.sentence)
+}
+
+/// The verdict of a recorded history.
+pub fn of_history(report: &Report) -> String {
+    let promise = &report.promise;
+    match (
+        report.validity,
+        names(claims(report, Validity::Invalid).iter(), ", "),
+    ) {
+        (Validity::Valid, _) => format!("keeps the promise of {promise}"),
+        (Validity::Invalid, Some(broken)) if report.claims.len() > 1 => {
+            format!("breaks {broken}{}", still_holds(report))
+        }
+        (Validity::Invalid, _) => format!("breaks the promise of {promise}{}", still_holds(report)),
+        (Validity::Unknown, _) => report.unknown.clone().unwrap_or_default(),
+    }
+}
+
+/// The first finding of a violation, to follow a verdict on the same line.
+pub(super) fn first_finding(report: &Report, known: &[Explanation]) -> String {
+    match Explanation::of_each(&report.findings, known).next() {
+        Some((_, first)) if report.validity == Validity::Invalid => {
+            format!(". {}: {}", first.title, first.text)
+        }
+        _ => String::new(),
+    }
+}
+
+fn still_holds(report: &Report) -> String {
+    let standing = report
+        .figures
+        .get("strongest_standing")
+        .and_then(|names| names.as_array());
+    let standing = models(
+        standing
+            .into_iter()
+            .flatten()
+            .filter_map(|name| name.as_str()),
+    );
+    let strongest = standing.or(claims(report, Validity::Valid)).strongest();
+    let verb = if strongest.len() == 1 {
+        "holds"
+    } else {
+        "hold"
+    };
+    names(strongest, ",").map_or_else(String::new, |option| {
+        let listed = option.replace(',', " and ");
+        format!("; {listed} still {verb} (`--consistency {option}`)")
+    })
+}
+
+/// The models that a run checks although its target does not promise them.
+fn unpromised(setting: &Setting) -> ModelSet {
+    let described = || {
+        Some(models(
+            targets::describe(&setting.target)
+                .ok()?
+                .promised(&setting.workload)?,
+        ))
+    };
+    let promised = setting.promised.as_ref().map(models).or_else(described);
+    let promised = promised
+        .unwrap_or_else(ModelSet::all)
+        .iter()
+        .map(weaker_or_equal);
+    promised.fold(models(&setting.consistency), ModelSet::without)
+}
+
+fn claims(report: &Report, validity: Validity) -> ModelSet {
+    models(
+        report
+            .claims
+            .iter()
+            .filter(|claim| claim.validity == validity)
+            .map(|claim| claim.model),
+    )
+}
+
+fn models(names: impl IntoIterator<Item = impl AsRef<str>>) -> ModelSet {
+    names
+        .into_iter()
+        .filter_map(|name| Model::from_name(name.as_ref()))
+        .collect()
+}
+
+fn names(models: impl IntoIterator<Item = Model>, separator: &str) -> Option<String> {
+    let names: Vec<&str> = models.into_iter().map(Model::name).collect();
+    (!names.is_empty()).then(|| names.join(separator))
+}
+
+/// The first thing held against a part, without what logs say of it, and how many there are.
+fn first_problem(part: &Part) -> String {
+    let first = part.problems.first().map_or("", String::as_str);
+    let first = first.lines().next().unwrap_or_default();
+    match part.problems.len() {
+        0 | 1 => first.to_owned(),
+        all => format!("{first} (and {} more)", all - 1),
+    }
+}
+
+fn faults_phrase(setting: &Setting, facts: &RunFacts) -> String {
+    let cut_short = if facts.interrupted {
+        format!(", interrupted after {:.1} s", facts.load.as_secs_f64())
+    } else {
+        String::new()
+    };
+    let mut kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
+    if kinds.is_empty() {
+        // A plan that was made small has faults that nobody asked for by name.
+        kinds.extend(facts.faults.iter().map(|fault| fault.family.to_owned()));
+        kinds.dedup();
+    }
+    if kinds.is_empty() {
+        return format!("without faults{cut_short}");
+    }
+    let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
+    let plural = if observed == 1 { "fault" } else { "faults" };
+    format!(
+        "under {observed} observed {plural} ({}){cut_short}",
+        kinds.join(", ")
+    )
+}
