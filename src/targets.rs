@@ -1,7 +1,7 @@
-//! Systems under test: how a node of each is started, and how a client speaks to it.
+//! Targets (systems under test): how to start their nodes and how clients talk to them.
 //!
-//! How nodes are run is a [`Description`], the same for built-in targets and target files; how
-//! clients speak to them is a [`Driver`].
+//! A [`Description`] defines how nodes run, for built-in targets and target files alike. A
+//! [`Driver`] implements the client side of a built-in target.
 
 pub mod description;
 mod drained;
@@ -55,47 +55,45 @@ pub use status::{NodeStatus, newest_leader, one_leads};
 pub use table::{TARGETS, TargetKind};
 use template::Template;
 
-/// How clients speak to a system under test.
+/// The client side of a built-in target.
 pub trait Driver: Send + Sync {
-    /// A client at the seat.
+    /// Creates a client for the seat's node.
     fn connect(&self, seat: Seat) -> Box<dyn Client>;
 
-    /// What the seat's node says of itself; `None` when it does not answer, or of a system whose
-    /// nodes do not say.
+    /// The status of the seat's node. `None` if the node does not answer or the target reports no
+    /// status.
     fn status<'a>(&'a self, _seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async { None })
     }
 
-    /// Makes what clients need in the store before their first call, unless it is there.
-    ///
-    /// # Errors
-    /// It cannot be made yet, and why.
+    /// Creates any missing objects that clients need, such as a queue. Fails if the store is not
+    /// ready yet.
     fn prepare<'a>(&'a self, _seat: &'a Seat) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 
-    /// Whether nodes say who leads: the cluster is ready when all agree.
+    /// Whether nodes report their leader. If so, the cluster is ready once all nodes agree.
     fn says_leader(&self) -> bool {
         false
     }
 
-    /// Whether the seat's node has all that the others have, as far as it knows. Until then reads
-    /// through it tell of no final state.
+    /// Whether the seat's node believes that it has caught up with the others. Until then, reads
+    /// from this node may not show the final state.
     fn has_caught_up<'a>(&'a self, _seat: &'a Seat) -> BoxFuture<'a, bool> {
         Box::pin(async { true })
     }
 
-    /// Has the seat's node take another one, which is down, out of the cluster, and in again as a
-    /// member that has nothing. Returns what it says of it.
+    /// Asks the seat's node to remove a stopped node from the cluster and add it back as an empty
+    /// member. Returns a description of the change.
     fn replace<'a>(
         &'a self,
         _seat: &'a Seat,
         _node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
-        Box::pin(async { Err("its members cannot be changed".to_owned()) })
+        Box::pin(async { Err("the target cannot replace members".to_owned()) })
     }
 
-    /// What the placeholder `{config}` stands for.
+    /// The value of the `{config}` placeholder.
     fn config(&self, _place: &Place<'_>) -> Option<String> {
         None
     }
@@ -109,32 +107,28 @@ pub struct NodeCommand {
     pub env: Vec<(OsString, OsString)>,
 }
 
-/// What is chosen of a target's options, by name.
+/// The values of a target's options, by name.
 pub type Options = BTreeMap<String, String>;
 
-/// A system under test as a setting asks for it.
+/// A target, configured for one run.
 pub struct Target {
     pub description: Description,
-    /// Of a built-in target.
+    /// Only built-in targets have a driver.
     driver: Option<Box<dyn Driver>>,
-    /// How long a node that was started may take to serve.
+    /// How long a node may take to serve requests after it starts.
     pub recovery_deadline: Duration,
-    /// The name of the run's workload.
     workload: String,
     options: Options,
     binaries: BTreeMap<String, PathBuf>,
-    /// Programs to upgrade to, by what they take the place of.
+    /// Programs to upgrade to, keyed by the name of the program they replace.
     upgrades: BTreeMap<String, PathBuf>,
-    /// The running program, which is a node of the embedded stores too.
+    /// The current executable, which also runs the nodes of the embedded stores.
     faultbench: PathBuf,
-    /// Why its clients cannot work, if that has shown.
-    unfit: OnceLock<String>,
+    /// The client configuration error that `prepare` found, if any.
+    client_error: OnceLock<String>,
 }
 
-/// The description of a built-in target by its name, or of a target file by its path.
-///
-/// # Errors
-/// No such target, says which there are; or what is wrong with the file.
+/// Loads the description of a built-in target by name, or of a target file by path.
 pub fn describe(name: &str) -> Result<Description, String> {
     if let Some(kind) = built_in(name) {
         return kind.describe();
@@ -144,7 +138,7 @@ pub fn describe(name: &str) -> Result<Description, String> {
         let description = Description::from_file(path)?;
         return match description.client {
             ClientKind::Embedded => Err(format!(
-                "{name}: the client `embedded` is for built-in targets; say `resp`, \
+                "{name}: the client `embedded` is for built-in targets; use `resp`, \
                  {{ http = \"…\" }}, {{ postgres = \"…\" }} or {{ command = […] }}"
             )),
             _ => Ok(description),
@@ -158,7 +152,7 @@ pub fn describe(name: &str) -> Result<Description, String> {
 }
 
 impl TargetKind {
-    /// Reads its description, but once: a gate asks for it with every case.
+    /// Parses the description and caches it, because a gate needs it for every case.
     fn describe(&self) -> Result<Description, String> {
         static READ: Mutex<BTreeMap<&str, Description>> = Mutex::new(BTreeMap::new());
         let mut read = READ.lock().expect("no holder of this lock panics");
@@ -171,10 +165,7 @@ impl TargetKind {
     }
 }
 
-/// The description of a setting's target, with clients where its workload has them.
-///
-/// # Errors
-/// As of [`describe`].
+/// Loads the description of a setting's target, with moving clients if the workload needs them.
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     let workload = setting.workload().map_err(|error| error.to_string())?;
@@ -184,18 +175,17 @@ fn described(setting: &Setting) -> Result<Description, String> {
     Ok(description)
 }
 
-/// Whether a target is one of the table, not a file's path.
 pub fn is_built_in(name: &str) -> bool {
     built_in(name).is_some()
 }
 
-/// A target as typed: of a built-in one its name, else a path.
+/// Normalizes the spelling of a built-in target's name. Paths are returned unchanged.
 pub fn typed(name: &str) -> Result<String, Infallible> {
     let known = TARGETS.iter().map(|kind| kind.name);
     Ok(names::find(name, known).unwrap_or(name).to_owned())
 }
 
-/// A bug as typed, by its name if any target has one that is called so.
+/// Normalizes the spelling of a bug's name. Unknown names are returned unchanged.
 pub fn typed_bug(name: &str) -> Result<String, Infallible> {
     let bugs = TARGETS.iter().flat_map(TargetKind::bugs);
     let known = bugs.map(|bug| bug.name);
@@ -206,10 +196,7 @@ fn built_in(name: &str) -> Option<&'static TargetKind> {
     TARGETS.iter().find(|kind| kind.name == name)
 }
 
-/// Makes the target of a setting.
-///
-/// # Errors
-/// There is no such target, or it has not what the setting asks for; says what it has.
+/// Builds the target of a setting. Fails if the target is unknown or does not support the setting.
 pub fn build(setting: &Setting) -> Result<Target, String> {
     let description = described(setting)?;
     let kind = built_in(&setting.target);
@@ -243,7 +230,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     manners::check(&description, setting)?;
     let options = choose(&description, &setting.options)?;
     let faultbench = std::env::current_exe()
-        .map_err(|error| format!("cannot find this program to start nodes with: {error}"))?;
+        .map_err(|error| format!("cannot find the faultbench executable: {error}"))?;
     let driver = match kind.and_then(|kind| kind.driver) {
         Some(make) => Some(make(setting, &options)?),
         None => None,
@@ -257,13 +244,13 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         binaries: setting.binaries.clone(),
         upgrades: setting.upgrades.clone(),
         faultbench,
-        unfit: OnceLock::new(),
+        client_error: OnceLock::new(),
     };
     target.check_upgrades()?;
     Ok(target)
 }
 
-/// The options of a target with what was asked for.
+/// Validates the requested options and fills in the defaults.
 fn choose(description: &Description, asked: &Options) -> Result<Options, String> {
     let known = &description.options;
     if let Some(name) = asked.keys().find(|name| !known.contains_key(*name)) {
@@ -291,7 +278,7 @@ fn choose(description: &Description, asked: &Options) -> Result<Options, String>
 }
 
 impl Target {
-    /// The place of a node, for its placeholders.
+    /// The context in which a node's placeholders are expanded.
     pub fn place<'a>(
         &'a self,
         node: NodeId,
@@ -307,10 +294,10 @@ impl Target {
         }
     }
 
-    /// A client at the seat.
+    /// Creates a client for the seat's node.
     pub fn connect(&self, seat: Seat) -> Box<dyn Client> {
-        let unfit = self.unfit.get().cloned();
-        if let Some(problem) = unfit.or(sql::check_built(&self.description.client).err()) {
+        let client_error = self.client_error.get().cloned();
+        if let Some(problem) = client_error.or(sql::check_built(&self.description.client).err()) {
             return Box::new(NoClient(problem));
         }
         if let Some(client) = self.sql_client(&seat) {
@@ -335,7 +322,7 @@ impl Target {
         }
     }
 
-    /// A client at the seat, if it is one that speaks SQL.
+    /// Creates an SQL client, if the target uses one.
     fn sql_client(&self, seat: &Seat) -> Option<SqlClient> {
         let (dialect, database) = sql::spoken(&self.description.client)?;
         let place = self.place(seat.node, &seat.addresses, Path::new("."));
@@ -343,11 +330,8 @@ impl Target {
         Some(SqlClient::new(seat.clone(), dialect, database, render))
     }
 
-    /// Makes what clients need in the store before their first call, or waits for what was made
-    /// through another node.
-    ///
-    /// # Errors
-    /// It is not there yet, and why.
+    /// Creates the objects that clients need, such as tables. Fails if they are not visible on the
+    /// seat's node yet.
     pub async fn prepare(&self, seat: &Seat) -> Result<(), String> {
         let Some(mut client) = self.sql_client(seat) else {
             return match &self.driver {
@@ -356,21 +340,21 @@ impl Target {
             };
         };
         match client.prepare().await {
-            // Waiting mends nothing: the first call is to tell.
+            // Retrying cannot fix this error, so let the first operation report it.
             Err(SqlError::Misconfigured(problem)) => {
-                let _ = self.unfit.set(problem);
+                let _ = self.client_error.set(problem);
                 Ok(())
             }
             prepared => prepared.map_err(|error| error.reason().to_owned()),
         }
     }
 
-    /// What the seat's node says of itself; see [`Driver::status`].
+    /// See [`Driver::status`].
     pub async fn status(&self, seat: &Seat) -> Option<NodeStatus> {
         self.driver.as_ref()?.status(seat).await
     }
 
-    /// Whether the seat's node has all there is; see [`Driver::has_caught_up`].
+    /// See [`Driver::has_caught_up`].
     pub async fn has_caught_up(&self, seat: &Seat) -> bool {
         match (&self.driver, self.sql_client(seat)) {
             (_, Some(mut client)) => client.has_caught_up().await,
@@ -379,10 +363,7 @@ impl Target {
         }
     }
 
-    /// Has a member replaced by the seat's node; see [`Driver::replace`].
-    ///
-    /// # Errors
-    /// It was not, and why.
+    /// See [`Driver::replace`].
     pub async fn replace(&self, seat: &Seat, node: NodeId) -> Result<String, String> {
         match &self.driver {
             Some(driver) => driver.replace(seat, node).await,
@@ -390,14 +371,14 @@ impl Target {
         }
     }
 
-    /// Whether nodes say who leads; see [`Driver::says_leader`].
+    /// See [`Driver::says_leader`].
     pub fn says_leader(&self) -> bool {
         self.driver
             .as_ref()
             .is_some_and(|driver| driver.says_leader())
     }
 
-    /// A text of the description at a place.
+    /// Expands a template for a node.
     pub fn render(&self, text: &Template, place: &Place<'_>) -> String {
         text.render(|name| match name {
             "faultbench" => Some(self.faultbench.display().to_string()),
@@ -407,10 +388,7 @@ impl Target {
         })
     }
 
-    /// A command of the description at a place.
-    ///
-    /// # Errors
-    /// Its program is not on this machine.
+    /// Expands a command for a node. Fails if its program is not installed.
     pub fn command(&self, argv: &[Template], place: &Place<'_>) -> Result<NodeCommand, String> {
         let mut words = argv.iter().map(|word| self.render(word, place));
         let program = words.next().unwrap_or_default();
@@ -419,7 +397,7 @@ impl Target {
         Ok(NodeCommand {
             program: self.program(&program, None)?,
             args: words.map(OsString::from).collect(),
-            // What a shell starts is to be found as what is started directly.
+            // Shell scripts must find the same programs as faultbench does.
             env: [("PATH".into(), programs::path(&self.binaries))]
                 .into_iter()
                 .chain(own)
@@ -431,10 +409,7 @@ impl Target {
         programs::find(program, package, &self.description.dir, &self.binaries)
     }
 
-    /// Fails if a program of the target is not on this machine, or its client not in this program.
-    ///
-    /// # Errors
-    /// Which one, and what to do.
+    /// Fails if one of the target's programs is not installed, or its client is not compiled in.
     pub fn check_installed(&self) -> Result<(), String> {
         sql::check_built(&self.description.client)?;
         let nowhere = [Ipv4Addr::LOCALHOST];
@@ -446,11 +421,11 @@ impl Target {
     }
 }
 
-/// What a client is that could not be made.
+/// Stands in for a client that could not be created. Every operation reports the reason.
 struct NoClient(String);
 
 impl Client for NoClient {
     fn call<'a>(&'a mut self, _call: &'a Call) -> BoxFuture<'a, Outcome> {
-        Box::pin(async { Outcome::ClientBroken(format!("the client cannot be made: {}", self.0)) })
+        Box::pin(async { Outcome::ClientBroken(format!("cannot create the client: {}", self.0)) })
     }
 }

@@ -1,6 +1,6 @@
-//! How a system under test is run, as data: what built-in targets and target files have in common.
+//! The target file format, which built-in targets use too.
 //!
-//! `docs/targets.md` explains every field to those who write one.
+//! `docs/targets.md` documents every field for users.
 
 mod client;
 mod process;
@@ -25,81 +25,80 @@ use crate::typed::{self, Whole};
 pub use client::{ClientKind, Database, Seating};
 pub use process::{On, Probe, ProcessKind, Start};
 
-/// Bytes of a target file at the most.
+/// The maximum size of a target file.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// A system under test.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Description {
-    /// The name runs are kept under; of a target file by default the file's.
+    /// The name under which runs are stored. Defaults to the file name without its extension.
     #[serde(default)]
     pub name: String,
     pub nodes: Nodes,
     /// The port clients connect to.
     #[serde(default, deserialize_with = "typed::whole")]
     pub port: u16,
-    /// How `{peers}` tells of one node.
+    /// The template for each node in `{peers}`.
     #[serde(default = "one_peer")]
     pub peers: Template,
     #[serde(deserialize_with = "typed::list")]
     pub workloads: Vec<String>,
-    /// By workload: the consistency models it is judged by, where this target promises others than
-    /// the workload claims. None at all: a run must say by which with `--consistency`.
+    /// The consistency models to check for each workload, overriding the workload's default. An
+    /// empty list means that a run must pass `--consistency`.
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
     pub client: ClientKind,
     #[serde(default)]
     pub clients: Seating,
-    /// How long it may take to serve, if a run does not say.
+    /// The default for how long a node may take to serve requests again.
     #[serde(default, deserialize_with = "crate::duration::deserialize")]
     pub recovery_deadline: Option<Duration>,
-    /// How long it may take to notice that a node is away, and to serve without it: faults last
-    /// longer, if a run does not say.
+    /// How long the cluster may take to detect a failed node and continue without it. By default,
+    /// faults last longer than this.
     #[serde(default, deserialize_with = "crate::duration::deserialize")]
     pub notices: Option<Duration>,
-    /// What is known of single registers: names that `check --assume` takes.
+    /// Assumptions about single registers, named as in `check --assume`.
     #[serde(default, deserialize_with = "typed::list")]
     pub assume: Vec<String>,
-    /// What can be chosen with `--with NAME=VALUE`; each is a placeholder.
+    /// Options for `--with NAME=VALUE`. Each option is also a placeholder.
     #[serde(default)]
     pub options: BTreeMap<String, Choices>,
-    /// Environment of everything that is started.
+    /// Environment variables for every command.
     #[serde(default)]
     pub env: BTreeMap<String, Template>,
-    /// What runs on a node, in the order in which it is started.
+    /// The processes of a node, in start order.
     pub process: Vec<ProcessKind>,
     /// Prints the version on its first line.
     #[serde(default)]
     pub version: Argv,
-    /// The versions it was tried with, the oldest first.
+    /// The versions that the target was tested with, oldest first.
     #[serde(default)]
     pub tried: Vec<String>,
-    /// Run on each node when the run is over, before what still lives is killed.
+    /// Runs on each node at the end of a run, before the remaining processes are killed.
     #[serde(default)]
     pub stop: Argv,
-    /// Run on each node before its first start, for what a store keeps outside `{data}`.
+    /// Runs on each node before its first start, to delete state kept outside `{data}`.
     #[serde(default)]
     pub wipe: Argv,
-    /// Run on each node to find out who leads: it ends with status 0 there and nowhere else.
+    /// Runs on each node to find the leader. Must exit with status 0 on the leader only.
     #[serde(default)]
     pub leader: Argv,
-    /// Of a target with a client of its own, which finds out who leads if this does not say that it
-    /// cannot.
+    /// Set if the target's embedded client cannot identify a leader.
     #[serde(default)]
     pub leaderless: bool,
-    /// Run on one of the other nodes to take a node out of the cluster, and in again as a new one.
+    /// Removes a node from the cluster and adds it back as a new member. Runs on another node.
     #[serde(default)]
     pub replace: Argv,
-    /// What is done when faults begin and end.
+    /// Commands to run when faults start and end.
     #[serde(default)]
     pub hook: Vec<Hook>,
-    /// Where relative paths start: the directory of the target file.
+    /// The directory of the target file. Relative paths are resolved against it.
     #[serde(skip)]
     pub dir: PathBuf,
 }
 
-/// A command: the program, then its arguments. Empty: there is none.
+/// A program and its arguments. An empty list means no command.
 pub type Argv = Vec<Template>;
 
 /// How many nodes a cluster has.
@@ -142,26 +141,26 @@ impl From<NodesForm> for Nodes {
 #[serde(deny_unknown_fields)]
 pub struct Choices {
     pub default: String,
-    /// What may be chosen; anything if empty.
+    /// The allowed values. An empty list allows any value.
     #[serde(default)]
     pub choices: Vec<String>,
-    /// By choice: what its placeholder stands for, where that is not the choice itself.
+    /// The placeholder's expansion for each value. Unlisted values expand to themselves.
     #[serde(default)]
     pub means: BTreeMap<String, Template>,
     #[serde(default)]
     pub about: String,
 }
 
-/// A command run when a fault begins or ends, as an administrator would promote a standby.
+/// A command that runs when a fault starts or ends, for example to promote a standby.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hook {
     pub when: Moment,
-    /// Faults of this family only; of every one if `None`.
+    /// Restricts the hook to one fault family.
     #[serde(default)]
     pub fault: Option<String>,
     pub command: Argv,
-    /// On which nodes, one after another.
+    /// The nodes to run on, one at a time.
     #[serde(default)]
     pub on: On,
 }
@@ -171,10 +170,7 @@ fn one_peer() -> Template {
 }
 
 impl Description {
-    /// Reads the target file at `path`.
-    ///
-    /// # Errors
-    /// The file cannot be read, or says something that has no meaning.
+    /// Reads and validates a target file.
     pub fn from_file(path: &Path) -> Result<Description, String> {
         let named = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
         let length = fs::metadata(path)
@@ -194,10 +190,7 @@ impl Description {
         Description::parse(&text, &stem, dir).map_err(|error| named(&error))
     }
 
-    /// Reads the text of a target file. `name` is for one that names itself not.
-    ///
-    /// # Errors
-    /// What has no meaning, and where.
+    /// Parses and validates a target file. `name` is used if the file sets no name.
     pub fn parse(text: &str, name: &str, dir: PathBuf) -> Result<Description, String> {
         let mut description: Description =
             toml::from_str(text).map_err(|error| error.to_string())?;
@@ -228,23 +221,23 @@ impl Description {
         let Nodes { default, min, max } = self.nodes;
         if min == 0 || !(min..=max).contains(&default) {
             return Err(format!(
-                "nodes are {default} by default, between {min} and {max}: that is not possible"
+                "`nodes` needs 1 <= min <= default <= max, but has {min}, {default} and {max}"
             ));
         }
         if self.process.is_empty() || self.process.iter().any(|p| p.command.is_empty()) {
-            return Err("every target has a [[process]] with a command".to_owned());
+            return Err("a target needs a [[process]], and each needs a `command`".to_owned());
         }
         let families = || FAMILIES.iter().map(|family| family.name);
         let mut of = self.hook.iter().filter_map(|hook| hook.fault.as_deref());
         if let Some(unknown) = of.find(|name| !families().any(|family| family == *name)) {
             let missing = names::missing("fault", unknown, families());
-            return Err(format!("a hook: {missing}"));
+            return Err(format!("[[hook]]: {missing}"));
         }
         let is_known = |name: &String| Assume::default().add(name);
         if let Some(unknown) = self.assume.iter().find(|name| !is_known(name)) {
             let known = Assume::NAMES.join(", ");
             return Err(format!(
-                "there is nothing called {unknown:?} to assume; choose from {known}"
+                "unknown assumption {unknown:?} in `assume`; choose from {known}"
             ));
         }
         let unknown = self.workloads.iter().find(|w| workload_named(w).is_none());
@@ -270,14 +263,14 @@ impl Description {
             && self.client != ClientKind::Embedded
         {
             return Err(format!(
-                "workload {moving} has clients that move, which only embedded ones can; leave it out"
+                "workload {moving} needs an embedded client; remove it from `workloads`"
             ));
         }
         if self.clients == Seating::Moving && self.client != ClientKind::Embedded {
-            return Err("clients are `moving` only where they are embedded; say `outside`".into());
+            return Err("only embedded clients can be `moving`; use `outside`".into());
         }
         if self.clients == Seating::Beside && matches!(self.client, ClientKind::Mysql(_)) {
-            return Err("clients that speak MySQL's protocol cannot sit `beside` a node".into());
+            return Err("MySQL clients cannot run `beside` a node; use `outside`".into());
         }
         Ok(())
     }
@@ -287,17 +280,21 @@ impl Description {
             let is_choice = |choice: &String| option.choices.contains(choice);
             if !option.choices.is_empty() && !is_choice(&option.default) {
                 let default = &option.default;
-                return Err(format!("option {name}: {default:?} is none of its choices"));
+                return Err(format!(
+                    "option {name}: the default {default:?} is not in `choices`"
+                ));
             }
             for (choice, meaning) in &option.means {
                 if !is_choice(choice) {
                     return Err(format!(
-                        "option {name} says what {choice:?} means, which is none of its choices"
+                        "option {name}: {choice:?} is in `means` but not in `choices`"
                     ));
                 }
-                // They stand for the same wherever they are said, be it in the text about a peer.
+                // The `peers` template may use options, so these placeholders would recurse.
                 if meaning.names(&["peers", "others"]) {
-                    return Err(format!("option {name}: {choice:?} cannot mean other nodes"));
+                    return Err(format!(
+                        "option {name}: `means` of {choice:?} cannot use {{peers}} or {{others}}"
+                    ));
                 }
                 meaning.check(&[])?;
             }
@@ -310,13 +307,13 @@ impl Description {
             let kind = workload_named(workload).filter(|_| self.workloads.contains(workload));
             let Some(kind) = kind else {
                 return Err(format!(
-                    "promises of {workload:?}, which is none of its workloads"
+                    "{workload:?} is in `promises` but not in `workloads`"
                 ));
             };
             let named = |name: &String| {
                 Model::from_name(name).ok_or_else(|| {
                     format!(
-                        "{workload} promises {name:?}, which is no consistency model; \
+                        "{workload} promises {name:?}, which is not a consistency model; \
                          `faultbench list consistency` names them"
                     )
                 })
@@ -328,12 +325,12 @@ impl Description {
         Ok(())
     }
 
-    /// What is promised of a workload; `None` if what the workload claims.
+    /// The consistency models promised for a workload. `None` means the workload's default.
     pub fn promised(&self, workload: &str) -> Option<&[String]> {
         self.promises.get(workload).map(Vec::as_slice)
     }
 
-    /// Whether nobody can tell who leads, if anyone does.
+    /// Whether the target has no leader, or no way to identify it.
     pub fn is_leaderless(&self) -> bool {
         match store_named(&self.name).filter(|_| self.client == ClientKind::Embedded) {
             Some(store) => !store.has_leader,
@@ -342,7 +339,7 @@ impl Description {
         }
     }
 
-    /// What is known of single registers.
+    /// The assumptions about single registers.
     pub fn assumed(&self) -> Assume {
         let mut assume = Assume::default();
         for name in &self.assume {
@@ -351,7 +348,7 @@ impl Description {
         assume
     }
 
-    /// The commands that are run beside processes.
+    /// The commands that do not belong to a process.
     fn helpers(&self) -> impl Iterator<Item = &Argv> {
         let own = [
             &self.version,
@@ -376,8 +373,8 @@ impl Description {
             .chain(processes)
     }
 
-    /// Whether clients speak to their own node alone: they are not told of others, and do not sit
-    /// where they would have to follow a leader.
+    /// Whether each client talks only to its own node. This holds if clients run outside the
+    /// cluster and are given no other node's address.
     pub fn clients_keep_to_their_node(&self) -> bool {
         let client = self.client.templates().into_iter();
         let mut told = client.chain(self.env.values());
@@ -385,13 +382,13 @@ impl Description {
         self.clients == Seating::Outside && !told.any(of_others)
     }
 
-    /// Every program it starts, with the package that has it where that is known.
+    /// Every program that the target runs, with its package if known.
     pub fn programs(&self) -> impl Iterator<Item = (&Template, Option<&str>)> {
         let client = match &self.client {
             ClientKind::Command(argv) => argv.first(),
             _ => None,
         };
-        // They come with the server.
+        // Assume that helper programs are in the server's package.
         let package = self
             .process
             .first()

@@ -1,4 +1,4 @@
-//! What clients take out of a queue.
+//! Helpers for dequeue and drain operations.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,21 +7,18 @@ use std::time::Duration;
 use faultbench_checkers::Value;
 use faultbench_workloads::ints;
 
-/// What is not taken by then is given up. It is less than a call may take, so that its outcome is
-/// certain: what was not acknowledged goes back to the queue.
-const TAKES_WITHIN: Duration = Duration::from_millis(800);
+/// Shorter than the operation timeout, so that a slow dequeue is a definite failure: unacknowledged
+/// messages return to the queue.
+const DEQUEUE_TIMEOUT: Duration = Duration::from_millis(800);
 
-/// Bounds the time of what takes elements out of a queue.
-///
-/// # Errors
-/// Nothing was taken, and why.
+/// Runs a dequeue or a drain with a timeout.
 pub async fn in_time<T>(taking: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    let taken = tokio::time::timeout(TAKES_WITHIN, taking).await;
-    taken.unwrap_or_else(|_| Err(format!("not within {TAKES_WITHIN:?}")))
+    let taken = tokio::time::timeout(DEQUEUE_TIMEOUT, taking).await;
+    taken.unwrap_or_else(|_| Err(format!("timed out after {DEQUEUE_TIMEOUT:?}")))
 }
 
-/// Elements that were taken out by drains and that no answer has told of yet. All clients share
-/// them: a drain that takes too long has lost nothing, for the next one tells of it.
+/// Elements that were drained but not reported yet. All clients share this set, so if a drain times
+/// out, the next drain reports its elements.
 #[derive(Clone, Default)]
 pub struct Drained(Arc<Mutex<BTreeSet<i64>>>);
 
@@ -30,7 +27,7 @@ impl Drained {
         self.lock().extend(elements);
     }
 
-    /// Tells of all, once.
+    /// Removes and returns all elements.
     pub fn tell(&self) -> Value {
         let all = std::mem::take(&mut *self.lock());
         ints(&all.into_iter().collect::<Vec<_>>())

@@ -1,4 +1,4 @@
-//! The embedded stores: nodes are this very program, started again as `faultbench node`.
+//! The driver of the embedded stores. Each node is this executable, run as `faultbench node`.
 
 mod calls;
 pub mod session;
@@ -22,24 +22,20 @@ use crate::plan::Setting;
 use crate::runner::client::Client;
 use session::{Session, Way};
 
-/// The port in the descriptions.
+/// Must match the target files.
 const PORT: u16 = 7400;
 
-/// A connection not made by then is given up: nothing was sent, so the call certainly failed.
+/// A connect timeout is a definite failure, because no request was sent.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
 struct Embedded {
     bug: Option<String>,
-    /// What is chosen of the store; numbers as such.
+    /// The store's options. Numeric values become JSON numbers.
     tuning: BTreeMap<String, serde_json::Value>,
     has_leader: bool,
     sessions_move: bool,
 }
 
-/// The driver of every embedded store.
-///
-/// # Errors
-/// The store has no description.
 pub fn driver(setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     let description = described(setting)?;
     let chosen = |(name, value): (&String, &String)| {
@@ -74,7 +70,7 @@ async fn status(seat: &Seat) -> Option<protocol::Status> {
     }
 }
 
-/// What a store's node says of itself, as all targets have it.
+/// Converts an embedded store's status to the form common to all targets.
 pub fn node_status(status: &protocol::Status) -> NodeStatus {
     NodeStatus {
         leader: status.leader.map(|id| NodeId(id as usize - 1)),
@@ -124,7 +120,7 @@ impl Driver for Embedded {
         Box::pin(async move {
             let node = node.0 as u64 + 1;
             match ask(seat, Op::Replace { node }).await {
-                Ok(Reply::Ok(_)) => Ok(format!("{} had a new member take its place", seat.node)),
+                Ok(Reply::Ok(_)) => Ok(format!("{} added a replacement member", seat.node)),
                 Ok(other) => Err(format!("{other:?}")),
                 Err(problem) => Err(problem),
             }
@@ -136,7 +132,7 @@ impl Driver for Embedded {
     }
 }
 
-/// Connections to nodes; one at a time, and it is kept for as long as its node is asked.
+/// Keeps one TCP connection, and reconnects when the session moves to another node.
 struct OverTcp {
     nodes: Arc<[Ipv4Addr]>,
     open: Option<(usize, protocol::Client)>,

@@ -1,8 +1,8 @@
-//! etcd, by the JSON gateway of its v3 API: requests are protocol buffers written as JSON, keys and
-//! values in base64 (`etcd.io/docs/v3.4/dev-guide/api_grpc_gateway`).
+//! The etcd driver. It uses the JSON gateway of the v3 API, which encodes keys and values in base64
+//! (`etcd.io/docs/v3.4/dev-guide/api_grpc_gateway`).
 //!
-//! An error of a write says little about whether the write happened, so all are indefinite but
-//! those of requests that were never sent.
+//! etcd's errors rarely say whether a write took effect, so a failed write has an unknown outcome
+//! unless the request was never sent.
 
 mod gateway;
 mod kv;
@@ -29,33 +29,29 @@ use kv::Kv;
 use leadership::Leadership;
 use lock::Lock;
 
-/// The client port in the description.
+/// The client and peer ports. Both must match the target file.
 const PORT: u16 = 2379;
-/// The port there for other nodes.
 const PEER_PORT: u16 = 2380;
-/// How long a node may take to confirm who leads, when it is watched: less than it has to answer.
+/// How long a status poll waits for confirmation of the leader. Shorter than the poll's timeout.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(150);
 
-/// What was chosen of etcd's options.
+/// The values of the target's options.
 #[derive(Debug, Clone, Copy)]
 struct Choices {
-    /// Reads are answered by one node alone.
+    /// A node answers reads without consulting the others.
     serializable: bool,
-    /// Locks come with a token.
+    /// Acquiring a lock returns a fencing token.
     fencing: bool,
     lease: Duration,
 }
 
 struct Etcd {
     choices: Choices,
-    /// Which node a member id is, as far as is known.
+    /// Maps the known member ids to nodes.
     members: Mutex<BTreeMap<String, NodeId>>,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// The lease is no number of seconds.
+/// Creates the driver. Fails if the `lease` option is not a positive number of seconds.
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     let is = |name: &str, choice: &str| options.get(name).is_some_and(|chosen| chosen == choice);
     let lease = options.get("lease").and_then(|lease| lease.parse().ok());
@@ -95,7 +91,7 @@ impl Driver for Etcd {
         Box::pin(async move {
             let mut gateway = Gateway::new(seat.clone(), server(seat.address()));
             let said = Leadership::said(&mut gateway).await.ok()?;
-            // Whoever is cut off from the others says what it believes all the same.
+            // An isolated node cannot confirm its leader, so fall back to its unconfirmed view.
             let confirmed = said.clone().confirmed(&mut gateway, CONFIRMED_WITHIN).await;
             let Leadership { leader, term } = confirmed.unwrap_or(said);
             let leader = leader.as_deref();
@@ -145,11 +141,11 @@ async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, Refusal> {
     }
     let new = json!({ "peerURLs": [url] });
     let added = gateway.ask("/v3/cluster/member/add", &new).await?;
-    let new = added["member"]["ID"].as_str().unwrap_or("without a number");
+    let new = added["member"]["ID"].as_str().unwrap_or("(unknown id)");
     Ok(format!("member {new} was added"))
 }
 
-/// Which node each member id is; `None` until every node has joined.
+/// Maps member ids to nodes. `None` until every node has joined.
 async fn members(gateway: &mut Gateway, nodes: usize) -> Option<BTreeMap<String, NodeId>> {
     let listed = gateway
         .ask("/v3/cluster/member/list", &json!({}))

@@ -1,5 +1,5 @@
-//! A small HTTP/1.1 client on one connection, kept open: hyper without a pool, since a client that
-//! silently repeats a request would hide what happened to the first.
+//! A small HTTP/1.1 client with one persistent connection. It uses hyper without a pool, because a
+//! silent retry would hide the outcome of the first attempt.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,24 +13,24 @@ use hyper_util::rt::TokioIo;
 
 use super::seat::{Seat, connected};
 
-/// A connection not made by then is given up: nothing was sent, so the call certainly failed.
+/// A connect timeout is a definite failure, because no request was sent.
 pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
-/// A client of one server, from one seat. It connects when first needed, and again after an error.
+/// A client of one server. It connects on first use and reconnects after an error.
 pub struct Http {
     seat: Seat,
     server: SocketAddr,
     open: Option<SendRequest<Full<Bytes>>>,
 }
 
-/// What a server answered.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
     pub body: Bytes,
 }
 
-/// Why there is no answer.
+/// Why a request got no response.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
     #[error("{0}")]
@@ -48,10 +48,7 @@ impl Http {
         }
     }
 
-    /// Makes a request with a JSON body, or none if it is empty.
-    ///
-    /// # Errors
-    /// No answer came; whether the request was sent.
+    /// Sends a request with a JSON body, which may be empty.
     pub async fn ask(
         &mut self,
         method: Method,
@@ -96,7 +93,7 @@ impl Http {
         };
         let opened = connected(self.server, CONNECT_WITHIN, greetings).await;
         let (sender, connection) = opened.map_err(HttpError::NotSent)?;
-        // It ends with the sender.
+        // The task exits when the sender is dropped.
         tokio::spawn(connection);
         Ok(sender)
     }

@@ -1,9 +1,9 @@
-//! Any store that gives and takes JSON documents over HTTP: the register of key `7` is the document
-//! at the base address followed by `7`.
+//! A client for stores that serve JSON documents over HTTP. The URL of a register is the base URL
+//! followed by the key.
 //!
-//! `GET` answers 200 with a number, or 404 where nothing was written; `PUT` of a number answers any
-//! status of success. A status from 400 to 499 says that nothing happened; any other leaves a write
-//! in doubt.
+//! `GET` must return 200 with a number, or 404 if the key was never written. `PUT` sends a number
+//! and accepts any 2xx status. A 4xx status means that the write failed. Any other status means
+//! that its outcome is unknown.
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
@@ -15,15 +15,14 @@ use super::outcomes::{in_doubt, unavailable, unsupported};
 use super::seat::Seat;
 use crate::runner::client::Client;
 
-/// A client of the documents below a base address.
 pub struct Documents {
     http: Result<Http, String>,
-    /// The path of the base address.
+    /// The path of the base URL.
     base: String,
 }
 
 impl Documents {
-    /// `base` is `http://ip:port/path`; a call fails if it is not.
+    /// `base` must have the form `http://ip:port/path`; otherwise every operation fails.
     pub fn new(seat: Seat, base: &str) -> Documents {
         let parsed = base.parse::<Uri>().ok();
         let server = parsed
@@ -41,7 +40,7 @@ impl Documents {
         let http = match &mut self.http {
             Ok(http) => http,
             Err(problem) => {
-                return Outcome::ClientBroken(format!("the client cannot be made: {problem}"));
+                return Outcome::ClientBroken(format!("cannot create the client: {problem}"));
             }
         };
         let (method, key, body) = match *call {
@@ -51,7 +50,7 @@ impl Documents {
         };
         let path = format!("{}{key}", self.base);
         match http.ask(method, &path, body.into_bytes()).await {
-            Ok(answer) => understood(call, &answer),
+            Ok(answer) => outcome_of(call, &answer),
             Err(HttpError::NotSent(reason)) => unavailable(reason),
             Err(HttpError::InDoubt(reason)) => in_doubt(call, reason),
         }
@@ -64,7 +63,7 @@ impl Client for Documents {
     }
 }
 
-fn understood(call: &Call, answer: &Answer) -> Outcome {
+fn outcome_of(call: &Call, answer: &Answer) -> Outcome {
     let status = answer.status;
     if call.is_read() && status == StatusCode::NOT_FOUND {
         return Outcome::Ok(Some(Value::Nil));
@@ -80,7 +79,7 @@ fn understood(call: &Call, answer: &Answer) -> Outcome {
     }
     match serde_json::from_slice::<Option<i64>>(&answer.body) {
         Ok(number) => Outcome::Ok(Some(number.map_or(Value::Nil, Value::Int))),
-        Err(error) => unavailable(format!("the document is no number: {error}")),
+        Err(error) => unavailable(format!("the document is not a number: {error}")),
     }
 }
 
@@ -93,11 +92,11 @@ mod tests {
             status: StatusCode::from_u16(status).unwrap(),
             body: body.into(),
         };
-        understood(call, &answer)
+        outcome_of(call, &answer)
     }
 
     #[test]
-    fn a_status_says_what_happened() {
+    fn status_codes_map_to_outcomes() {
         let (read, write) = (Call::Read { key: 1 }, Call::Write { key: 1, value: 2 });
         assert_eq!(answered(&read, 200, "7"), Outcome::Ok(Some(Value::Int(7))));
         assert_eq!(answered(&read, 404, ""), Outcome::Ok(Some(Value::Nil)));

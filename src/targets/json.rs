@@ -1,4 +1,4 @@
-//! Values of histories as the JSON of the client protocol, and back.
+//! Converts between history values and the JSON of the client protocol.
 
 use faultbench_checkers::Value;
 use serde_json::Value as Json;
@@ -25,7 +25,7 @@ fn text(value: &Value) -> String {
         .map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// JSON as a value; `None` of a number that fits no 64 bits.
+/// Converts JSON to a value. `None` if an integer overflows `i64`.
 pub fn value(json: &Json) -> Option<Value> {
     Some(match json {
         Json::Null => Value::Nil,
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_goes_out_as_it_is_recorded() {
+    fn a_transaction_is_encoded_as_in_the_history() {
         let ops = vec![Step::Append { key: 1, element: 5 }, Step::Read { key: 2 }];
         let json = of(&Call::Txn { ops }.value());
         assert_eq!(json.to_string(), r#"[["append",1,5],["r",2,null]]"#);

@@ -1,5 +1,4 @@
-//! Leases of locks: a client keeps its own alive in the background, and learns when it is lost, so
-//! that it stops relying on the lock.
+//! Renews a lock's lease in the background, and notifies the client when the lease is lost.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,29 +8,28 @@ use tokio::sync::SetOnce;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-/// How a lease is renewed.
 pub trait Renew: Send {
-    /// Asks the store for more time.
+    /// Asks the store to extend the lease.
     fn renew(&mut self) -> BoxFuture<'_, Renewal>;
 }
 
-/// What became of a renewal.
+/// The result of a renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewal {
-    /// The client may rely on the lease until then.
+    /// The lease is valid until this time.
     Until(Instant),
-    /// The store has no such lease any more.
+    /// The lease has expired or was revoked.
     Gone,
-    /// No answer came that says either.
+    /// The store gave no definite answer.
     Unknown,
 }
 
-/// When a client does what.
+/// The intervals at which a client maintains its lease.
 #[derive(Debug, Clone, Copy)]
 pub struct Habits {
-    /// Between two renewals. One may take as long.
+    /// The interval between renewals, and the timeout of each renewal.
     pub renews_every: Duration,
-    /// Between two looks whether the time of the lease is over.
+    /// The interval between expiry checks.
     pub looks_every: Duration,
 }
 
@@ -48,7 +46,7 @@ impl Drop for Lease {
 }
 
 impl Lease {
-    /// Keeps a lease alive that the client may rely on until then.
+    /// Starts renewing a lease that is valid until `until`.
     pub fn keep(until: Instant, habits: Habits, renew: impl Renew + 'static) -> Lease {
         let lost = Arc::new(SetOnce::new());
         let tell = Arc::clone(&lost);
@@ -66,7 +64,7 @@ impl Lease {
         self.lost.initialized()
     }
 
-    /// Ends once the client knows that it has lost the lease, or cannot know that it still has it.
+    /// Waits until the store reports the lease gone, or the lease expires without a renewal.
     pub async fn until_lost(&self) {
         self.lost.wait().await;
     }
@@ -82,7 +80,7 @@ async fn keep(mut until: Instant, habits: Habits, mut renew: impl Renew) {
         };
         tokio::select! {
             biased;
-            () = sleep_until(next_look(begun, until, habits.looks_every)) => return,
+            () = sleep_until(next_check(begun, until, habits.looks_every)) => return,
             renewed = renewed => match renewed {
                 Ok(Renewal::Until(later)) => until = later,
                 Ok(Renewal::Gone) => return,
@@ -92,8 +90,8 @@ async fn keep(mut until: Instant, habits: Habits, mut renew: impl Renew) {
     }
 }
 
-/// The first look at or after a moment.
-fn next_look(begun: Instant, moment: Instant, every: Duration) -> Instant {
+/// The time of the first expiry check at or after `moment`.
+fn next_check(begun: Instant, moment: Instant, every: Duration) -> Instant {
     if every.is_zero() {
         return moment;
     }
@@ -110,7 +108,7 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Renews so often, and answers this from then on.
+    /// Grants a number of renewals, then always returns the given result.
     struct Script(u32, Renewal);
 
     impl Renew for Script {
@@ -133,9 +131,9 @@ mod tests {
             looks_every,
         };
         for (renewals, then, looks_every, expected_ms) in [
-            // Told with the answer to the third renewal.
+            // The third renewal reports the loss.
             (2, Renewal::Gone, SECOND, 3_000),
-            // Two seconds after the second renewal, when it next looks.
+            // The lease expires two seconds after the second renewal. The next check notices.
             (2, Renewal::Unknown, Duration::ZERO, 4_000),
             (2, Renewal::Unknown, Duration::from_millis(1_500), 4_500),
         ] {

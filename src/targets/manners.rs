@@ -1,4 +1,5 @@
-//! Nodes that are started otherwise than the target says: with other programs or more arguments.
+//! Starts nodes with another program or extra arguments, for `upgrade`, `config-drift` and
+//! `replace`.
 
 use std::ffi::OsString;
 use std::net::Ipv4Addr;
@@ -12,14 +13,11 @@ use crate::faults::{CONFIG_DRIFT, REPLACE, UPGRADE};
 use crate::node::NodeId;
 use crate::plan::Setting;
 
-/// Fails if nodes are to be started in a manner there is none of.
-///
-/// # Errors
-/// What is missing, and where to say it.
+/// Fails if a requested fault needs a start mode that is not configured.
 pub fn check(description: &Description, setting: &Setting) -> Result<(), String> {
     let asks = |family| setting.nemesis.iter().any(|request| request.is_of(family));
     if asks(&UPGRADE) && setting.upgrades.is_empty() {
-        return Err("upgrade to what? Say --upgrade-to PROGRAM=PATH".to_owned());
+        return Err("the upgrade fault needs --upgrade-to PROGRAM=PATH".to_owned());
     }
     if let Some(path) = setting.upgrades.values().find(|path| !path.is_file()) {
         let path = path.display();
@@ -35,17 +33,14 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         () => return Ok(()),
     };
     Err(format!(
-        "target {} does not say how such a node is started: give one of its [[process]] tables \
+        "target {} defines no start arguments for this fault: give one of its [[process]] tables \
          `{missing} = [\"--argument\", …]`",
         description.name
     ))
 }
 
 impl Target {
-    /// What starts a process of a node in some manner.
-    ///
-    /// # Errors
-    /// Its program is not on this machine.
+    /// The command that starts a process in the given mode. Fails if its program is not installed.
     pub fn start_command(
         &self,
         process: &ProcessKind,
@@ -75,13 +70,13 @@ impl Target {
         Ok(command)
     }
 
-    /// Whether a program of the target goes by this name: its own, or the last part of its path.
+    /// Whether `name` is the path or the file name of `program`.
     fn is_called(&self, program: &str, name: &str) -> bool {
         let is_this = Path::new(program) == self.faultbench && name == "faultbench";
         is_this || program == name || Path::new(program).file_name() == Some(name.as_ref())
     }
 
-    /// Fails if a program to upgrade to takes nobody's place.
+    /// Fails if `--upgrade-to` names a program that no node runs.
     pub(super) fn check_upgrades(&self) -> Result<(), String> {
         let nowhere = [Ipv4Addr::LOCALHOST];
         let place = self.place(NodeId(0), &nowhere, Path::new("/"));
@@ -93,7 +88,7 @@ impl Target {
         match self.upgrades.keys().find(|name| !is_there(name)) {
             None => Ok(()),
             Some(name) => Err(format!(
-                "--upgrade-to {name}: no node runs it; they run {}",
+                "--upgrade-to {name}: no node runs this program; the nodes run {}",
                 started.join(", ")
             )),
         }

@@ -1,6 +1,6 @@
-//! NATS JetStream, by the API that its clients use (`docs.nats.io/reference`): one stream with a
-//! replica on every node. Adding to a set or a queue publishes a message; a set is read by a
-//! consumer of one's own, and a queue by one that all share.
+//! The NATS JetStream driver (`docs.nats.io/reference`). It uses one stream with a replica on every
+//! node. Adding to a set or queue publishes a message. Each set read creates its own consumer,
+//! while all clients share one consumer for the queue.
 
 mod wire;
 
@@ -20,20 +20,19 @@ use crate::plan::Setting;
 use crate::runner::client::Client;
 use wire::{Message, Wire};
 
-/// The client port in the description.
+/// Must match the target file.
 const PORT: u16 = 4222;
-/// A stream has no more replicas.
+/// JetStream's limit on replicas per stream.
 const REPLICAS_MAX: usize = 5;
-/// The stream, its subject, and the consumer that takes from the queue.
+/// The names of the stream (also its subject) and of the queue's consumer.
 const STREAM: &str = "faultbench";
 const QUEUE: &str = "queue";
-/// A message that was taken and not acknowledged comes again after this.
+/// An unacknowledged message is redelivered after this time.
 const ACK_WAIT: Duration = Duration::from_secs(2);
-/// Between two looks whether others have acknowledged what they took.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a drain polls for outstanding acknowledgements.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Messages that are taken at once where all are.
-const TAKEN_AT_ONCE: usize = 500;
+const DRAIN_BATCH_SIZE: usize = 500;
 
 const NO_MESSAGES: u16 = 404;
 const NO_MORE_MESSAGES: u16 = 408;
@@ -44,10 +43,6 @@ struct Nats {
     drained: Drained,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// None.
 pub fn driver(_setting: &Setting, _options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(Nats::default()))
 }
@@ -65,11 +60,11 @@ impl Driver for Nats {
         })
     }
 
-    /// Makes the stream. Were it made whenever it is missed, nobody would see a cluster lose it.
+    /// Creates the stream up front. Creating it on demand would hide the loss of the stream.
     fn prepare<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, server(seat)).await?;
-            match about_stream(&mut wire).await {
+            match stream_info(&mut wire).await {
                 Ok(_) => Ok(()),
                 Err(_) => create(&mut wire, seat.addresses.len()).await,
             }
@@ -80,11 +75,11 @@ impl Driver for Nats {
         true
     }
 
-    /// Who leads the stream. Its term is the moment since when.
+    /// Reports the stream's leader. The time of its election serves as the term.
     fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, server(seat)).await.ok()?;
-            let stream = about_stream(&mut wire).await.ok()?;
+            let stream = stream_info(&mut wire).await.ok()?;
             let cluster = &stream["cluster"];
             Some(NodeStatus {
                 leader: cluster["leader"]
@@ -100,7 +95,7 @@ impl Driver for Nats {
             let Ok(mut wire) = Wire::open(seat, server(seat)).await else {
                 return false;
             };
-            let Ok(stream) = about_stream(&mut wire).await else {
+            let Ok(stream) = stream_info(&mut wire).await else {
                 return false;
             };
             let replicas = stream["cluster"]["replicas"].as_array();
@@ -111,7 +106,7 @@ impl Driver for Nats {
     }
 }
 
-/// A moment such as `2026-12-19T17:52:36.438Z` as a number that grows with it.
+/// Converts a timestamp such as `2026-12-19T17:52:36.438Z` to a number with the same ordering.
 fn milliseconds(moment: &str) -> u64 {
     let (second, fraction) = moment.split_once('.').unwrap_or((moment, ""));
     let digits = |text: &str| {
@@ -125,11 +120,11 @@ fn milliseconds(moment: &str) -> u64 {
         .unwrap_or(0)
 }
 
-async fn about_stream(wire: &mut Wire) -> Result<Json, String> {
+async fn stream_info(wire: &mut Wire) -> Result<Json, String> {
     request(wire, &format!("STREAM.INFO.{STREAM}"), &Json::Null).await
 }
 
-/// Makes the stream and the consumer of the queue, unless they are there.
+/// Creates the stream and the queue's consumer if they do not exist.
 async fn create(wire: &mut Wire, nodes: usize) -> Result<(), String> {
     let replicas = nodes.min(REPLICAS_MAX);
     let stream = json!({
@@ -154,7 +149,7 @@ async fn create(wire: &mut Wire, nodes: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// A request to the API of JetStream.
+/// Sends a JetStream API request.
 async fn request(wire: &mut Wire, what: &str, body: &Json) -> Result<Json, String> {
     let body = if body.is_null() {
         String::new()
@@ -167,13 +162,13 @@ async fn request(wire: &mut Wire, what: &str, body: &Json) -> Result<Json, Strin
     document(what, &answer)
 }
 
-/// The document in an answer, unless it tells of an error.
+/// Parses a JSON response. Fails if the response reports an error.
 fn document(what: &str, answer: &Message) -> Result<Json, String> {
     if let Some(status) = answer.status {
         return Err(format!("{what} was answered with {status}"));
     }
     let document: Json = serde_json::from_slice(&answer.body)
-        .map_err(|error| format!("{what} was answered with no JSON: {error}"))?;
+        .map_err(|error| format!("{what} was answered with invalid JSON: {error}"))?;
     match document["error"]["description"].as_str() {
         Some(error) => Err(format!("{what}: {error}")),
         None => Ok(document),
@@ -201,7 +196,7 @@ impl Client for Connection {
                 Ok(outcome) => outcome,
                 Err(reason) => in_doubt(call, reason),
             };
-            // The consumer of a set sends what is added later too, for as long as it is heard.
+            // Disconnect after a set read, or its consumer would keep delivering new messages.
             if matches!(outcome, Outcome::Ok(_)) && *call != Call::ReadSet {
                 self.open = Some(wire);
             }
@@ -215,7 +210,7 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
         Call::Add { element } | Call::Broadcast { element } | Call::Enqueue { element } => {
             let answer = wire.ask(STREAM, element.to_string().as_bytes()).await?;
             if answer.status == Some(NO_RESPONDERS) {
-                return Ok(unavailable("no node takes messages of the stream"));
+                return Ok(unavailable("no node accepts messages for the stream"));
             }
             let stored = document("the message", &answer)?;
             match stored["seq"].as_u64() {
@@ -225,7 +220,7 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
         }
         Call::ReadSet => Ok(Outcome::Ok(Some(ints(&read_all(wire).await?)))),
         Call::Dequeue => {
-            // What is not acknowledged comes again.
+            // An error here is a definite failure, because unacknowledged messages are redelivered.
             let taken = match in_time(take(wire, 1)).await {
                 Ok(taken) => taken,
                 Err(reason) => return Ok(unavailable(reason)),
@@ -234,10 +229,10 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
             match acknowledge(wire, taken).await?.first() {
                 Some(taken) => Ok(Outcome::Ok(Some(Value::Int(*taken)))),
                 None if is_empty => Ok(Outcome::Ok(Some(Value::Nil))),
-                None => Ok(unavailable("nobody heard that the message was taken")),
+                None => Ok(unavailable("no server received the acknowledgement")),
             }
         }
-        // What it took all the same, the next one tells.
+        // If this drain fails, the next drain reports the elements that it removed.
         Call::Drain => Ok(match in_time(drain(wire, drained)).await {
             Ok(()) => Outcome::Ok(Some(drained.tell())),
             Err(reason) => unavailable(reason),
@@ -266,7 +261,7 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
     let what = format!("$JS.API.CONSUMER.CREATE.{STREAM}");
     wire.publish(&what, consumer.to_string().as_bytes()).await?;
     let mut all = Vec::new();
-    // Messages may come before the answer that tells how many there are.
+    // Messages may arrive before the response that contains their count.
     let (mut expected, mut received) = (None, 0);
     loop {
         let message = wire.next().await?;
@@ -286,18 +281,15 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
     }
 }
 
-/// A message that a queue gave out, and gives out again if it is not acknowledged in time.
+/// A delivered message. It is redelivered unless it is acknowledged in time.
 struct Taken {
     element: i64,
-    /// Where to acknowledge it.
+    /// The subject for the acknowledgement.
     at: String,
 }
 
-/// Takes up to so many messages, or as many as there are.
-///
-/// # Errors
-/// None was taken, since the queue cannot be asked now: nobody answers for it (503), or its leader
-/// has changed (409).
+/// Fetches up to `count` messages. Fails if the queue delivers none because it has no responders
+/// (503) or its leader has changed (409).
 async fn take(wire: &mut Wire, count: usize) -> Result<Vec<Taken>, String> {
     let next = format!("$JS.API.CONSUMER.MSG.NEXT.{STREAM}.{QUEUE}");
     let wanted = json!({ "batch": count, "no_wait": true }).to_string();
@@ -306,15 +298,15 @@ async fn take(wire: &mut Wire, count: usize) -> Result<Vec<Taken>, String> {
     while taken.len() < count {
         let message = wire.next().await?;
         match message.status {
-            // The last batch ended so.
+            // This status belongs to an earlier batch.
             Some(_) if message.to != address => continue,
             Some(NO_MESSAGES | NO_MORE_MESSAGES) => break,
-            // No more will come of this request.
+            // The batch ended early.
             Some(_) if !taken.is_empty() => break,
             Some(status) => return Err(format!("the queue answered with {status}")),
             None => {}
         }
-        // It ends in the number of those that come after it.
+        // The reply subject ends with the number of pending messages.
         let is_last = message.reply.ends_with(".0");
         taken.push(Taken {
             element: number(&message)?,
@@ -327,7 +319,7 @@ async fn take(wire: &mut Wire, count: usize) -> Result<Vec<Taken>, String> {
     Ok(taken)
 }
 
-/// Takes them off the queue for good. Returns those of which the queue has heard.
+/// Acknowledges messages. Returns the elements for which the server confirmed the acknowledgement.
 async fn acknowledge(wire: &mut Wire, taken: Vec<Taken>) -> Result<Vec<i64>, String> {
     let mut answers = Vec::new();
     for message in &taken {
@@ -335,7 +327,7 @@ async fn acknowledge(wire: &mut Wire, taken: Vec<Taken>) -> Result<Vec<i64>, Str
     }
     let mut heard = Vec::new();
     for (address, message) in answers.iter().zip(taken) {
-        // A status says that nobody was there to hear it.
+        // A status means that no server received the acknowledgement.
         if wire.answer(address).await?.status.is_none() {
             heard.push(message.element);
         }
@@ -343,18 +335,18 @@ async fn acknowledge(wire: &mut Wire, taken: Vec<Taken>) -> Result<Vec<i64>, Str
     Ok(heard)
 }
 
-/// Takes all there is, what others took and did not acknowledge included.
+/// Empties the queue, including messages that other clients fetched but never acknowledged.
 async fn drain(wire: &mut Wire, drained: &Drained) -> Result<(), String> {
     let what = format!("CONSUMER.INFO.{STREAM}.{QUEUE}");
     loop {
-        let taken = take(wire, TAKEN_AT_ONCE).await?;
+        let taken = take(wire, DRAIN_BATCH_SIZE).await?;
         drained.add(taken.iter().map(|message| message.element));
         if !taken.is_empty() {
             acknowledge(wire, taken).await?;
         } else if request(wire, &what, &Json::Null).await?["num_ack_pending"] == 0 {
             return Ok(());
         } else {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -366,8 +358,7 @@ mod tests {
     use super::*;
     use crate::targets::recorded::{Answer, said, seat};
 
-    /// What a server sends to where the request it got wants its answer: the line before the bytes,
-    /// without the address, and the bytes.
+    /// A response to the request's reply subject. `verb` and `between` form the header line.
     fn reply(verb: &'static str, between: &'static str, bytes: &'static str) -> Answer {
         Box::new(move |request| {
             let address = request.split(' ').nth(2).unwrap_or_default();
@@ -395,7 +386,7 @@ mod tests {
                 matches!(outcome, Outcome::Fail(Failure::Unavailable(_))),
                 "{status}: {outcome:?}"
             );
-            // Nobody heard that it was taken, so it comes again.
+            // No server received the acknowledgement, so the message will be redelivered.
             let outcome = dequeued(vec![message(), refused(status)]).await;
             assert!(matches!(outcome, Outcome::Fail(_)), "{status}: {outcome:?}");
         }
@@ -403,13 +394,13 @@ mod tests {
         assert_eq!(empty, Outcome::Ok(Some(Value::Nil)));
         let taken = dequeued(vec![message(), reply("MSG", "0", "")]).await;
         assert_eq!(taken, Outcome::Ok(Some(Value::Int(7))));
-        // It was told that the message was taken, but not that this was heard.
+        // The acknowledgement was sent but not confirmed.
         let in_doubt = dequeued(vec![message()]).await;
         assert!(matches!(in_doubt, Outcome::Info(_)), "{in_doubt:?}");
     }
 
     #[test]
-    fn moments_grow_as_numbers() {
+    fn timestamps_keep_their_order_as_numbers() {
         let moments = [
             "2026-12-19T17:52:36Z",
             "2026-12-19T17:52:36.04Z",

@@ -1,5 +1,5 @@
-//! Transactions of clients that read first, and then write on the condition that nothing they read
-//! has changed. If it has, they begin again.
+//! Optimistic transactions: read, then commit only if the keys are unchanged, and retry on
+//! conflict.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,18 @@ use faultbench_workloads::{Outcome, Step};
 
 use super::outcomes::declined;
 
-/// How often one begins again before it is given up, nothing written.
+/// The number of attempts before a transaction aborts.
 pub const TRIES_MAX: usize = 8;
 
-/// What became of one that was given up.
+/// The outcome of a transaction whose attempts all conflicted.
 pub fn contended() -> Outcome {
-    declined(format!("others were faster {TRIES_MAX} times"))
+    declined(format!("aborted after {TRIES_MAX} conflicts"))
 }
 
-/// Lists by the name that the store has them under; a register is the list of what it holds.
+/// Lists by their key in the store. A register is a one-element list.
 pub type Lists = BTreeMap<String, Vec<i64>>;
 
-/// Carries out the steps on the lists as they were read. Returns what each step found, and the
-/// lists that changed.
+/// Applies the steps to `lists`. Returns the result of each step and the lists that changed.
 pub fn apply(
     steps: &[Step],
     mut lists: Lists,

@@ -1,19 +1,19 @@
-//! Outcomes that every driver speaks of.
+//! Outcome constructors shared by all drivers.
 
 use faultbench_workloads::{Call, Failure, Outcome};
 
-/// The store could not be reached, or not serve: certainly nothing happened.
+/// The store was unreachable or unavailable. The operation definitely had no effect.
 pub fn unavailable(reason: impl ToString) -> Outcome {
     Outcome::Fail(Failure::Unavailable(reason.to_string()))
 }
 
-/// The store served the call and declined it.
+/// The store processed the operation and rejected it.
 pub fn declined(reason: impl ToString) -> Outcome {
     Outcome::Fail(Failure::Declined(reason.to_string()))
 }
 
-/// A sent call that was not answered as it should be: nothing a read does can happen later, and
-/// what else it was may have happened.
+/// The request was sent but got no valid response. A read has no effects and counts as failed. Any
+/// other operation has an unknown outcome.
 pub fn in_doubt(call: &Call, reason: impl ToString) -> Outcome {
     match call.is_read() {
         true => unavailable(reason),

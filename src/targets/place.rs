@@ -1,4 +1,4 @@
-//! A node's place in a cluster: what its placeholders stand for.
+//! The values of a node's placeholders.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -8,21 +8,21 @@ use super::description::Description;
 use super::template::Template;
 use crate::node::NodeId;
 
-/// A node of a cluster of known addresses.
+/// The context in which a node's placeholders are expanded.
 #[derive(Clone, Copy)]
 pub struct Place<'a> {
     pub node: NodeId,
-    /// Of all nodes, by node.
+    /// The addresses of all nodes, indexed by node.
     pub addresses: &'a [Ipv4Addr],
     /// The node's own directory.
     pub data: &'a Path,
     pub description: &'a Description,
-    /// What was chosen of the target's options, defaults included.
+    /// The values of the target's options, including defaults.
     pub options: &'a Options,
 }
 
 impl Place<'_> {
-    /// What a placeholder stands for here; `None` if it is none of a description.
+    /// The value of a placeholder. `None` if the name is unknown.
     pub fn value(&self, name: &str) -> Option<String> {
         self.common(name).or_else(|| {
             let chosen = self.options.get(name)?;
@@ -32,7 +32,7 @@ impl Place<'_> {
         })
     }
 
-    /// The same of placeholders that every description has.
+    /// The value of a placeholder that is common to all targets.
     fn common(&self, name: &str) -> Option<String> {
         let nodes = self.addresses.len();
         Some(match name {
@@ -40,8 +40,8 @@ impl Place<'_> {
             "n" => (self.node.0 + 1).to_string(),
             "ip" => self.addresses[self.node.0].to_string(),
             "port" => self.description.port.to_string(),
-            "peers" => self.tell(NodeId::all(nodes)),
-            "others" => self.tell(NodeId::all(nodes).filter(|node| *node != self.node)),
+            "peers" => self.peer_list(NodeId::all(nodes)),
+            "others" => self.peer_list(NodeId::all(nodes).filter(|node| *node != self.node)),
             "first" => self.addresses[0].to_string(),
             "nodes" => nodes.to_string(),
             "quorum" => (nodes / 2 + 1).to_string(),
@@ -51,11 +51,11 @@ impl Place<'_> {
         })
     }
 
-    /// Nodes as the description tells of them.
-    fn tell(&self, nodes: impl Iterator<Item = NodeId>) -> String {
+    /// Expands the `peers` template for each node and joins the results with commas.
+    fn peer_list(&self, nodes: impl Iterator<Item = NodeId>) -> String {
         let peer = |node: NodeId| {
             let place = Place { node, ..*self };
-            // Text about one node cannot hold the text about all of them.
+            // These placeholders would recurse.
             let alone = |name: &str| !["peers", "others"].contains(&name);
             let value = |name: &str| alone(name).then(|| place.value(name)).flatten();
             self.description.peers.render(value)

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Where servers are, which a plain user's PATH often lacks, or even root's.
+/// Directories that hold servers but are often missing from PATH, even for root.
 const SERVERS: &[&str] = &[
     "/usr/local/sbin",
     "/usr/sbin",
@@ -18,47 +18,44 @@ const SERVERS: &[&str] = &[
 /// Where packages keep one directory for each version of a server.
 const VERSIONS: &[(&str, &str)] = &[("/usr/lib/postgresql", "bin")];
 
-/// Programs that are given by their paths (`--binary`), by their names.
+/// The paths given with `--binary`, by program name.
 type Given = BTreeMap<String, PathBuf>;
 
-/// Everywhere programs are looked for, in order. First comes what stands beside a program that is
-/// given: the tools of a database must be of its version.
-fn places(given: &Given) -> Vec<PathBuf> {
+/// The directories to search, in order. Directories of `--binary` programs come first, because a
+/// database's tools must match its version.
+fn search_dirs(given: &Given) -> Vec<PathBuf> {
     let beside = given.values().filter_map(|path| {
         let path = std::path::absolute(path).ok()?;
         path.parent().map(Path::to_path_buf)
     });
-    let mut places: Vec<PathBuf> = beside.collect();
+    let mut search_dirs: Vec<PathBuf> = beside.collect();
     let path = env::var_os("PATH").unwrap_or_default();
-    places.extend(env::split_paths(&path));
-    places.extend(SERVERS.iter().map(PathBuf::from));
+    search_dirs.extend(env::split_paths(&path));
+    search_dirs.extend(SERVERS.iter().map(PathBuf::from));
     for (versions, below) in VERSIONS {
         let versions = fs::read_dir(versions).into_iter().flatten().flatten();
         let mut versions: Vec<PathBuf> = versions.map(|version| version.path()).collect();
-        // The newest first: `9.6` comes before `15` as text, but not as a number.
+        // Newest first. Compare numerically, so that `15` is newer than `9.6`.
         versions.sort_by_key(|version| Reverse(number(version)));
-        places.extend(versions.into_iter().map(|version| version.join(below)));
+        search_dirs.extend(versions.into_iter().map(|version| version.join(below)));
     }
-    places
+    search_dirs
 }
 
-/// The number a version's directory is named by, 0 if none.
+/// The major version in a directory's name, or 0.
 fn number(version: &Path) -> u32 {
     let name = version.file_name().unwrap_or_default().to_string_lossy();
     let major = name.split('.').next().unwrap_or_default();
     major.parse().unwrap_or(0)
 }
 
-/// The same as `PATH` has it.
+/// The search directories, formatted for `PATH`.
 pub fn path(given: &Given) -> OsString {
-    env::join_paths(places(given)).unwrap_or_default()
+    env::join_paths(search_dirs(given)).unwrap_or_default()
 }
 
-/// Finds a program: as it is given, below the target file's directory if it is a path, else beside
-/// those that are given and on PATH.
-///
-/// # Errors
-/// It is not there: where it was looked for, and what to do.
+/// Finds a program. `--binary` takes precedence. Otherwise, a path is resolved against `dir` and a
+/// bare name is looked up in the search directories.
 pub fn find(
     program: &str,
     package: Option<&str>,
@@ -66,7 +63,7 @@ pub fn find(
     given: &Given,
 ) -> Result<PathBuf, String> {
     let is_file = |path: &PathBuf| path.is_file();
-    // One that the target has by its path is given by its name too.
+    // `--binary` may use the file name even if the target file has a full path.
     let name = program.rsplit('/').next().unwrap_or(program);
     if let Some(path) = given.get(program).or_else(|| given.get(name)) {
         let named = format!("--binary {name}={}: there is no such file", path.display());
@@ -81,7 +78,7 @@ pub fn find(
         );
         return Some(path).filter(is_file).ok_or(problem);
     }
-    let found = places(given)
+    let found = search_dirs(given)
         .into_iter()
         .find_map(|place| Some(place.join(program)).filter(is_file));
     found.ok_or_else(|| {
@@ -98,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_is_told_with_its_package() {
+    fn a_missing_program_is_reported_with_its_package() {
         let none = BTreeMap::new();
         let dir = Path::new("/");
         let problem = find("no-such-program", Some("the-package"), dir, &none).unwrap_err();
@@ -120,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_belongs_to_a_given_program_comes_before_the_path() {
+    fn the_directory_of_a_given_binary_is_searched_first() {
         let dir = tempfile::tempdir().unwrap();
         let (server, tool) = (dir.path().join("server"), dir.path().join("sh"));
         for file in [&server, &tool] {

@@ -1,5 +1,5 @@
-//! RabbitMQ, by AMQP: one durable queue. A message counts once the server confirms it, and is gone
-//! once whoever took it has acknowledged it.
+//! The RabbitMQ driver. It uses one durable AMQP queue. An enqueue succeeds when the server
+//! confirms the message, and a dequeue succeeds when the client acknowledges it.
 
 mod wire;
 
@@ -18,11 +18,11 @@ use crate::runner::client::Client;
 use wire::{Channel, Delivery, Published};
 
 const QUEUE: &str = "faultbench";
-/// Messages that are asked for at once where all are taken. Finding none takes as long as taking
-/// one, and in a quorum queue a majority.
-const TAKEN_AT_ONCE: usize = 20;
-/// How long an element may take to be there again whose client went away with it.
-const COMES_BACK_WITHIN: Duration = Duration::from_millis(200);
+/// Kept small, because an empty get is as slow as a successful get. In a quorum queue, both need a
+/// majority.
+const DRAIN_BATCH_SIZE: usize = 20;
+/// How long the server may take to requeue the messages of a disconnected client.
+const REQUEUE_DELAY: Duration = Duration::from_millis(200);
 
 struct RabbitMq {
     /// The type of the queue.
@@ -30,10 +30,6 @@ struct RabbitMq {
     drained: Drained,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// None.
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(RabbitMq {
         kind: options.get("queue").cloned().unwrap_or_default(),
@@ -80,8 +76,10 @@ impl Client for Connection {
                     let published = channel.publish(QUEUE, &element.to_string()).await;
                     match published {
                         Ok(Published::Confirmed) => Outcome::Ok(None),
-                        Ok(Published::Returned) => unavailable("there is no queue for it"),
-                        Ok(Published::Unconfirmed) => in_doubt(call, "it was not confirmed"),
+                        Ok(Published::Returned) => unavailable("the queue does not exist"),
+                        Ok(Published::Unconfirmed) => {
+                            in_doubt(call, "the message was not confirmed")
+                        }
                         Err(reason) => in_doubt(call, reason),
                     }
                 }
@@ -89,7 +87,7 @@ impl Client for Connection {
                     Ok(taken) => Outcome::Ok(Some(taken.map_or(Value::Nil, Value::Int))),
                     Err(reason) => unavailable(reason),
                 },
-                // What it took all the same, the next one tells.
+                // If this drain fails, the next drain reports the elements that it removed.
                 Call::Drain => match in_time(drain(&mut channel, &self.drained)).await {
                     Ok(()) => Outcome::Ok(Some(self.drained.tell())),
                     Err(reason) => unavailable(reason),
@@ -104,7 +102,7 @@ impl Client for Connection {
     }
 }
 
-/// Takes one element out of the queue, if there is any. What is not acknowledged was not taken.
+/// Dequeues one element, if any. The element stays queued unless it is acknowledged.
 async fn take(channel: &mut Channel) -> Result<Option<i64>, String> {
     let messages = channel.get(QUEUE, 1).await?;
     let Some(message) = messages.first() else {
@@ -115,11 +113,11 @@ async fn take(channel: &mut Channel) -> Result<Option<i64>, String> {
     Ok(Some(element))
 }
 
-/// Takes out all there is, and what comes back meanwhile since those who took it said no more.
+/// Empties the queue, including unacknowledged messages that are requeued in the meantime.
 async fn drain(channel: &mut Channel, drained: &Drained) -> Result<(), String> {
     let mut was_empty = false;
     loop {
-        let messages = channel.get(QUEUE, TAKEN_AT_ONCE).await?;
+        let messages = channel.get(QUEUE, DRAIN_BATCH_SIZE).await?;
         let elements: Vec<i64> = messages.iter().map(element).collect::<Result<_, _>>()?;
         drained.add(elements);
         match messages.last() {
@@ -127,7 +125,7 @@ async fn drain(channel: &mut Channel, drained: &Drained) -> Result<(), String> {
             None if was_empty => return Ok(()),
             None => {
                 was_empty = true;
-                tokio::time::sleep(COMES_BACK_WITHIN).await;
+                tokio::time::sleep(REQUEUE_DELAY).await;
             }
         }
     }

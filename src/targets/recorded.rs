@@ -1,4 +1,4 @@
-//! Servers that say again what a real one said, for tests of clients that cannot have that server.
+//! Mock servers that replay the responses of real servers, for client tests.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,16 +12,16 @@ use super::NodeCommand;
 use super::seat::{Network, Pipes, Seat};
 use crate::node::NodeId;
 
-/// What a server answers to what it was sent.
+/// Computes the response to a request.
 pub type Answer = Box<dyn Fn(&str) -> Vec<u8> + Send>;
 
-/// The same answer to whatever was sent.
+/// A fixed response.
 pub fn said(answer: impl Into<Vec<u8>>) -> Answer {
     let answer = answer.into();
     Box::new(move |_| answer.clone())
 }
 
-/// An answer of an HTTP server.
+/// A fixed HTTP response.
 pub fn http(status: &str, body: &str) -> Answer {
     let length = body.len();
     said(format!(
@@ -29,9 +29,9 @@ pub fn http(status: &str, body: &str) -> Answer {
     ))
 }
 
-/// The seat of a client whose connections each have one of the conversations, in this order. Each
-/// thing that the client sends has the next answer; after the last one the server hangs up, and
-/// after the last conversation it is gone.
+/// Starts a mock server and returns a seat that connects to it. Each connection plays the next
+/// conversation, one response per request, and then closes. The server stops listening after the
+/// last conversation.
 pub async fn seat(conversations: Vec<Vec<Answer>>) -> Seat {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let server = listener.local_addr().unwrap();
@@ -59,11 +59,11 @@ async fn converse(mut client: TcpStream, conversation: Vec<Answer>) {
             return;
         }
     }
-    // What is not read would have the last answer dropped.
+    // Closing with unread data would reset the connection and drop the last response.
     let _ = client.read(&mut sent).await;
 }
 
-/// A network that leads to one server, whoever is dialled.
+/// A network that routes every address to one server.
 struct Everywhere(SocketAddr);
 
 impl Network for Everywhere {

@@ -1,4 +1,4 @@
-//! Redis: what its targets have in common, a connection and what each call is in its commands.
+//! The Redis drivers, with their shared protocol and commands.
 
 pub mod cluster;
 pub mod commands;
@@ -9,7 +9,6 @@ mod wire;
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// The port of a Redis server.
 const PORT: u16 = 6379;
 
 fn server(address: Ipv4Addr) -> SocketAddr {

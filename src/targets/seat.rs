@@ -1,4 +1,4 @@
-//! Where a client sits, and what it may do from there.
+//! A seat is a client's location in the network. Clients connect and start programs through it.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -12,39 +12,33 @@ use tokio::net::TcpStream;
 use super::NodeCommand;
 use crate::node::NodeId;
 
-/// Makes a connection to a server by an exchange of greetings, or gives it up.
-///
-/// # Errors
-/// Why there is none. Nothing was asked of the server by then.
+/// Runs a connection handshake with a timeout. On failure, no request was sent.
 pub async fn connected<T>(
     server: SocketAddr,
     within: Duration,
-    greetings: impl Future<Output = Result<T, String>>,
+    handshake: impl Future<Output = Result<T, String>>,
 ) -> Result<T, String> {
-    match tokio::time::timeout(within, greetings).await {
+    match tokio::time::timeout(within, handshake).await {
         Ok(connected) => connected.map_err(|why| format!("cannot connect to {server}: {why}")),
         Err(_) => Err(format!("no connection to {server} within {within:?}")),
     }
 }
 
-/// A client's seat at one node.
+/// A client's node and its access to the network.
 #[derive(Clone)]
 pub struct Seat {
     pub node: NodeId,
-    /// Of all nodes, by node.
+    /// The addresses of all nodes, indexed by node.
     pub addresses: Arc<[Ipv4Addr]>,
     pub network: Arc<dyn Network>,
 }
 
 /// The network as a client sees it.
 pub trait Network: Send + Sync {
-    /// Connects from the seat of the clients of `node`.
+    /// Connects from the network location of the clients of `node`.
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>>;
 
-    /// Starts a program there. It ends when its pipes are dropped.
-    ///
-    /// # Errors
-    /// It could not be started.
+    /// Starts a program at the same location. Dropping its pipes kills the program.
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String>;
 }
 
@@ -52,7 +46,7 @@ pub trait Network: Send + Sync {
 pub struct Pipes {
     pub input: Box<dyn AsyncWrite + Send + Unpin>,
     pub output: Box<dyn AsyncRead + Send + Unpin>,
-    /// Ends the program when dropped.
+    /// Kills the program when dropped.
     pub life: Box<dyn Send>,
 }
 
@@ -68,10 +62,7 @@ impl Seat {
         at.map(NodeId)
     }
 
-    /// Connects to a server. What is written is sent at once, however little it is.
-    ///
-    /// # Errors
-    /// Why there is no connection.
+    /// Connects to a server, with `TCP_NODELAY` set.
     pub async fn dial(&self, to: SocketAddr) -> io::Result<TcpStream> {
         let stream = self.network.dial(self.node, to).await?;
         stream.set_nodelay(true)?;

@@ -1,7 +1,7 @@
-//! SQL databases: what a client of any of them does, whatever protocol it speaks.
+//! The protocol-independent part of the SQL clients.
 //!
-//! Statements are made as applications make them: one after another, each awaited, transactions
-//! between `BEGIN` and `COMMIT`. Only so can others come between.
+//! Clients send one statement at a time between `BEGIN` and `COMMIT`, as applications do. This lets
+//! transactions interleave.
 
 pub mod calls;
 pub mod client;
@@ -18,7 +18,8 @@ use super::description::{ClientKind, Database};
 use super::seat::Seat;
 use error::SqlError;
 
-/// The database a target's clients speak SQL with, if they do and this program was built with them.
+/// The dialect and settings of an SQL client. `None` for other clients, or if SQL support is not
+/// compiled in.
 pub fn spoken(client: &ClientKind) -> Option<(&'static dyn Dialect, &Database)> {
     match client {
         #[cfg(feature = "databases")]
@@ -29,15 +30,12 @@ pub fn spoken(client: &ClientKind) -> Option<(&'static dyn Dialect, &Database)> 
     }
 }
 
-/// Fails if a target needs clients that this program was built without.
-///
-/// # Errors
-/// How to build one that has them.
+/// Fails if the target needs an SQL client that is not compiled in.
 pub fn check_built(client: &ClientKind) -> Result<(), String> {
     let speaks_sql = matches!(client, ClientKind::Postgres(_) | ClientKind::Mysql(_));
     match speaks_sql && spoken(client).is_none() {
         true => Err(
-            "this faultbench was built without clients of SQL databases: build it with \
+            "this faultbench was built without SQL clients: build it with \
              `cargo build --release --features databases`"
                 .to_owned(),
         ),
@@ -45,19 +43,18 @@ pub fn check_built(client: &ClientKind) -> Result<(), String> {
     }
 }
 
-/// A kind of database: its protocol, and the words in which its SQL differs from others'.
+/// A database's protocol and SQL syntax.
 pub trait Dialect: Send + Sync {
-    /// What follows `INSERT INTO … VALUES …`, and goes before the assignments to a row that is
-    /// there already, whose key is `k`.
+    /// The upsert clause between `INSERT INTO … VALUES …` and the assignments. The key column is
+    /// `k`.
     fn or_update(&self) -> &'static str;
 
-    /// What follows a `SELECT` that locks its rows against writes of others.
+    /// The `SELECT` suffix that takes shared row locks.
     fn for_share(&self) -> &'static str;
 
-    /// The statement after which transactions of the connection have an isolation level.
+    /// The statement that sets the connection's isolation level.
     fn set_isolation(&self, level: &str) -> String;
 
-    /// Connects from a seat.
     fn connect<'a>(
         &'a self,
         seat: &'a Seat,
@@ -65,26 +62,22 @@ pub trait Dialect: Send + Sync {
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>>;
 }
 
-/// An open connection.
 pub trait Connection: Send {
-    /// Makes one statement, and waits for what the database says of it.
+    /// Runs one statement and waits for its result.
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>>;
 }
 
-/// What came of a statement.
+/// The result of a statement.
 #[derive(Debug, Default)]
 pub struct Answer {
-    /// As text, however the columns are typed; `None` is NULL.
+    /// All fields as text, regardless of column type. `None` is NULL.
     pub rows: Vec<Vec<Option<String>>>,
     /// Rows that were found, inserted, updated or deleted.
     pub affected: u64,
 }
 
 impl Answer {
-    /// The numbers of a column.
-    ///
-    /// # Errors
-    /// A field holds none.
+    /// Parses a column as integers.
     pub fn numbers(&self, column: usize) -> Result<Vec<i64>, SqlError> {
         let number = |row: &Vec<Option<String>>| {
             let field = row.get(column).and_then(Option::as_deref);
@@ -106,7 +99,7 @@ mod tests {
     use crate::targets::describe;
 
     #[test]
-    fn clients_that_were_not_built_are_told() {
+    fn missing_sql_support_is_reported() {
         assert_eq!(check_built(&describe("etcd").unwrap().client), Ok(()));
         let checked = check_built(&describe("postgres").unwrap().client);
         match cfg!(feature = "databases") {

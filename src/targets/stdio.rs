@@ -1,8 +1,8 @@
-//! A client in any language: a program that reads calls on its standard input and writes answers on
-//! its standard output, a line of JSON each. `docs/targets.md` has the protocol.
+//! Runs an external program as a client. The program reads requests from stdin and writes responses
+//! to stdout as JSON lines. `docs/targets.md` describes the protocol.
 //!
-//! A program makes one call at a time. It is ended with its client, so after an indefinite call a
-//! fresh one takes over, as the convention of histories wants it.
+//! A program runs one operation at a time. After an unknown outcome, it is killed and replaced,
+//! because a process in a history must not continue after such an operation.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -18,7 +18,6 @@ use super::seat::{Pipes, Seat};
 use super::{NodeCommand, json};
 use crate::runner::client::{Client, Silence};
 
-/// A client that is a program.
 pub struct Program {
     seat: Seat,
     command: NodeCommand,
@@ -30,19 +29,18 @@ pub struct Program {
 struct Running {
     input: Box<dyn tokio::io::AsyncWrite + Send + Unpin>,
     output: BufReader<Box<dyn tokio::io::AsyncRead + Send + Unpin>>,
-    /// It said that it has lost its lock, while something else was asked.
+    /// The program reported a lost lock during an operation.
     has_lost_lock: bool,
-    /// Ends the program when dropped.
+    /// Kills the program when dropped.
     _life: Box<dyn Send>,
 }
 
-/// An answer of the program.
 #[derive(Deserialize)]
 struct Answer {
     id: u64,
     #[serde(rename = "type")]
     kind: Kind,
-    /// `None` if there is none: null is a value.
+    /// `None` if the field is absent. An explicit null is a value.
     #[serde(default, deserialize_with = "given")]
     value: Option<Json>,
     #[serde(default)]
@@ -61,10 +59,10 @@ fn given<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Json>, D::Error> {
     Json::deserialize(json).map(Some)
 }
 
-/// How long a program may take to end once its input has.
+/// How long a program may take to flush its output after stdin is closed.
 const FLUSHED_WITHIN: Duration = Duration::from_millis(300);
 
-/// Characters of a program's line that are quoted.
+/// The maximum length of program output quoted in an error.
 const QUOTED_CHARS_MAX: usize = 200;
 
 impl Program {
@@ -130,7 +128,7 @@ impl Client for Program {
         self.running.is_some()
     }
 
-    /// A program that does not flush its output writes it when its input ends.
+    /// Detects a missing flush: such a program writes its output only after stdin is closed.
     fn silence(&mut self, grace: Duration) -> BoxFuture<'_, Silence> {
         Box::pin(async move {
             let Some(Running {
@@ -157,7 +155,7 @@ impl Client for Program {
 }
 
 impl Running {
-    /// Asks, and waits for the answer.
+    /// Sends a request and waits for the response.
     async fn ask(&mut self, id: u64, call: &Call) -> Outcome {
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
         if let Some(key) = call.key() {
@@ -173,25 +171,25 @@ impl Running {
             line.clear();
             read = self.output.read_until(b'\n', &mut line).await;
         }
-        // A program may end in the middle of a line.
+        // The program may exit in the middle of a line.
         if read.is_err() || !line.ends_with(b"\n") {
             let how = format!("the client ended without an answer to {request}");
             return Outcome::ClientEnded(how);
         }
         let line = String::from_utf8_lossy(&line);
-        understand(id, call, &line).unwrap_or_else(|problem| {
+        parse_answer(id, call, &line).unwrap_or_else(|problem| {
             let line: String = line.trim_end().chars().take(QUOTED_CHARS_MAX).collect();
             let how = format!("the client answered {request} with {line}: {problem}");
             Outcome::ClientBroken(how)
         })
     }
 
-    /// Ends once the program says by itself that it has lost its lock.
+    /// Waits until the program reports that it has lost its lock.
     async fn until_lock_lost(&mut self) {
         if std::mem::take(&mut self.has_lost_lock) {
             return;
         }
-        // Nothing is taken out before the whole line is there: this may be given up at any time.
+        // Consume only a complete line, because this future may be cancelled at any time.
         if let Ok(said) = self.output.fill_buf().await
             && let Some(end) = said.iter().position(|byte| *byte == b'\n')
             && says_lost(&said[..end])
@@ -209,21 +207,18 @@ impl Running {
     }
 }
 
-/// Whether a line answers no call, but says that the client has lost the lock it was given.
+/// Whether a line is a lost-lock notification.
 fn says_lost(line: &[u8]) -> bool {
     serde_json::from_slice::<Json>(line).is_ok_and(|said| said["type"] == "lost")
 }
 
-/// What a line says of a call.
-///
-/// # Errors
-/// Why it is no answer to it.
-fn understand(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
+/// Parses the response to a call.
+fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
     let answer: Answer = serde_json::from_str(line).map_err(|error| {
-        format!("that is no answer, which looks like {{\"id\":{id},\"type\":\"ok\"}} ({error})")
+        format!("a valid answer looks like {{\"id\":{id},\"type\":\"ok\"}} ({error})")
     })?;
     if answer.id != id {
-        return Err(format!("its id must be {id}, that of the call"));
+        return Err(format!("its id must be {id}, as in the request"));
     }
     Ok(match answer.kind {
         Kind::Ok => {
@@ -234,7 +229,8 @@ fn understand(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
             };
             Outcome::Ok(returned.map_err(|needed| format!("its value must be {needed}"))?)
         }
-        // As histories have it: an error that begins so was served, by the rules of the data.
+        // As in histories, an error without this prefix means that the store declined the
+        // operation.
         Kind::Fail if answer.error.starts_with("unavailable") => unavailable(answer.error),
         Kind::Fail => declined(answer.error),
         Kind::Info => Outcome::Info(answer.error),
@@ -248,7 +244,7 @@ mod tests {
     use super::*;
 
     fn outcome(call: &Call, line: &str) -> Outcome {
-        understand(1, call, line).unwrap()
+        parse_answer(1, call, line).unwrap()
     }
 
     #[test]
@@ -281,7 +277,7 @@ mod tests {
         let lost = b"{\"type\": \"lost\"}\n";
         output.1.write_all(lost).await.unwrap();
         program.until_lock_lost().await;
-        // It may say so at any time, also when something was asked.
+        // The notification may also arrive during an operation.
         output.1.write_all(lost).await.unwrap();
         let declined = b"{\"id\":1,\"type\":\"fail\",\"error\":\"not held\"}\n";
         output.1.write_all(declined).await.unwrap();
@@ -291,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_answer_says_what_one_would_be() {
+    fn an_invalid_answer_is_reported_with_the_expected_form() {
         for (line, expected) in [
             ("hello", r#"looks like {"id":1,"type":"ok"}"#),
             (r#"{"id":1,"type":"OK"}"#, "expected one of `ok`"),
@@ -302,7 +298,7 @@ mod tests {
                 "64 bits",
             ),
         ] {
-            let problem = understand(1, &Call::ReadSet, line).unwrap_err();
+            let problem = parse_answer(1, &Call::ReadSet, line).unwrap_err();
             assert!(problem.contains(expected), "{line}: {problem}");
         }
     }

@@ -6,19 +6,18 @@ use faultbench_stores::store_named;
 use super::{Driver, Options, embedded, etcd, nats, rabbitmq, redis, tarantool, zookeeper};
 use crate::plan::Setting;
 
-/// A row of the table of targets.
+/// A built-in target.
 pub struct TargetKind {
     pub name: &'static str,
     pub about: &'static str,
-    /// Its description, in the form of a target file.
+    /// The text of the target file.
     pub(super) description: &'static str,
-    /// Makes the driver as the setting and the options chosen ask for it; `None` if the description
-    /// has a client that any target file may have.
+    /// Creates the driver. `None` if the target uses one of the generic clients.
     pub(super) driver: Option<MakeDriver>,
 }
 
 impl TargetKind {
-    /// The bugs that can be planted: embedded stores have some.
+    /// The bugs that can be planted. Only embedded stores have any.
     pub fn bugs(&self) -> &'static [BugKind] {
         store_named(self.name).map_or(&[], |store| store.bugs)
     }
@@ -26,7 +25,6 @@ impl TargetKind {
 
 type MakeDriver = fn(&Setting, &Options) -> Result<Box<dyn Driver>, String>;
 
-/// Every built-in target there is.
 pub const TARGETS: &[TargetKind] = &[
     TargetKind {
         name: "raft",
@@ -36,7 +34,7 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "quorum",
-        about: "embedded: an always writable, eventually consistent store after Dynamo",
+        about: "embedded: an always writable, eventually consistent store modeled on Dynamo",
         description: include_str!("files/quorum.toml"),
         driver: Some(embedded::driver),
     },
@@ -48,25 +46,25 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "causal",
-        about: "embedded: a causally consistent store after COPS; every node serves alone",
+        about: "embedded: a causally consistent store modeled on COPS; isolated nodes keep serving",
         description: include_str!("files/causal.toml"),
         driver: Some(embedded::driver),
     },
     TargetKind {
         name: "cached",
-        about: "embedded: a web service's layers: n1 cache, n2 primary, n3 replica, all application servers",
+        about: "embedded: app servers with a cache (n1), a primary (n2) and a replica (n3)",
         description: include_str!("files/cached.toml"),
         driver: Some(embedded::driver),
     },
     TargetKind {
         name: "etcd",
-        about: "etcd by its JSON gateway: keys, transactions, locks with leases",
+        about: "etcd through its JSON gateway: keys, transactions, locks with leases",
         description: include_str!("files/etcd.toml"),
         driver: Some(etcd::driver),
     },
     TargetKind {
         name: "redis-sentinel",
-        about: "Redis replication with a sentinel on every node; a failover drops what was not copied",
+        about: "Redis with a sentinel on every node; a failover loses unreplicated writes",
         description: include_str!("files/redis-sentinel.toml"),
         driver: Some(redis::sentinel::driver),
     },
@@ -90,13 +88,13 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "galera",
-        about: "MariaDB with Galera: every node takes writes, certified against those of the others",
+        about: "MariaDB with Galera: every node accepts writes; certification detects conflicts",
         description: include_str!("files/galera.toml"),
         driver: None,
     },
     TargetKind {
         name: "nats",
-        about: "NATS JetStream: one stream with a replica on every node, read whole or as a queue",
+        about: "NATS JetStream: one stream with a replica on every node, used as a set or a queue",
         description: include_str!("files/nats.toml"),
         driver: Some(nats::driver),
     },
@@ -108,13 +106,13 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "rabbitmq",
-        about: "RabbitMQ: a queue with a replica on every node, kept by consensus or by mirroring",
+        about: "RabbitMQ: a quorum queue or mirrored queue with a replica on every node",
         description: include_str!("files/rabbitmq.toml"),
         driver: Some(rabbitmq::driver),
     },
     TargetKind {
         name: "tarantool",
-        about: "Tarantool: a primary, n1, with replicas that must have a write before it counts",
+        about: "Tarantool: a primary (n1) with synchronous replicas",
         description: include_str!("files/tarantool.toml"),
         driver: Some(tarantool::driver),
     },

@@ -1,7 +1,7 @@
-//! Tarantool, by texts in Lua that the server runs: one for each call, and each a transaction.
+//! The Tarantool driver. Each operation is a Lua script that runs as one transaction.
 //!
-//! The space is replicated synchronously: a write counts once a majority has it, and is taken back
-//! if that takes too long. Until then other transactions see it all the same.
+//! Replication is synchronous: a write commits once a majority has it, and is rolled back on
+//! timeout. Other transactions can see the write before it commits.
 
 mod wire;
 
@@ -17,27 +17,22 @@ use crate::plan::Setting;
 use crate::runner::client::Client;
 use wire::{Problem, Wire};
 
-/// What the texts below speak of.
+/// Helper functions prepended to every script.
 const FUNCTIONS: &str = include_str!("tarantool/functions.lua");
 
-/// The key of the one counter, and that of what is written so that a read has the order of writes.
+/// The key of the counter, and the key that a confirmed read writes to order itself among writes.
 const COUNTER: i64 = -1;
 const MARK: i64 = -2;
 
-/// Codes of errors after which nothing is written: the server takes no writes (7), is still loading
-/// its data (116), could not write its log (40), or has taken back what no majority had in time
-/// (216, 217).
+/// Errors that guarantee that nothing was written: read-only server (7), log write failed (40),
+/// still loading (116), rolled back after a quorum timeout (216, 217).
 const NOTHING_WRITTEN: [u64; 5] = [7, 40, 116, 216, 217];
 
 struct Tarantool {
-    /// Whether reads wait until what they saw has a majority.
+    /// Whether a read waits until the data it returns has reached a majority.
     confirmed: bool,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// None.
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     let confirmed = options
         .get("reads")
@@ -80,7 +75,7 @@ impl Client for Connection {
                 self.open = Some(wire);
             }
             match ran {
-                Ok(answer) => told(call, &answer),
+                Ok(answer) => parse_outcome(call, &answer),
                 Err(Problem::Error(code, reason)) if NOTHING_WRITTEN.contains(&code) => {
                     unavailable(reason)
                 }
@@ -91,7 +86,7 @@ impl Client for Connection {
 }
 
 impl Connection {
-    /// The text that has the expression evaluated in a transaction.
+    /// Builds a script that evaluates the expression in a transaction.
     fn transaction(&self, call: &Call, expression: &str) -> String {
         let mark = match call.is_read() && self.confirmed {
             true => format!("write({MARK}, 0)"),
@@ -104,7 +99,7 @@ impl Connection {
     }
 }
 
-/// A call in the functions of the text above; `None` if there is none for it.
+/// Translates a call to a Lua expression. `None` if the call is unsupported.
 fn expression(call: &Call) -> Option<String> {
     Some(match call {
         Call::Read { key } => format!("read({key})"),
@@ -127,12 +122,11 @@ fn expression(call: &Call) -> Option<String> {
     })
 }
 
-/// What an answer in JSON makes of a call.
-fn told(call: &Call, answer: &str) -> Outcome {
+fn parse_outcome(call: &Call, answer: &str) -> Outcome {
     let Ok(answer) = serde_json::from_str::<Json>(answer) else {
         return in_doubt(
             call,
-            format!("the server answered {answer:?}, which is no JSON"),
+            format!("the server answered {answer:?}, which is not JSON"),
         );
     };
     let number = || answer.as_i64();
@@ -152,7 +146,7 @@ fn told(call: &Call, answer: &str) -> Outcome {
     Outcome::Ok(value)
 }
 
-/// The numbers of a list, or the one there is.
+/// Converts a JSON array or a single number to a list.
 fn numbers(answer: &Json) -> Vec<i64> {
     match answer {
         Json::Array(all) => all.iter().filter_map(Json::as_i64).collect(),

@@ -1,29 +1,29 @@
-//! Text with placeholders: `{ip}` stands for a node's address. `{{ip}}` is the text `{ip}`; braces
-//! around anything but a name stand for themselves, so that JSON can be written as it is.
+//! Text with placeholders such as `{ip}`. `{{ip}}` produces a literal `{ip}`. Braces around
+//! anything other than a name are literal, so JSON needs no escaping.
 
 use serde::Deserialize;
 
-/// What every target can say, with the meaning.
+/// The placeholders available to every target, with their descriptions.
 pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("node", "the node's name: n1, n2, …"),
-    ("n", "its number, from 1"),
-    ("ip", "its address"),
+    ("n", "the node's number, starting at 1"),
+    ("ip", "the node's address"),
     ("port", "the port of the target"),
     (
         "peers",
-        "all nodes, itself included, each as `peers` says, joined by commas",
+        "all nodes, each formatted with the `peers` template, separated by commas",
     ),
-    ("others", "the same without the node itself"),
+    ("others", "like `peers`, but without this node"),
     ("first", "the address of n1"),
-    ("nodes", "how many nodes there are"),
-    ("quorum", "how many are a majority"),
-    ("data", "the node's own directory, which outlives a kill"),
+    ("nodes", "the number of nodes"),
+    ("quorum", "the size of a majority"),
+    ("data", "the node's data directory, which survives a kill"),
     ("workload", "the name of the run's workload"),
     ("dir", "the directory of the target file"),
-    ("faultbench", "this program"),
+    ("faultbench", "the path of the faultbench executable"),
 ];
 
-/// A text, cut at its placeholders.
+/// A string split into literal text and placeholders.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]
 pub struct Template(Vec<Piece>);
@@ -35,7 +35,7 @@ enum Piece {
 }
 
 impl Template {
-    /// Reads a text.
+    /// Parses a template.
     pub fn of(text: &str) -> Template {
         let mut pieces = Vec::new();
         let mut plain = String::new();
@@ -60,10 +60,7 @@ impl Template {
         Template(pieces)
     }
 
-    /// Fails on a placeholder that is neither one of [`PLACEHOLDERS`] nor of `more`.
-    ///
-    /// # Errors
-    /// Which placeholder means nothing, and which do.
+    /// Fails if a placeholder is in neither [`PLACEHOLDERS`] nor `more`.
     pub fn check(&self, more: &[&str]) -> Result<(), String> {
         let known: Vec<&str> = PLACEHOLDERS.iter().map(|(name, _)| *name).collect();
         let unknown = self.0.iter().find_map(|piece| match piece {
@@ -76,14 +73,14 @@ impl Template {
         match unknown {
             None => Ok(()),
             Some(name) => Err(format!(
-                "there is no placeholder {{{name}}}; there are {}; for the text itself write \
+                "there is no placeholder {{{name}}}; choose from {}; for literal braces write \
                  {{{{{name}}}}}",
                 [&known[..], more].concat().join(", ")
             )),
         }
     }
 
-    /// Whether it has one of these placeholders.
+    /// Whether the template uses any of these placeholders.
     pub fn names(&self, placeholders: &[&str]) -> bool {
         let named = |piece: &Piece| match piece {
             Piece::Placeholder(name) => placeholders.contains(&name.as_str()),
@@ -92,7 +89,7 @@ impl Template {
         self.0.iter().any(named)
     }
 
-    /// The text with every placeholder replaced by its value; one without is left as it is.
+    /// Expands the placeholders. Placeholders without a value are left unchanged.
     pub fn render(&self, value: impl Fn(&str) -> Option<String>) -> String {
         let piece = |piece: &Piece| match piece {
             Piece::Text(text) => text.clone(),
@@ -102,7 +99,7 @@ impl Template {
     }
 }
 
-/// The name between `open` and `close` at the start of the text, and what follows.
+/// Splits a leading name between `open` and `close` from the rest of the text.
 fn braced<'a>(text: &'a str, open: &str, close: &str) -> Option<(&'a str, &'a str)> {
     let (name, after) = text.strip_prefix(open)?.split_once(close)?;
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
@@ -135,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_placeholder_is_told_with_those_there_are() {
+    fn an_unknown_placeholder_is_reported_with_the_known_names() {
         let problem = Template::of("{ipp}").check(&["reads"]).unwrap_err();
         assert!(
             problem.contains("{ipp}") && problem.contains("reads"),

@@ -11,14 +11,13 @@ use tokio::time::timeout;
 use super::Target;
 use crate::node::NodeId;
 
-/// Characters of a version at the most.
 const VERSION_CHARS_MAX: usize = 200;
-/// How long it may take to be told: some programs start a virtual machine first, and one that does
-/// not know the question may begin to serve.
-const TOLD_WITHIN: Duration = Duration::from_secs(10);
+/// Some programs have to start a virtual machine first. A program that ignores the version flag may
+/// start serving and never exit.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The first line of what the target's version command prints; `None` if there is no such command,
-/// or it says nothing in time.
+/// The first non-empty line that the version command prints. `None` if the target has no such
+/// command, or the command prints nothing or times out.
 pub async fn detect(target: &Target) -> Option<String> {
     let nowhere = [Ipv4Addr::LOCALHOST];
     let place = target.place(NodeId(0), &nowhere, Path::new("/"));
@@ -26,15 +25,15 @@ pub async fn detect(target: &Target) -> Option<String> {
         return None;
     }
     let command = target.command(&target.description.version, &place).ok()?;
-    let told = Command::new(&command.program)
+    let running = Command::new(&command.program)
         .args(command.args)
         .envs(command.env)
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output();
-    let Ok(output) = timeout(TOLD_WITHIN, told).await else {
+    let Ok(output) = timeout(VERSION_TIMEOUT, running).await else {
         let program = command.program.display();
-        tracing::warn!("{program} did not tell its version within {TOLD_WITHIN:?}");
+        tracing::warn!("{program} did not print its version within {VERSION_TIMEOUT:?}");
         return None;
     };
     let output = output.ok()?;
@@ -43,7 +42,7 @@ pub async fn detect(target: &Target) -> Option<String> {
     Some(line.chars().take(VERSION_CHARS_MAX).collect())
 }
 
-/// The number in what a program says of its version: `7.0.15` of `Redis server v=7.0.15 sha=…`.
+/// Extracts the version number, such as `7.0.15` from `Redis server v=7.0.15 sha=…`.
 pub fn number(version: &str) -> &str {
     let is_part = |c: char| c.is_ascii_alphanumeric() || ".-+".contains(c);
     let mut words = version.split(|c| !is_part(c));

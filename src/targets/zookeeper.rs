@@ -1,8 +1,7 @@
-//! ZooKeeper, by the protocol of its clients: a register and each element of the set is a node of
-//! the tree, a transaction a request of several parts.
+//! The ZooKeeper driver. Each register and set element is a znode. Transactions use `multi`.
 //!
-//! A server answers reads by itself, from what it has applied so far. With `sync` before them, it
-//! asks the leader first how far that has got.
+//! A server answers reads from its local state. A preceding `sync` makes it catch up with the
+//! leader first.
 
 mod tree;
 mod wire;
@@ -23,10 +22,6 @@ struct ZooKeeper {
     sync: bool,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// None.
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     let sync = options.get("sync").is_some_and(|chosen| chosen == "on");
     Ok(Box::new(ZooKeeper { sync }))
@@ -59,14 +54,14 @@ impl Driver for ZooKeeper {
         true
     }
 
-    /// A follower does not say whom it follows: it is the leader with the same epoch.
+    /// A follower does not report its leader, so look for a leader with the same epoch.
     fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let own = Standing::read(&wire::about(seat, seat.address()).await?)?;
+            let own = ServerRole::read(&wire::about(seat, seat.address()).await?)?;
             let mut leader = None;
             for address in seat.addresses.iter() {
                 let other = wire::about(seat, *address).await;
-                let other = other.and_then(|text| Standing::read(&text));
+                let other = other.and_then(|text| ServerRole::read(&text));
                 if other.is_some_and(|other| other.leads && other.epoch == own.epoch) {
                     leader = seat.node_at(&address.to_string());
                 }
@@ -88,20 +83,19 @@ impl Driver for ZooKeeper {
     }
 }
 
-/// How a server stands among the others.
 #[derive(Debug, PartialEq, Eq)]
-struct Standing {
+struct ServerRole {
     leads: bool,
     epoch: u64,
 }
 
-impl Standing {
-    /// Reads it from lines such as `Zxid: 0x200000007` and `Mode: follower`; `None` of a server
-    /// that belongs to nobody.
-    fn read(text: &str) -> Option<Standing> {
+impl ServerRole {
+    /// Parses lines such as `Zxid: 0x200000007` and `Mode: follower`. `None` if the server is not
+    /// part of a quorum.
+    fn read(text: &str) -> Option<ServerRole> {
         let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name));
         let change = u64::from_str_radix(field("Zxid: 0x")?, 16).ok()?;
-        Some(Standing {
+        Some(ServerRole {
             leads: field("Mode: ")? == "leader",
             epoch: change >> u32::BITS,
         })
@@ -144,13 +138,13 @@ mod tests {
     use super::*;
     use crate::targets::recorded::{Answer, said, seat};
 
-    /// A record behind its length.
+    /// A length-prefixed record.
     fn record(body: &[u8]) -> Answer {
         let length = body.len() as u32;
         said([&length.to_be_bytes(), body].concat())
     }
 
-    /// The answer to the `n`th request: its code, and what follows.
+    /// The response to the `n`th request.
     fn answered(n: i32, code: i32, body: &[u8]) -> Answer {
         let mut head = Vec::new();
         head.put_i32(n);
@@ -159,7 +153,7 @@ mod tests {
         record(&[&head, body].concat())
     }
 
-    /// The version of the protocol, and how long the session lasts.
+    /// A handshake response with the protocol version and the session timeout.
     fn welcome() -> Answer {
         record(&[
             0, 0, 0, 0, 0, 0, 0x9c, 0x40, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0,
@@ -186,17 +180,17 @@ mod tests {
     }
 
     #[test]
-    fn a_server_says_how_it_stands() {
+    fn role_and_epoch_are_parsed() {
         let said = "Zookeeper version: 3.8.0\nLatency min/avg/max: 0/0.0/0\nZxid: 0x200000007\n\
                     Mode: leader\nNode count: 5\n";
-        let standing = Standing::read(said);
-        let leads = |leads| Some(Standing { leads, epoch: 2 });
-        assert_eq!(standing, leads(true));
+        let role = ServerRole::read(said);
+        let leads = |leads| Some(ServerRole { leads, epoch: 2 });
+        assert_eq!(role, leads(true));
         assert_eq!(
-            Standing::read(&said.replace("leader", "follower")),
+            ServerRole::read(&said.replace("leader", "follower")),
             leads(false)
         );
         let alone = "This ZooKeeper instance is not currently serving requests\n";
-        assert_eq!(Standing::read(alone), None);
+        assert_eq!(ServerRole::read(alone), None);
     }
 }

@@ -1,4 +1,4 @@
-//! What speaks to a store, and from where.
+//! The client settings of a target file.
 
 use std::fmt;
 
@@ -9,52 +9,50 @@ use serde::{Deserialize, Deserializer};
 use super::Argv;
 use crate::targets::template::Template;
 
-/// Where clients are.
+/// Where clients are attached to the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Seating {
-    /// On a network of their own: each speaks to one node, which it reaches whatever is cut.
+    /// On a separate network. Each client talks to one node and reaches it during any partition.
     #[default]
     Outside,
-    /// Beside a node: cut off from the other nodes when that node is.
+    /// Next to a node. A partition that isolates the node also isolates its clients.
     Beside,
-    /// On a network of their own, and with their session at another node after each call. For
-    /// embedded clients.
+    /// On a separate network, switching nodes after each operation. Embedded clients only.
     Moving,
 }
 
 impl Seating {
-    /// Whether sessions go from node to node.
     pub fn moves(self) -> bool {
         self == Seating::Moving
     }
 }
 
-/// What speaks to the store.
+/// The kind of client that talks to the store.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientKind {
-    /// Built for one of the built-in targets, which may have a `{config}` of its own.
+    /// The driver of a built-in target. It may define a `{config}` placeholder.
     Embedded,
     /// Redis commands.
     Resp,
-    /// GET and PUT of JSON documents below this address.
+    /// GET and PUT of JSON documents under this URL.
     Http(Template),
-    /// A program that reads calls and writes answers, a line of JSON each.
+    /// A program that reads requests and writes responses as JSON lines.
     Command(Argv),
     /// SQL in PostgreSQL's dialect and protocol.
     Postgres(Database),
-    /// SQL in MySQL's.
+    /// SQL in MySQL's dialect and protocol.
     Mysql(Database),
 }
 
-/// A database as its clients use it: `postgres = "URL"`, or a table.
+/// The settings of an SQL client: `postgres = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(remote = "Self", deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Database {
-    /// Where clients connect, with user and name of the database.
+    /// The connection URL, including the user and the database name.
     pub url: Template,
-    /// Where they do what only reads; `url` too if `None`.
+    /// The URL for read-only operations. Defaults to `url`.
     #[serde(default)]
     pub reads: Option<Template>,
     /// The isolation level of transactions; the database's own default if `None`.
@@ -63,7 +61,7 @@ pub struct Database {
     /// How transactions that may write lock the rows they read: `share`, `update` or `none`.
     #[serde(default)]
     pub row_locks: Option<Template>,
-    /// Statements made once on each new connection.
+    /// Statements to run on each new connection.
     #[serde(default)]
     pub session: Vec<Template>,
 }
@@ -74,14 +72,14 @@ impl<'de> Deserialize<'de> for Database {
     }
 }
 
-/// Reads either form, so that errors are those of the form that was meant.
+/// Accepts a string or a table. Unlike an untagged enum, it keeps each form's error messages.
 struct DatabaseForm;
 
 impl<'de> Visitor<'de> for DatabaseForm {
     type Value = Database;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the URL of a database, or a table with it as `url`")
+        f.write_str("a database URL, or a table with a `url` field")
     }
 
     fn visit_str<E>(self, url: &str) -> Result<Database, E> {

@@ -1,4 +1,4 @@
-//! What runs on a node, and what tells that it serves.
+//! The processes of a node and their readiness probes.
 
 use std::collections::BTreeMap;
 
@@ -11,35 +11,35 @@ use crate::targets::template::Template;
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProcessKind {
-    /// Names its logs, where a node has several.
+    /// Names the log file if a node has several processes.
     #[serde(default)]
     pub name: String,
     pub command: Argv,
-    /// Who the process takes itself for where it would run as root, which some programs refuse.
+    /// The user that the process sees in place of root. Some programs refuse to run as root.
     #[serde(default)]
     pub user: Option<String>,
-    /// Run on each node before the first start, and before the next one if its disk was lost.
+    /// Runs on each node before the first start, and again after the node loses its disk.
     #[serde(default)]
     pub init: Argv,
-    /// Whether a node waits with its first start until those before it serve.
+    /// Whether a node's first start waits until the preceding nodes are ready.
     #[serde(default)]
     pub start: Start,
-    /// More arguments for a node under `config-drift`: somebody set it up otherwise.
+    /// Extra arguments that misconfigure a node during a `config-drift` fault.
     #[serde(default)]
     pub drift: Argv,
-    /// More arguments for a node that joins a cluster which is there, under `replace`.
+    /// Extra arguments for a node that joins a running cluster during a `replace` fault.
     #[serde(default)]
     pub join: Argv,
-    /// The package that has the program.
+    /// The package that provides the program.
     #[serde(default)]
     pub package: Option<String>,
     /// Files written into `{data}` before the first start.
     #[serde(default)]
     pub files: BTreeMap<String, Template>,
-    /// What tells that it serves; without one it serves at once.
+    /// The readiness probe. Without a probe, the process is considered ready immediately.
     #[serde(default)]
     pub ready: Option<Probe>,
-    /// What is run once this process serves on every node and before the next one is started.
+    /// Commands to run once this process is ready on every node, before the next process starts.
     #[serde(default)]
     pub setup: Vec<SetupStep>,
 }
@@ -54,26 +54,26 @@ pub enum Start {
     InOrder,
 }
 
-/// What tells that a process serves.
+/// A readiness probe.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {
     /// Something accepts a connection at `ip:port`.
     Tcp(Template),
-    /// A GET is answered with a status of success.
+    /// A GET request returns a success status.
     Http(Template),
-    /// A command ends with status 0.
+    /// A command exits with status 0.
     Command(Argv),
     /// The process wrote this text.
     Log(Template),
 }
 
-/// A command of the setup: tried again until it ends with status 0.
+/// A setup command. It is retried until it exits with status 0.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetupStep {
     pub command: Argv,
-    /// On which nodes, one after another.
+    /// The nodes to run on, one at a time.
     #[serde(default)]
     pub on: On,
 }

@@ -1,4 +1,4 @@
-//! What a target file may say, and how it is told what it may not.
+//! Tests of target file parsing and its error messages.
 
 use super::*;
 use crate::targets::{TARGETS, describe};
@@ -15,7 +15,7 @@ fn parse(text: &str) -> Result<Description, String> {
     Description::parse(text, "mystore", PathBuf::from("/"))
 }
 
-/// The problem with the smallest file after one of its texts is replaced.
+/// The error for `SMALLEST` after `text` is replaced with `by`.
 fn problem(text: &str, by: &str) -> String {
     assert!(SMALLEST.contains(text), "{text}");
     parse(&SMALLEST.replace(text, by)).expect_err(by)
@@ -40,26 +40,26 @@ fn every_built_in_description_is_sound() {
 }
 
 #[test]
-fn what_has_no_meaning_is_told() {
+fn invalid_fields_are_reported() {
     assert!(problem("{port}", "{prot}").contains("no placeholder {prot}"));
     assert!(problem("[\"register\"]", "[\"regster\"]").contains("no workload \"regster\""));
-    assert!(problem("nodes = 3", "nodes = 0").contains("nodes are 0"));
+    assert!(problem("nodes = 3", "nodes = 0").contains("`nodes` needs 1 <= min"));
     assert!(problem("nodes = 3", "nodes = 3\nname = \"../up\"").contains("../up"));
     assert!(problem("nodes = 3", "nodes = 3\nready = 1").contains("unknown field `ready`"));
     assert!(problem("[\"store\", \"--listen\", \"{ip}:{port}\"]", "[]").contains("[[process]]"));
     let option = "[options.mode]\ndefault = \"c\"\nchoices = [\"a\", \"b\"]\n[[process]]";
-    assert!(problem("[[process]]", option).contains("\"c\" is none of its choices"));
+    assert!(problem("[[process]]", option).contains("\"c\" is not in `choices`"));
     let option = option.replace("\"c\"", "\"a\"\nmeans = { d = \"x\" }");
-    assert!(problem("[[process]]", &option).contains("\"d\" means, which is none"));
+    assert!(problem("[[process]]", &option).contains("\"d\" is in `means` but not"));
     let late = "nodes = 3\nrecovery-deadline = \"soon\"";
     assert!(problem("nodes = 3", late).contains("recovery-deadline"));
     let beside = "{ mysql = \"mysql://me@{ip}/db\" }\nclients = \"beside\"";
-    assert!(problem("\"resp\"", beside).contains("cannot sit `beside`"));
+    assert!(problem("\"resp\"", beside).contains("cannot run `beside`"));
     assert!(problem("\"resp\"", "{ mysql = { uri = \"x\" } }").contains("unknown field `uri`"));
 }
 
 #[test]
-fn promises_are_of_its_workloads_and_can_be_judged() {
+fn promises_must_name_a_workload_and_a_checkable_model() {
     let promising = |promises: &str| {
         let text = format!("promises = {promises}\n[[process]]");
         parse(&SMALLEST.replace("[[process]]", &text))
@@ -68,7 +68,7 @@ fn promises_are_of_its_workloads_and_can_be_judged() {
     assert_eq!(some.promised("register"), Some(&["causal".to_owned()][..]));
     assert_eq!(some.promised("set"), None);
     let problem = |promises| promising(promises).expect_err(promises);
-    assert!(problem("{ set = [] }").contains("none of its workloads"));
+    assert!(problem("{ set = [] }").contains("not in `workloads`"));
     assert!(problem("{ register = [\"casual\"] }").contains("\"casual\""));
     assert!(problem("{ register = [\"serializable\"] }").contains("cannot be judged"));
 }

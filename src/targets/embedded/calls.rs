@@ -1,4 +1,4 @@
-//! Calls of workloads as operations of the embedded stores, and what those return.
+//! Converts between workload operations and the protocol of the embedded stores.
 
 use faultbench_checkers::Value;
 use faultbench_stores::protocol::{self, Op, Reply};
@@ -7,12 +7,12 @@ use faultbench_workloads::{Call, Outcome, Step, ints};
 use crate::targets::json;
 use crate::targets::outcomes::{declined, unavailable};
 
-/// The one set of the workloads.
+/// The key of the only set that workloads use.
 const THE_SET: i64 = 0;
-/// The register that is their one counter, and from which identifiers are taken.
+/// The key of the register that holds the counter and generates unique ids.
 const THE_COUNTER: i64 = 0;
 
-/// The operation that makes a call; `None` if the stores have none.
+/// Converts a call to a store operation. `None` if the stores do not support the call.
 pub(super) fn operation(call: &Call) -> Option<Op> {
     Some(match *call {
         Call::Read { key } => Op::Read { key },
@@ -58,10 +58,9 @@ fn micro_op(step: &Step) -> protocol::MicroOp {
     }
 }
 
-/// What a client may conclude from an answer.
 pub(super) fn outcome(call: &Call, reply: Reply) -> Outcome {
     match reply {
-        Reply::Ok(protocol::Value::Status(status)) => told(call, &status),
+        Reply::Ok(protocol::Value::Status(status)) => status_outcome(call, &status),
         Reply::Ok(value) => Outcome::Ok(returned(call, value)),
         Reply::Declined(reason) => declined(reason),
         Reply::Unavailable(reason) => unavailable(reason),
@@ -69,8 +68,8 @@ pub(super) fn outcome(call: &Call, reply: Reply) -> Outcome {
     }
 }
 
-/// What a node said of itself.
-fn told(call: &Call, status: &protocol::Status) -> Outcome {
+/// The outcome of a call that asks for a node's status.
+fn status_outcome(call: &Call, status: &protocol::Status) -> Outcome {
     if *call == Call::Breaker {
         let breaker = serde_json::to_value(&status.breaker).expect("a breaker is plain data");
         return Outcome::Ok(json::value(&breaker));
@@ -81,7 +80,7 @@ fn told(call: &Call, status: &protocol::Status) -> Outcome {
     }
 }
 
-/// What a call returned, as the history records it; `None` for those that return nothing.
+/// The value to record in the history. `None` if the call returns nothing.
 fn returned(call: &Call, value: protocol::Value) -> Option<Value> {
     match value {
         protocol::Value::Register(_)

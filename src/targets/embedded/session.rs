@@ -1,4 +1,4 @@
-//! A client's session with an embedded store, whatever carries its operations.
+//! A client's session with an embedded store, independent of the transport.
 
 use futures_util::future::BoxFuture;
 
@@ -9,13 +9,10 @@ use super::calls::{operation, outcome};
 use crate::runner::client::Client;
 use crate::targets::outcomes::{unavailable, unsupported};
 
-/// The way from a client to the nodes.
+/// The transport between a client and the nodes.
 pub trait Way: Send {
-    /// Has a node execute an operation. `session` is what the client brings along; what it has seen
-    /// then is there afterwards.
-    ///
-    /// # Errors
-    /// Whether the operation may have taken effect.
+    /// Executes an operation on a node. Sends the `session` token and updates it from the reply.
+    /// The error says whether the operation may have taken effect.
     fn ask<'a>(
         &'a mut self,
         node: usize,
@@ -24,17 +21,17 @@ pub trait Way: Send {
     ) -> BoxFuture<'a, Result<Reply, ClientError>>;
 }
 
-/// A session with the store. It stays at its node, or goes on to the next one after each call;
-/// where it was refused, it tries its own node next.
+/// A session that moves to the next of its nodes after each operation. After a refusal, it tries
+/// its home node.
 pub struct Session<W> {
     way: W,
-    /// How many nodes it goes round.
+    /// The number of nodes that the session cycles through.
     nodes: usize,
-    /// Its own node among them.
+    /// The index of the home node.
     home: usize,
     moves: usize,
     was_refused: bool,
-    /// What it has seen, as the store told it.
+    /// The store's record of the writes that this session has seen.
     token: Token,
 }
 
@@ -49,7 +46,7 @@ impl<W: Way> Client for Session<W> {
 }
 
 impl<W: Way> Session<W> {
-    /// A session at home at one of so many nodes that it goes round.
+    /// Creates a session that cycles through `nodes` nodes, starting at `home`.
     pub fn new(way: W, nodes: usize, home: usize) -> Session<W> {
         Session {
             way,
@@ -61,7 +58,7 @@ impl<W: Way> Session<W> {
         }
     }
 
-    /// Which node is asked next; refused, until it has answered.
+    /// Picks the next node. The request counts as refused until the node answers.
     fn next_node(&mut self) -> usize {
         let moves = if self.was_refused { 0 } else { self.moves };
         self.moves += 1;
@@ -80,7 +77,7 @@ impl<W: Way> Session<W> {
                 outcome(call, reply)
             }
             Err(ClientError::NotSent(error)) => unavailable(error.to_string()),
-            // Nothing a read does can happen later.
+            // A read has no effects, so it is safe to record it as failed.
             Err(ClientError::InDoubt(error)) if op.is_read() => unavailable(error.to_string()),
             Err(ClientError::InDoubt(error)) => Outcome::Info(error.to_string()),
         }
@@ -92,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_goes_round_the_nodes_and_home_when_refused() {
+    fn a_session_cycles_through_nodes_and_returns_home_when_refused() {
         let mut session = Session::new(Nowhere, 3, 1);
         let mut visited = Vec::new();
         for is_served in [true, true, false, false, true, true] {

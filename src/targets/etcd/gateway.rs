@@ -1,4 +1,4 @@
-//! Requests to etcd's JSON gateway, and the JSON forms of what they are made of.
+//! A client of etcd's JSON gateway, and builders for its requests.
 
 use std::net::SocketAddr;
 
@@ -17,17 +17,16 @@ pub struct Gateway {
     http: Http,
 }
 
-/// Why a request was not served.
+/// Why a request failed.
 #[derive(Debug)]
 pub enum Refusal {
-    /// It was never sent.
+    /// The request was never sent.
     NotSent(String),
-    /// It may have been carried out all the same.
+    /// The request may have taken effect.
     InDoubt(String),
 }
 
 impl Refusal {
-    /// What that means for a call.
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
             Refusal::NotSent(reason) => unavailable(reason),
@@ -49,10 +48,7 @@ impl Gateway {
         }
     }
 
-    /// Makes a request and returns the answer's document.
-    ///
-    /// # Errors
-    /// It was not served, as far as is known.
+    /// Sends a request and returns the JSON response.
     pub async fn ask(&mut self, path: &str, request: &Json) -> Result<Json, Refusal> {
         let body = request.to_string().into_bytes();
         let answer = self.http.ask(Method::POST, path, body).await;
@@ -61,33 +57,33 @@ impl Gateway {
             HttpError::InDoubt(reason) => Refusal::InDoubt(reason),
         })?;
         let document: Json = serde_json::from_slice(&answer.body)
-            .map_err(|error| Refusal::InDoubt(format!("{path} answered no JSON: {error}")))?;
+            .map_err(|error| Refusal::InDoubt(format!("{path} returned invalid JSON: {error}")))?;
         if answer.status.is_success() {
             return Ok(document);
         }
-        let error = reason(&document).unwrap_or("it gave no reason");
+        let error = reason(&document).unwrap_or("no reason given");
         Err(Refusal::InDoubt(format!("{}: {error}", answer.status)))
     }
 }
 
-/// Why a request was refused: up to etcd 3.5 it is in `error` too, from 3.6 on in `message` alone.
+/// Extracts the error text. etcd 3.6 sets only `message`; earlier versions also set `error`.
 fn reason(refusal: &Json) -> Option<&str> {
     let said = refusal["message"].as_str();
     said.or_else(|| refusal["error"].as_str())
 }
 
-/// A key or value as the gateway writes it.
+/// Encodes a key or value.
 pub fn bytes(text: &str) -> String {
     STANDARD.encode(text)
 }
 
-/// The text of a key or value.
+/// Decodes a key or value.
 pub fn text(json: &Json) -> Option<String> {
     let decoded = STANDARD.decode(json.as_str()?).ok()?;
     String::from_utf8(decoded).ok()
 }
 
-/// A 64-bit number, which the gateway writes as a string and leaves out where it is 0.
+/// Decodes a 64-bit number. The gateway encodes numbers as strings and omits zeros.
 pub fn number(json: &Json) -> Option<i64> {
     match json {
         Json::Null => Some(0),
@@ -107,12 +103,11 @@ pub fn get_all(prefix: &str, serializable: bool) -> Json {
     json!({ "key": bytes(prefix), "range_end": bytes(&end), "serializable": serializable })
 }
 
-/// A put of one key.
 pub fn put(key: &str, value: &str) -> Json {
     json!({ "key": bytes(key), "value": bytes(value) })
 }
 
-/// That a key was not changed since the revision; 0: that it is not there.
+/// The condition that a key was last modified at this revision. Revision 0 means the key is absent.
 pub fn unchanged(key: &str, mod_revision: i64) -> Json {
     json!({
         "key": bytes(key),
@@ -122,12 +117,12 @@ pub fn unchanged(key: &str, mod_revision: i64) -> Json {
     })
 }
 
-/// That a key has a value.
+/// The condition that a key has this value.
 pub fn holds(key: &str, value: &str) -> Json {
     json!({ "key": bytes(key), "target": "VALUE", "result": "EQUAL", "value": bytes(value) })
 }
 
-/// A key as a range request found it.
+/// An entry of a range response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     pub key: String,
@@ -135,7 +130,7 @@ pub struct Found {
     pub mod_revision: i64,
 }
 
-/// What a range request found.
+/// Parses a range response.
 pub fn found(range: &Json) -> Vec<Found> {
     let one = |kv: &Json| {
         Some(Found {
@@ -154,7 +149,7 @@ mod tests {
     use crate::targets::recorded::{http, seat};
 
     #[tokio::test]
-    async fn every_version_says_why_it_refuses() {
+    async fn errors_of_old_and_new_versions_are_parsed() {
         let why = "etcdserver: requested lease not found";
         let old = format!(r#"{{"error":"{why}","message":"{why}","code":5}}"#);
         let new = format!(r#"{{"code":5,"message":"{why}","details":[]}}"#);
@@ -180,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_ends_where_its_last_byte_grows() {
+    fn a_prefix_range_ends_at_the_incremented_last_byte() {
         let request = get_all("set/", false);
         assert_eq!(text(&request["range_end"]).unwrap(), "set0");
     }

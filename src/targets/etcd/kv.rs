@@ -1,7 +1,7 @@
 //! Registers, sets, accounts and lists on etcd's keys.
 //!
-//! What needs to read before it writes is an optimistic transaction, as etcd's own libraries do it.
-//! Only its second step, which writes, can leave a doubt.
+//! Read-modify-write operations use optimistic transactions, as etcd's own libraries do. Only the
+//! commit can have an unknown outcome.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,9 @@ use super::gateway::{self, Found, Gateway, Refusal};
 use crate::targets::optimistic::{Lists, TRIES_MAX, apply, contended};
 use crate::targets::outcomes::{declined, unavailable, unsupported};
 
-/// A client of one node's keys.
 pub struct Kv {
     pub gateway: Gateway,
-    /// Reads are answered by the node alone.
+    /// The node answers reads without consulting the others.
     pub serializable: bool,
 }
 
@@ -31,7 +30,7 @@ impl Kv {
                 match read.map(number) {
                     Ok(None) => Outcome::Ok(Some(Value::Nil)),
                     Ok(Some(Ok(value))) => Outcome::Ok(Some(value)),
-                    Ok(Some(Err(_))) => unavailable("the register holds no number"),
+                    Ok(Some(Err(_))) => unavailable("the register does not hold a number"),
                     Err(refusal) => refusal.outcome(call),
                 }
             }
@@ -50,7 +49,7 @@ impl Kv {
         }
     }
 
-    /// Each element is a key of its own.
+    /// Stores each element as a separate key.
     pub async fn set(&mut self, call: &Call) -> Outcome {
         match call {
             Call::Add { element } => self.put(call, &format!("set/{element}"), "").await,
@@ -78,7 +77,7 @@ impl Kv {
                 let puts = keys
                     .iter()
                     .map(|key| gateway::put(key, &balance.to_string()));
-                // If not all are absent, an earlier try has opened them.
+                // If any account exists, an earlier attempt has already opened them all.
                 match self.commit(absent, puts.collect()).await {
                     Ok(_) => Outcome::Ok(None),
                     Err(refusal) => refusal.outcome(call),
@@ -124,7 +123,7 @@ impl Kv {
         contended()
     }
 
-    /// Lists are JSON arrays; a register is the list of what it holds.
+    /// Stores lists as JSON arrays, and a register as a one-element list.
     pub async fn transact(&mut self, call: &Call, steps: &[Step]) -> Outcome {
         let mut keys: Vec<String> = steps.iter().map(|step| list(step.key())).collect();
         keys.sort();
@@ -136,7 +135,7 @@ impl Kv {
                 Err(refusal) => return unavailable(refusal.reason()),
             };
             let Ok(lists) = lists(&read) else {
-                return unavailable("a list is no JSON array of numbers");
+                return unavailable("a list is not a JSON array of numbers");
             };
             let (found, changed) = apply(steps, lists, list);
             let outcome = Outcome::Ok(call.txn_value(found.iter().map(Option::as_deref)));
@@ -171,7 +170,7 @@ impl Kv {
         }
     }
 
-    /// Several keys as they were at one moment.
+    /// Reads several keys atomically.
     async fn snapshot(
         &mut self,
         keys: &[String],
@@ -188,7 +187,7 @@ impl Kv {
         Ok(found.map(|found| (found.key.clone(), found)).collect())
     }
 
-    /// Writes if the conditions hold; says whether they did.
+    /// Writes if the conditions hold. Returns whether they held.
     async fn commit(&mut self, conditions: Vec<Json>, puts: Vec<Json>) -> Result<bool, Refusal> {
         let puts: Vec<Json> = puts
             .into_iter()
@@ -212,7 +211,7 @@ fn list(key: i64) -> String {
     format!("list/{key}")
 }
 
-/// That none of the keys has changed since it was read.
+/// The conditions that no key has changed since it was read.
 fn conditions(keys: &[String], read: &BTreeMap<String, Found>) -> Vec<Json> {
     let revision = |key: &String| read.get(key).map_or(0, |found| found.mod_revision);
     keys.iter()
@@ -228,7 +227,7 @@ fn balances(found: &[Found]) -> Value {
     Value::Map(found.iter().filter_map(one).collect())
 }
 
-/// The lists that were read, each a JSON array of numbers.
+/// Parses each value as a JSON array of numbers.
 fn lists(read: &BTreeMap<String, Found>) -> serde_json::Result<Lists> {
     let list = |(key, found): (&String, &Found)| {
         let items = serde_json::from_str(&found.value)?;

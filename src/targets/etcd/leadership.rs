@@ -1,9 +1,9 @@
-//! Who leads a cluster of etcd, and in which term, by a node's own account.
+//! Asks an etcd node for the leader and its term.
 //!
-//! A node names the leader it knows of beside the term of the last entry that it applied. For a
-//! moment after an election the two do not belong together: a new leader with an old term. A
-//! linearizable read is answered only once the node has applied what the leader had committed by
-//! then. Where a node says the same before and after such a read, that leader led in that term.
+//! A node reports the current leader together with the term of its last applied entry. Just after
+//! an election, it may therefore pair the new leader with the old term. A linearizable read waits
+//! until the node has applied everything that the leader has committed. If the status is the same
+//! before and after such a read, the leader and the term belong together.
 
 use std::time::Duration;
 
@@ -14,13 +14,12 @@ use serde_json::json;
 use super::gateway::{self, Gateway, Refusal};
 use crate::targets::outcomes::unavailable;
 
-/// The id of no member.
-const NOBODY: &str = "0";
-/// How long a node may take to confirm to a client what it says. One that is cut off from its
-/// leader cannot.
+/// The id that etcd reports if there is no leader.
+const NO_LEADER: &str = "0";
+/// How long a client waits for confirmation. A node cut off from its leader never confirms.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(400);
 
-/// Who leads, by the id of the member, and in which term.
+/// The leader's member id and term.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leadership {
     /// `None` if the node knows of no leader.
@@ -29,23 +28,18 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// What a node says at this moment.
-    ///
-    /// # Errors
-    /// It does not answer.
+    /// Fetches the node's unconfirmed view.
     pub async fn said(gateway: &mut Gateway) -> Result<Leadership, Refusal> {
         let status = gateway.ask("/v3/maintenance/status", &json!({})).await?;
-        let leader = status["leader"].as_str().filter(|id| *id != NOBODY);
+        let leader = status["leader"].as_str().filter(|id| *id != NO_LEADER);
         Ok(Leadership {
             leader: leader.map(str::to_owned),
             term: gateway::number(&status["raftTerm"]).unwrap_or(0),
         })
     }
 
-    /// What a node goes on to say across a linearizable read, after it said this.
-    ///
-    /// # Errors
-    /// It cannot read `within` that time, so that its leader may be none any more.
+    /// Repeats a linearizable read until the status is the same before and after it. Fails if a
+    /// read fails or `within` expires; the leader may have been deposed in that case.
     pub async fn confirmed(
         mut self,
         gateway: &mut Gateway,
@@ -64,12 +58,12 @@ impl Leadership {
         };
         match tokio::time::timeout(within, confirm).await {
             Ok(confirmed) => confirmed.map_err(Refusal::reason),
-            Err(_) => Err(format!("it did not read within {within:?}")),
+            Err(_) => Err(format!("the read timed out after {within:?}")),
         }
     }
 }
 
-/// Answers a client who leads in which term.
+/// Returns the confirmed leader and term as the outcome of an operation.
 pub async fn inspect(gateway: &mut Gateway) -> Outcome {
     let said = match Leadership::said(gateway).await {
         Ok(said) => said,
@@ -84,7 +78,7 @@ pub async fn inspect(gateway: &mut Gateway) -> Outcome {
             Value::Int(term),
         ]))),
         Ok(_) => unavailable("it knows of no leader"),
-        Err(why) => unavailable(format!("it cannot confirm who leads: {why}")),
+        Err(why) => unavailable(format!("cannot confirm the leader: {why}")),
     }
 }
 
@@ -104,16 +98,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_new_leader_is_not_told_with_the_term_of_the_old_one() {
+    async fn a_new_leader_is_not_reported_with_the_old_term() {
         let read = || http("200 OK", "{}");
-        // As etcd 3.4.23 said it when member 2 had just taken over from member 1, leader of term 2.
+        // Responses of etcd 3.4.23 just after member 2 replaced member 1, the leader of term 2.
         let new = vec![status(2, 2), read(), status(2, 3), read(), status(2, 3)];
         let led = Value::List(vec![Value::str("2"), Value::Int(3)]);
         assert_eq!(inspected(new).await, Outcome::Ok(Some(led)));
     }
 
     #[tokio::test]
-    async fn a_node_that_cannot_read_confirms_nobody() {
+    async fn a_node_that_cannot_read_confirms_no_leader() {
         let timed_out = r#"{"error":"etcdserver: request timed out","code":14}"#;
         let answers = vec![status(1, 2), http("503 Service Unavailable", timed_out)];
         assert!(matches!(inspected(answers).await, Outcome::Fail(_)));

@@ -1,13 +1,13 @@
 //! etcd's lock: a key with a lease, which its holder keeps alive.
 //!
-//! The holder does what etcd's own client does (`client/v3/lease.go`): it takes the lease for lost
-//! when a renewal is answered without any time left, or when the time that the last one gave is
-//! over, and it looks for the latter once a second. Until it does, another client may hold the lock
-//! too. Jepsen showed it of etcd 3.4.3 (2020); etcd's answer is to compare the lock's revision
-//! wherever it protects something, which is what a fencing token is.
+//! The holder behaves like etcd's own client (`client/v3/lease.go`). It considers the lease lost
+//! when a renewal returns no TTL or the last TTL expires. It checks for expiry only once a second,
+//! so two clients can briefly hold the lock. Jepsen showed this for etcd 3.4.3 (2020). etcd's
+//! advice is to use the lock's revision as a fencing token.
 //!
-//! A client that holds a lock makes no call that could end indefinitely but its release: histories
-//! say of no other that it let go.
+//! While a client holds a lock, only the release may have an unknown outcome. An unknown outcome
+//! ends the client, and after any other operation the history would not show that it gave up the
+//! lock.
 
 use std::time::Duration;
 
@@ -23,14 +23,13 @@ use crate::targets::lease::{Habits, Lease, Renew, Renewal};
 use crate::targets::outcomes::{declined, unavailable};
 use crate::targets::seat::Seat;
 
-/// How long a client queues for the lock: shorter than clients wait for any answer.
+/// How long a client queues for the lock. Shorter than the operation timeout.
 const QUEUE_FOR: Duration = Duration::from_millis(400);
-/// A lease is kept alive this often in its length.
-const KEPT_ALIVE_PER_LEASE: u32 = 3;
-/// How often etcd's client looks whether the time of a lease is over.
-const LOOKS_EVERY: Duration = Duration::from_secs(1);
+const RENEWALS_PER_LEASE: u32 = 3;
+/// How often etcd's client checks whether a lease has expired.
+const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A client of the lock. It is asked for one at a time.
+/// A lock client. It holds at most one lock at a time.
 pub struct Lock {
     seat: Seat,
     gateway: Gateway,
@@ -40,12 +39,12 @@ pub struct Lock {
 
 struct Held {
     lock: i64,
-    /// The key that etcd made for this holder.
+    /// The key that etcd created for this holder.
     key: Json,
     session: Session,
 }
 
-/// A lease by its id. It runs out once it is dropped.
+/// A lease and its id. Dropping the session stops the renewals.
 struct Session {
     id: String,
     lease: Lease,
@@ -64,7 +63,7 @@ impl Lock {
     pub async fn acquire(&mut self, lock: i64) -> Outcome {
         let session = match self.grant().await {
             Ok(session) => session,
-            // A lease without a lock is nothing.
+            // Even if the lease was granted, no lock was acquired.
             Err(refusal) => return unavailable(refusal.reason()),
         };
         let request = json!({ "name": name(lock), "lease": session.id });
@@ -91,7 +90,7 @@ impl Lock {
         }))
     }
 
-    /// Leaves the queue. Once its lease is revoked, this client cannot come to hold the lock.
+    /// Leaves the queue. Once its lease is revoked, this client cannot acquire the lock.
     async fn give_up(&mut self, session: Session) -> Outcome {
         self.gateway = gateway_of(&self.seat);
         let request = json!({ "ID": session.id });
@@ -113,7 +112,7 @@ impl Lock {
         let revoke = json!({ "ID": held.session.id });
         match unlocked {
             Ok(_) => {
-                // The lease has nothing left to hold; it ends by itself if this is not heard.
+                // If this request fails, the unused lease simply expires.
                 let _ = self.gateway.ask("/v3/lease/revoke", &revoke).await;
                 Outcome::Ok(None)
             }
@@ -121,8 +120,9 @@ impl Lock {
         }
     }
 
-    /// Asks the store all the same: that it declines shows that it serves. Not for long: a call
-    /// that the runner gives up ends this client, and with it any lock it holds.
+    /// Declines the release of a lock that this client does not hold. Queries the store first,
+    /// because a declined operation counts as evidence of availability. The timeout is short: if
+    /// the runner timed out, it would drop this client and any lock it holds.
     async fn not_held(&mut self, lock: i64) -> Outcome {
         let request = json!({ "key": name(lock) });
         let lost = until_lost(self.held.as_ref());
@@ -130,7 +130,7 @@ impl Lock {
         let asked = tokio::time::timeout(QUEUE_FOR, asked);
         tokio::select! {
             biased;
-            // Nothing is more urgent than to say so.
+            // Report a lost lock immediately.
             () = lost => unavailable("the client lost the lock it held meanwhile"),
             asked = asked => match asked {
                 Ok(Ok(_)) => declined("this client does not hold it"),
@@ -140,7 +140,7 @@ impl Lock {
         }
     }
 
-    /// Ends once this client has learnt that it lost the lock it held.
+    /// Waits until this client learns that it has lost its lock.
     pub async fn until_lost(&mut self) {
         until_lost(self.held.as_ref()).await;
         self.held = None;
@@ -154,8 +154,8 @@ impl Lock {
             .await?;
         let id = granted["ID"].as_str().unwrap_or_default().to_owned();
         let habits = Habits {
-            renews_every: self.choices.lease / KEPT_ALIVE_PER_LEASE,
-            looks_every: LOOKS_EVERY,
+            renews_every: self.choices.lease / RENEWALS_PER_LEASE,
+            looks_every: EXPIRY_CHECK_INTERVAL,
         };
         let keeper = Keeper {
             gateway: gateway_of(&self.seat),
@@ -168,7 +168,7 @@ impl Lock {
     }
 }
 
-/// Ends once the lock is known to be lost; never without one.
+/// Waits until the lock is lost, or forever if no lock is held.
 async fn until_lost(held: Option<&Held>) {
     match held {
         Some(held) => held.session.lease.until_lost().await,
@@ -197,7 +197,7 @@ impl Renew for Keeper {
             let Some(kept) = kept.ok().and_then(|answer| answer.get("result").cloned()) else {
                 return Renewal::Unknown;
             };
-            // Of an expired lease the answer is the same, but for the time that is left.
+            // The response for an expired lease differs only in having no TTL.
             match gateway::number(&kept["TTL"]) {
                 Some(seconds @ 1..) => {
                     Renewal::Until(Instant::now() + Duration::from_secs(seconds as u64))
@@ -214,7 +214,7 @@ mod tests {
     use crate::targets::recorded::{http, seat};
 
     #[tokio::test]
-    async fn an_expired_lease_is_answered_without_its_time() {
+    async fn a_renewal_without_ttl_means_the_lease_expired() {
         let alive = r#"{"result":{"header":{"revision":"4"},"ID":"7","TTL":"2"}}"#;
         let expired = r#"{"result":{"header":{"revision":"4"},"ID":"7"}}"#;
         let failed = r#"{"error":{"grpc_code":14,"message":"etcdserver: no leader"}}"#;

@@ -1,5 +1,5 @@
-//! The client protocol of NATS (`docs.nats.io/reference/reference-protocols/nats-protocol`): lines
-//! of text, and after some of them as many bytes as they say.
+//! The NATS client protocol (`docs.nats.io/reference/reference-protocols/nats-protocol`): text
+//! lines, some followed by a payload of the stated length.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,40 +10,36 @@ use tokio::net::TcpStream;
 
 use crate::targets::seat::{Seat, connected};
 
-/// A connection not made by then is given up: nothing was sent.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
-/// No line of a server is longer: its greeting is, which lists all members.
+/// The longest line is the server's greeting, which lists all members.
 const LINE_BYTES_MAX: u64 = 64 << 10;
-/// Nor does a server send a larger message, unless it was told to.
+/// The server's default payload limit.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
-/// Tells the inboxes of clients from each other.
+/// Gives each connection a unique inbox.
 static CLIENTS: AtomicU64 = AtomicU64::new(0);
 
-/// A connection to one server, with an inbox for all that is sent to it.
+/// A connection to one server, with an inbox for replies.
 pub struct Wire {
     stream: BufStream<TcpStream>,
-    /// Subjects below it are subscribed to.
+    /// The prefix of the subjects that this connection subscribes to.
     inbox: String,
     asked: u64,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Message {
-    /// The subject it was sent to; of a message from a stream, the one it was published to.
+    /// The subject. A message from a stream keeps the subject it was published to.
     pub to: String,
-    /// Where an answer to it goes; empty if none is expected.
+    /// The reply subject. Empty if no reply is expected.
     pub reply: String,
-    /// What the server says in place of a message, as HTTP would.
+    /// An HTTP-like status code that the server sends instead of a payload.
     pub status: Option<u16>,
     pub body: Vec<u8>,
 }
 
 impl Wire {
-    /// Connects from a seat.
-    ///
-    /// # Errors
-    /// Why there is no connection: nothing was sent.
+    /// Connects to `server`. On failure, no request was sent.
     pub async fn open(seat: &Seat, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
             let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
@@ -63,11 +59,8 @@ impl Wire {
         connected(server, CONNECT_WITHIN, open).await
     }
 
-    /// A subject of its own that messages to this connection can be sent to. A stream sends none to
-    /// one that is subscribed to with others, as that of an answer is.
-    ///
-    /// # Errors
-    /// The connection ended.
+    /// Subscribes to a new subject and returns it. Streams do not deliver to wildcard subscriptions
+    /// such as the inbox.
     pub async fn subscribe(&mut self) -> Result<String, String> {
         let subject = format!("{}.own", self.address());
         self.send(format!("SUB {subject} 2\r\n").as_bytes()).await?;
@@ -79,19 +72,13 @@ impl Wire {
         format!("{}.{}", self.inbox, self.asked)
     }
 
-    /// Publishes a message and returns what answers it.
-    ///
-    /// # Errors
-    /// Nothing did: why. Whoever was asked may have acted all the same.
+    /// Publishes a message and waits for the reply. On failure, the outcome is unknown.
     pub async fn ask(&mut self, subject: &str, body: &[u8]) -> Result<Message, String> {
         let address = self.publish(subject, body).await?;
         self.answer(&address).await
     }
 
-    /// Publishes a message. Returns where answers to it go.
-    ///
-    /// # Errors
-    /// The connection ended.
+    /// Publishes a message and returns its reply subject.
     pub async fn publish(&mut self, subject: &str, body: &[u8]) -> Result<String, String> {
         let address = self.address();
         let head = format!("PUB {subject} {address} {}\r\n", body.len());
@@ -100,10 +87,7 @@ impl Wire {
         Ok(address)
     }
 
-    /// The next message that comes to an address.
-    ///
-    /// # Errors
-    /// See [`Wire::next`].
+    /// Waits for a message to `address`, discarding all others.
     pub async fn answer(&mut self, address: &str) -> Result<Message, String> {
         loop {
             let message = self.next().await?;
@@ -113,10 +97,7 @@ impl Wire {
         }
     }
 
-    /// The next message that comes.
-    ///
-    /// # Errors
-    /// The connection ended, or the server complained or said what cannot be understood.
+    /// Waits for the next message. Fails on a disconnect, a server error or a protocol error.
     pub async fn next(&mut self) -> Result<Message, String> {
         loop {
             let line = self.line().await?;
@@ -124,9 +105,9 @@ impl Wire {
                 Some(head) => return self.message(head).await,
                 None if line == "PING" => self.send(b"PONG\r\n").await?,
                 None if line.starts_with("-ERR") => return Err(line),
-                // It tells of the cluster now and then.
+                // The server may send cluster updates at any time.
                 None if line == "PONG" || line.starts_with("INFO ") => {}
-                None => return Err(format!("the server said {line:?}, which is no message")),
+                None => return Err(format!("the server sent an unexpected line: {line:?}")),
             }
         }
     }
@@ -165,8 +146,8 @@ impl Wire {
     }
 }
 
-/// The line before a message: `MSG subject sid [reply] bytes`, or `HMSG subject sid [reply] headers
-/// bytes` where the first of the bytes are headers.
+/// A message's header line: `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] headers
+/// bytes`. The count `bytes` includes the headers.
 #[derive(Debug, PartialEq, Eq)]
 struct Head {
     to: String,
@@ -196,7 +177,7 @@ impl Head {
     }
 }
 
-/// The status in headers that begin as `NATS/1.0 503`.
+/// Parses the status from headers such as `NATS/1.0 503`.
 fn status(headers: &[u8]) -> Option<u16> {
     let first = std::str::from_utf8(headers).ok()?.lines().next()?;
     first.split(' ').nth(1)?.parse().ok()
@@ -230,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_stands_in_the_first_header() {
+    fn the_status_is_parsed_from_the_first_header() {
         assert_eq!(
             status(b"NATS/1.0 503\r\nNats-Subject: a\r\n\r\n"),
             Some(503)

@@ -1,5 +1,4 @@
-//! The client protocol of RabbitMQ, AMQP 0-9-1 (`rabbitmq.com/amqp-0-9-1-reference`): frames of
-//! big-endian numbers and texts. A method has the number of its class and one of its own.
+//! RabbitMQ's client protocol, AMQP 0-9-1 (`rabbitmq.com/amqp-0-9-1-reference`).
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,24 +9,23 @@ use tokio::net::TcpStream;
 
 use crate::targets::seat::{Seat, connected};
 
-/// The client port in the description.
+/// Must match the target file.
 const PORT: u16 = 5672;
-/// A connection not made by then is given up: nothing was sent.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
-/// No frame is longer: a server sends larger contents in several.
+/// The server splits larger content into several frames.
 const FRAME_BYTES_MAX: usize = 128 << 10;
 
-/// Kinds of frames, and the byte after each.
+/// The frame types and the frame-end byte.
 const METHOD: u8 = 1;
 const HEADER: u8 = 2;
 const BODY: u8 = 3;
 const END: u8 = 0xCE;
 
-/// The channel of connections themselves, and the only other one.
+/// Channel 0 controls the connection. The client opens one more channel.
 const CONNECTION: u16 = 0;
 const CHANNEL: u16 = 1;
 
-/// What a method is called: its class and its number there.
+/// A method's class id and method id.
 pub type Name = (u16, u16);
 
 const START: Name = (10, 10);
@@ -51,60 +49,61 @@ const ACK: Name = (60, 80);
 const CONFIRM: Name = (85, 10);
 const CONFIRM_OK: Name = (85, 11);
 
-/// In the header of a content: that it says how to keep the message, and that on disk.
+/// The content header flag and value that mark a message as persistent.
 const HAS_DELIVERY_MODE: u16 = 1 << 12;
 const PERSISTENT: u8 = 2;
 
-/// A method that the server called, with the content that follows some.
-struct Called {
+/// A method received from the server, with its content if any.
+struct Received {
     name: Name,
     arguments: Vec<u8>,
     content: Vec<u8>,
 }
 
-/// What became of a message.
+/// The result of a publish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Published {
-    /// The server answers for it.
+    /// The server took responsibility for the message.
     Confirmed,
-    /// There is no queue for it.
+    /// The queue does not exist.
     Returned,
-    /// The server does not know.
+    /// The message may or may not have been queued.
     Unconfirmed,
 }
 
-/// A message that was taken, and goes back to the queue unless it is acknowledged.
+/// A delivered message. It returns to the queue unless it is acknowledged.
 pub struct Delivery {
     pub tag: u64,
     pub body: String,
 }
 
-/// A connection to one server with one channel, on which messages are confirmed.
+/// A connection with one channel that has publisher confirms enabled.
 pub struct Channel {
     stream: BufStream<TcpStream>,
 }
 
 impl Channel {
-    /// Connects to the seat's node.
-    ///
-    /// # Errors
-    /// Why there is no connection: nothing was asked for yet.
+    /// Connects to the seat's node. On failure, no request was sent.
     pub async fn open(seat: &Seat) -> Result<Channel, String> {
         let server = SocketAddr::from((seat.address(), PORT));
         connected(server, CONNECT_WITHIN, Channel::greet(seat, server)).await
     }
 
     async fn greet(seat: &Seat, server: SocketAddr) -> Result<Channel, String> {
-        let stream = seat.dial(server).await.map_err(told)?;
+        let stream = seat.dial(server).await.map_err(error_text)?;
         let mut channel = Channel {
             stream: BufStream::new(stream),
         };
         let version = b"AMQP\x00\x00\x09\x01";
-        channel.stream.write_all(version).await.map_err(told)?;
-        channel.stream.flush().await.map_err(told)?;
+        channel
+            .stream
+            .write_all(version)
+            .await
+            .map_err(error_text)?;
+        channel.stream.flush().await.map_err(error_text)?;
         channel.expect(START).await?;
         let mut login = Vec::new();
-        // The client says nothing of itself.
+        // No client properties.
         login.put_u32(0);
         put_short(&mut login, "PLAIN");
         put_long(&mut login, "\0guest\0guest");
@@ -112,7 +111,7 @@ impl Channel {
         channel.call(CONNECTION, START_OK, &login).await?;
         let tune = channel.expect(TUNE).await?;
         let mut tuned = tune.arguments;
-        // Channels and bytes as the server wishes; no heartbeats, which come last.
+        // Accept the server's channel and frame limits, and disable heartbeats.
         tuned.truncate(6);
         tuned.put_u16(0);
         channel.call(CONNECTION, TUNE_OK, &tuned).await?;
@@ -128,10 +127,7 @@ impl Channel {
         Ok(channel)
     }
 
-    /// Makes a queue that outlives the server, unless it is there.
-    ///
-    /// # Errors
-    /// It is not there, or otherwise.
+    /// Declares a durable queue. Fails if the queue exists with different settings.
     pub async fn declare(&mut self, queue: &str, kind: &str) -> Result<(), String> {
         const DURABLE: u8 = 2;
         let mut arguments = Vec::new();
@@ -148,15 +144,12 @@ impl Channel {
         self.expect(DECLARE_OK).await.map(drop)
     }
 
-    /// Puts a message into a queue, and waits for what the server says of it.
-    ///
-    /// # Errors
-    /// It says nothing.
+    /// Publishes a message and waits for confirmation. On failure, the outcome is unknown.
     pub async fn publish(&mut self, queue: &str, body: &str) -> Result<Published, String> {
         const MANDATORY: u8 = 1;
         let mut arguments = Vec::new();
         arguments.put_u16(0);
-        // The exchange that knows every queue by its name.
+        // The default exchange routes by queue name.
         put_short(&mut arguments, "");
         put_short(&mut arguments, queue);
         arguments.put_u8(MANDATORY);
@@ -166,40 +159,42 @@ impl Channel {
         header.put_u64(body.len() as u64);
         header.put_u16(HAS_DELIVERY_MODE);
         header.put_u8(PERSISTENT);
-        self.write(CHANNEL, METHOD, &named(PUBLISH, &arguments))
+        self.write(CHANNEL, METHOD, &encode_method(PUBLISH, &arguments))
             .await?;
         self.write(CHANNEL, HEADER, &header).await?;
         self.write(CHANNEL, BODY, body.as_bytes()).await?;
-        self.stream.flush().await.map_err(told)?;
-        match self.called().await?.name {
+        self.stream.flush().await.map_err(error_text)?;
+        match self.receive().await?.name {
             ACK => Ok(Published::Confirmed),
-            // A confirmation follows all the same.
-            RETURN => self.called().await.map(|_| Published::Returned),
+            // The server also confirms a returned message.
+            RETURN => self.receive().await.map(|_| Published::Returned),
             _ => Ok(Published::Unconfirmed),
         }
     }
 
-    /// Takes so many messages, or as many as there are.
-    ///
-    /// # Errors
-    /// There was no answer: what was taken goes back.
+    /// Fetches up to `count` messages. On failure, fetched messages return to the queue.
     pub async fn get(&mut self, queue: &str, count: usize) -> Result<Vec<Delivery>, String> {
         let mut arguments = Vec::new();
         arguments.put_u16(0);
         put_short(&mut arguments, queue);
-        // It is to be acknowledged.
+        // Require acknowledgements.
         arguments.put_u8(0);
         for _ in 0..count {
-            self.write(CHANNEL, METHOD, &named(GET, &arguments)).await?;
+            self.write(CHANNEL, METHOD, &encode_method(GET, &arguments))
+                .await?;
         }
-        self.stream.flush().await.map_err(told)?;
+        self.stream.flush().await.map_err(error_text)?;
         let mut taken = Vec::new();
         for _ in 0..count {
-            let answer = self.called().await?;
+            let answer = self.receive().await?;
             match answer.name {
                 GET_EMPTY => {}
                 GET_OK => taken.push(Delivery {
-                    tag: answer.arguments.as_slice().try_get_u64().map_err(cut_off)?,
+                    tag: answer
+                        .arguments
+                        .as_slice()
+                        .try_get_u64()
+                        .map_err(truncated)?,
                     body: String::from_utf8_lossy(&answer.content).into_owned(),
                 }),
                 name => return Err(unexpected(name)),
@@ -208,10 +203,7 @@ impl Channel {
         Ok(taken)
     }
 
-    /// Has the server forget a message that was taken, and all that were before it.
-    ///
-    /// # Errors
-    /// It was not told.
+    /// Acknowledges all deliveries up to and including `tag`.
     pub async fn acknowledge(&mut self, tag: u64) -> Result<(), String> {
         let mut arguments = Vec::new();
         arguments.put_u64(tag);
@@ -220,8 +212,9 @@ impl Channel {
     }
 
     async fn call(&mut self, channel: u16, name: Name, arguments: &[u8]) -> Result<(), String> {
-        self.write(channel, METHOD, &named(name, arguments)).await?;
-        self.stream.flush().await.map_err(told)
+        self.write(channel, METHOD, &encode_method(name, arguments))
+            .await?;
+        self.stream.flush().await.map_err(error_text)
     }
 
     async fn write(&mut self, channel: u16, kind: u8, payload: &[u8]) -> Result<(), String> {
@@ -231,29 +224,29 @@ impl Channel {
         frame.put_u32(payload.len() as u32);
         frame.put_slice(payload);
         frame.put_u8(END);
-        self.stream.write_all(&frame).await.map_err(told)
+        self.stream.write_all(&frame).await.map_err(error_text)
     }
 
-    async fn expect(&mut self, name: Name) -> Result<Called, String> {
-        let called = self.called().await?;
-        match called.name == name {
-            true => Ok(called),
-            false => Err(unexpected(called.name)),
+    async fn expect(&mut self, name: Name) -> Result<Received, String> {
+        let method = self.receive().await?;
+        match method.name == name {
+            true => Ok(method),
+            false => Err(unexpected(method.name)),
         }
     }
 
-    /// The next method the server calls.
-    async fn called(&mut self) -> Result<Called, String> {
+    /// Reads the next method from the server.
+    async fn receive(&mut self) -> Result<Received, String> {
         let method = self.frame(METHOD).await?;
         let mut arguments = &method[..];
-        let class = arguments.try_get_u16().map_err(cut_off)?;
-        let name = (class, arguments.try_get_u16().map_err(cut_off)?);
+        let class = arguments.try_get_u16().map_err(truncated)?;
+        let name = (class, arguments.try_get_u16().map_err(truncated)?);
         let content = match name {
             GET_OK | RETURN => self.content().await?,
             CLOSE | CHANNEL_CLOSE => return Err(closed(arguments)),
             _ => Vec::new(),
         };
-        Ok(Called {
+        Ok(Received {
             name,
             arguments: arguments.to_vec(),
             content,
@@ -262,9 +255,9 @@ impl Channel {
 
     async fn content(&mut self) -> Result<Vec<u8>, String> {
         let header = self.frame(HEADER).await?;
-        // Its class, and a number that means nothing, come before the length.
+        // Skip the class id and the unused weight field.
         let mut length = header.get(4..).unwrap_or_default();
-        let length = length.try_get_u64().map_err(cut_off)?;
+        let length = length.try_get_u64().map_err(truncated)?;
         let mut content = Vec::new();
         while (content.len() as u64) < length {
             content.extend(self.frame(BODY).await?);
@@ -273,22 +266,25 @@ impl Channel {
     }
 
     async fn frame(&mut self, expected: u8) -> Result<Vec<u8>, String> {
-        let kind = self.stream.read_u8().await.map_err(told)?;
-        self.stream.read_u16().await.map_err(told)?;
-        let length = self.stream.read_u32().await.map_err(told)? as usize;
+        let kind = self.stream.read_u8().await.map_err(error_text)?;
+        self.stream.read_u16().await.map_err(error_text)?;
+        let length = self.stream.read_u32().await.map_err(error_text)? as usize;
         if kind != expected || length > FRAME_BYTES_MAX {
             return Err(format!("the server sent a frame {kind} of {length} bytes"));
         }
         let mut payload = vec![0; length + 1];
-        self.stream.read_exact(&mut payload).await.map_err(told)?;
+        self.stream
+            .read_exact(&mut payload)
+            .await
+            .map_err(error_text)?;
         match payload.pop() {
             Some(END) => Ok(payload),
-            _ => Err("the server sent a frame without its end".to_owned()),
+            _ => Err("the server sent a frame without an end marker".to_owned()),
         }
     }
 }
 
-fn named(name: Name, arguments: &[u8]) -> Vec<u8> {
+fn encode_method(name: Name, arguments: &[u8]) -> Vec<u8> {
     let mut method = Vec::new();
     method.put_u16(name.0);
     method.put_u16(name.1);
@@ -306,19 +302,19 @@ fn put_long(to: &mut Vec<u8>, text: &str) {
     to.put_slice(text.as_bytes());
 }
 
-fn told(error: impl ToString) -> String {
+fn error_text(error: impl ToString) -> String {
     error.to_string()
 }
 
-fn cut_off(_: TryGetError) -> String {
-    "the server sent a method that is cut off".to_owned()
+fn truncated(_: TryGetError) -> String {
+    "the server sent a truncated method".to_owned()
 }
 
 fn unexpected((class, number): Name) -> String {
     format!("the server answered with method {class}.{number}")
 }
 
-/// Why the server closed a connection or a channel: a code, and a short text.
+/// Formats the arguments of a close method, which start with a code and a short string.
 fn closed(arguments: &[u8]) -> String {
     let text = arguments.get(2..).and_then(|text| text.split_first());
     let text = text.and_then(|(length, text)| text.get(..usize::from(*length)));

@@ -1,9 +1,8 @@
-//! Redis Cluster: primaries with a replica each. A client remembers who has the keys and follows
-//! `MOVED`, as clients of a cluster do; after an error it begins at its own node again. It sits
-//! beside its node, as with Sentinel.
+//! The Redis Cluster driver. A client stays connected to the owner of the keys and follows `MOVED`
+//! redirects. After an error, it starts again at its own node. Clients are partitioned together
+//! with their node.
 //!
-//! All keys are in one hash slot, so one shard has them all, and its primary is whom `leader`
-//! means.
+//! All keys share one hash slot. The primary that owns this slot counts as the `leader`.
 
 use futures_util::future::BoxFuture;
 use std::net::SocketAddr;
@@ -21,17 +20,13 @@ use crate::targets::outcomes::unavailable;
 use crate::targets::seat::Seat;
 use crate::targets::{Driver, NodeStatus, Options};
 
-/// Redirections followed in one call: more are a cluster that does not agree.
+/// The redirect limit per operation. More redirects mean that the nodes disagree on the owner.
 const REDIRECTIONS_MAX: usize = 5;
 
 struct Cluster {
     durability: Durability,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// An option that must be a number is none.
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(Cluster {
         durability: durability(options)?,
@@ -40,7 +35,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 
 impl Driver for Cluster {
     fn connect(&self, seat: Seat) -> Box<dyn Client> {
-        Box::new(Follower {
+        Box::new(ClusterClient {
             durability: self.durability,
             seat,
             owner: None,
@@ -51,7 +46,7 @@ impl Driver for Cluster {
         true
     }
 
-    /// The primary of the slot with all keys, as the seat's node has it.
+    /// Reports the primary that owns the keys, according to the seat's node.
     fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut node = Wire::open(seat, server(seat.address())).await.ok()?;
@@ -67,8 +62,8 @@ impl Driver for Cluster {
     }
 }
 
-/// The address of the primary that has a slot, and its configuration epoch, by what
-/// `CLUSTER NODES` says: `id ip:port@bus flags primary ping pong epoch link slots…` a line.
+/// Finds the address and configuration epoch of a slot's primary in the output of `CLUSTER NODES`.
+/// Each line is `id ip:port@bus flags primary ping pong epoch link slots…`.
 fn primary_of(slot: u16, nodes: &str) -> Option<(String, u64)> {
     nodes.lines().find_map(|line| {
         let words: Vec<&str> = line.split(' ').collect();
@@ -86,14 +81,14 @@ fn primary_of(slot: u16, nodes: &str) -> Option<(String, u64)> {
     })
 }
 
-struct Follower {
+struct ClusterClient {
     durability: Durability,
     seat: Seat,
-    /// The connection to whom it last found to have the keys.
+    /// The connection to the last known owner of the keys.
     owner: Option<Wire>,
 }
 
-impl Client for Follower {
+impl Client for ClusterClient {
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let mut connection = match self.owner.take() {
@@ -126,14 +121,14 @@ impl Client for Follower {
     }
 }
 
-/// Who has the keys, by `MOVED slot ip:port`.
+/// Parses the address from `MOVED slot ip:port`.
 fn moved_to(error: &str) -> Option<SocketAddr> {
     let (_slot, owner) = error.strip_prefix("MOVED ")?.split_once(' ')?;
     owner.parse().ok()
 }
 
-impl Follower {
-    /// A connection to a node that answers, the own one tried first.
+impl ClusterClient {
+    /// Connects to any node, trying the client's own node first.
     async fn any_node(&self) -> Result<Wire, String> {
         let nodes = self.seat.addresses.len();
         let NodeId(own) = self.seat.node;

@@ -1,4 +1,4 @@
-//! Each call in Redis commands.
+//! Translates operations to Redis commands.
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
@@ -14,23 +14,22 @@ const CAS: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
 /// several keys are possible.
 pub const TAG: &str = "{faultbench}";
 
-/// How writes are made.
+/// The replication that a write waits for.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Durability {
-    /// Replicas that must have a write before it counts as done (`WAIT`); 0: nobody is asked.
+    /// How many replicas must acknowledge a write. 0 skips `WAIT`.
     pub wait_replicas: u32,
-    /// How long they may take, in milliseconds.
+    /// The timeout of `WAIT`.
     pub wait_ms: u64,
 }
 
-/// What became of a call on one server.
+/// The result of an operation on one server.
 pub enum Done {
     Outcome(Outcome),
-    /// The server did nothing, and its error may say who would.
+    /// The server did nothing. The error may redirect to another server.
     Refused(String),
 }
 
-/// Makes a call.
 pub async fn perform(redis: &mut Wire, call: &Call, durability: Durability) -> Done {
     let outcome = match make(redis, call).await {
         Ok(outcome) => outcome,
@@ -44,7 +43,7 @@ pub async fn perform(redis: &mut Wire, call: &Call, durability: Durability) -> D
     Done::Outcome(outcome)
 }
 
-/// Asks how many replicas have what this connection wrote.
+/// Waits for replicas to acknowledge this connection's writes.
 async fn wait(redis: &mut Wire, durability: Durability, outcome: Outcome) -> Outcome {
     let wanted = durability.wait_replicas;
     let replicas = redis.ask(&[&"WAIT", &wanted, &durability.wait_ms]).await;
@@ -108,7 +107,7 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, Trouble> {
     Ok(Outcome::Ok(value))
 }
 
-/// A transaction: `RPUSH` and `LRANGE` of lists or `SET` and `GET` of registers. What it read.
+/// Runs a transaction over lists or registers and returns the values read.
 async fn transact(redis: &mut Wire, call: &Call, steps: &[Step]) -> Result<Option<Value>, Trouble> {
     let of_step = |step: &Step| {
         let list = key(&format!("list:{}", step.key()));

@@ -1,8 +1,8 @@
-//! The lock that the manual of Redis describes: a key that is set only if it is not there, and that
-//! expires. Its holder keeps it from expiring, as client libraries do.
+//! The lock from the Redis manual: a key set with `NX` and an expiry. The holder renews the key, as
+//! client libraries do.
 //!
-//! Expiry is a time of day on the primary: a wall clock that jumps forward frees every lock. Who
-//! lost one learns it when it asks for more time, or when the time it had is over by its own clock.
+//! Expiry uses the primary's wall clock, so a forward clock jump frees every lock. The holder
+//! notices at its next renewal, or when the lease expires by its own clock.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,22 +17,21 @@ use crate::targets::lease::{Habits, Lease, Renew, Renewal};
 use crate::targets::outcomes::{declined, in_doubt, unavailable, unsupported};
 use crate::targets::seat::Seat;
 
-/// Deletes the key, or makes it last longer, only if it still is the caller's.
+/// Scripts that delete or extend the key only if the caller still owns it.
 const RELEASE: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
                        return redis.call('del', KEYS[1]) else return 0 end";
 const EXTEND: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
                       return redis.call('pexpire', KEYS[1], ARGV[2]) else return 0 end";
 
-/// A lock is made to last longer this often in its length.
-const EXTENDED_PER_LEASE: u32 = 3;
+const RENEWALS_PER_LEASE: u32 = 3;
 
-/// How long a client that holds a lock waits for an answer about another: a call that the runner
-/// gives up would end the client, and with it the lock it holds.
+/// The timeout for releasing a lock that the client does not hold. If the runner timed out first,
+/// it would drop the client and any lock it does hold.
 const ASK_WITHIN: Duration = Duration::from_millis(400);
 
-/// What a client knows of its locks. It is asked for one at a time.
+/// A client's lock state. A client holds at most one lock at a time.
 pub struct Locks {
-    /// Tells this client's locks from those of others.
+    /// Identifies this client as the owner of a lock.
     token: u64,
     lease: Duration,
     held: Option<Held>,
@@ -52,7 +51,7 @@ impl Locks {
         }
     }
 
-    /// Takes or gives back a lock.
+    /// Acquires or releases a lock.
     pub async fn call(&mut self, seat: &Seat, redis: &mut Wire, call: &Call) -> Outcome {
         let made = match call {
             Call::Acquire { lock } => self.acquire(seat, redis, *lock).await,
@@ -60,11 +59,11 @@ impl Locks {
                 let held = self.held.take_if(|held| held.lock == *lock);
                 let released = self.release(redis, *lock);
                 match held {
-                    // Lost or not, it is given back now.
+                    // The release succeeds even if the lock was already lost.
                     Some(_) => released.await.map(|_| Outcome::Ok(None)),
                     None => tokio::select! {
                         biased;
-                        // Nothing is more urgent than to say so.
+                        // Report a lost lock immediately.
                         () = until_lost(self.held.as_ref()) => {
                             return unavailable("the client lost the lock it held meanwhile");
                         }
@@ -86,7 +85,7 @@ impl Locks {
         }
     }
 
-    /// Ends once this client has learnt that it lost the lock it held.
+    /// Waits until this client learns that it has lost its lock.
     pub async fn until_lost(&mut self) {
         until_lost(self.held.as_ref()).await;
         self.held = None;
@@ -105,7 +104,7 @@ impl Locks {
             return Ok(declined("somebody else holds it"));
         }
         let habits = Habits {
-            renews_every: self.lease / EXTENDED_PER_LEASE,
+            renews_every: self.lease / RENEWALS_PER_LEASE,
             looks_every: Duration::ZERO,
         };
         let keeper = Keeper {
@@ -138,7 +137,7 @@ fn key(lock: i64) -> String {
     format!("{TAG}:lock:{lock}")
 }
 
-/// Ends once the lock is known to be lost; never without one.
+/// Waits until the lock is lost, or forever if no lock is held.
 async fn until_lost(held: Option<&Held>) {
     match held {
         Some(held) => held.lease.until_lost().await,
@@ -146,7 +145,7 @@ async fn until_lost(held: Option<&Held>) {
     }
 }
 
-/// Makes one lock last longer.
+/// Renews one lock.
 struct Keeper {
     seat: Seat,
     server: SocketAddr,

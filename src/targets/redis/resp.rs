@@ -1,4 +1,4 @@
-//! Any store that speaks Redis's protocol, asked at the client's own node.
+//! A client for any store that speaks the Redis protocol. It talks only to its own node.
 
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
@@ -9,7 +9,6 @@ use crate::runner::client::Client;
 use crate::targets::outcomes::unavailable;
 use crate::targets::seat::Seat;
 
-/// A client of one node.
 pub struct OwnNode {
     seat: Seat,
     port: u16,

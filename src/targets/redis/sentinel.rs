@@ -1,9 +1,8 @@
-//! Redis with Sentinel: a primary, replicas, and on every node a sentinel that watches.
+//! The Redis Sentinel driver: a primary, replicas, and a sentinel on every node.
 //!
-//! A client does what the guidelines for Sentinel clients ask for: it asks a sentinel who the
-//! primary is (its own node's first), connects there, verifies the role, and asks again after any
-//! error. It sits beside its node: cut off from the others, it finds what is left on its side, as
-//! an application in the same rack would.
+//! Clients follow the Sentinel client guidelines: ask a sentinel for the primary, connect, verify
+//! the role, and start over after any error. A client is partitioned together with its node, like
+//! an application in the same rack.
 
 use futures_util::future::BoxFuture;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -23,21 +22,17 @@ use crate::targets::seat::Seat;
 use crate::targets::{Driver, NodeStatus, Options};
 
 const SENTINEL_PORT: u16 = 26379;
-/// The name sentinels watch the primary under, as in the description.
+/// The name under which sentinels monitor the primary. Must match the target file.
 const WATCHED: &str = "faultbench";
-/// A sentinel that does not answer by then is passed over.
+/// How long to wait for a sentinel before trying the next.
 const SENTINEL_WITHIN: Duration = Duration::from_millis(300);
 
 struct Sentinel {
     durability: Durability,
-    /// How long a lock outlives a silent holder.
+    /// How long a lock lasts without a renewal.
     lease: Duration,
 }
 
-/// The row's `driver`.
-///
-/// # Errors
-/// An option that must be a number is none.
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(Sentinel {
         durability: durability(options)?,
@@ -61,7 +56,7 @@ fn number(options: &Options, name: &str) -> Result<u32, String> {
 
 impl Driver for Sentinel {
     fn connect(&self, seat: Seat) -> Box<dyn Client> {
-        Box::new(Follower {
+        Box::new(SentinelClient {
             durability: self.durability,
             locks: Locks::new(self.lease),
             seat,
@@ -73,24 +68,24 @@ impl Driver for Sentinel {
         true
     }
 
-    /// The primary by the node's sentinel, if the node's server acts accordingly.
+    /// Reports the primary that the node's sentinel names, if the node's server agrees.
     fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut sentinel = Wire::open(seat, sentinel(seat.address())).await.ok()?;
             let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &WATCHED]).await;
             let watched = watched.ok()?.list().ok()?;
-            let told = |name: &str| {
+            let field = |name: &str| {
                 let mut pairs = watched.chunks(2);
                 pairs
                     .find(|pair| pair[0].text() == Some(name))?
                     .last()?
                     .text()
             };
-            let address = told("ip")?;
+            let address = field("ip")?;
             let leader = seat.node_at(address)?;
             let mut own = Wire::open(seat, server(seat.address())).await.ok()?;
             let follows = Role::of(&mut own).await.ok()?.fits(leader, address, seat);
-            let term = told("config-epoch")?.parse().ok()?;
+            let term = field("config-epoch")?.parse().ok()?;
             follows.then_some(NodeStatus {
                 leader: Some(leader),
                 term,
@@ -103,7 +98,7 @@ fn sentinel(address: Ipv4Addr) -> SocketAddr {
     SocketAddr::from((address, SENTINEL_PORT))
 }
 
-/// A server's role by its own account (the command `ROLE`).
+/// The reply to `ROLE`.
 struct Role(Vec<Reply>);
 
 impl Role {
@@ -119,7 +114,7 @@ impl Role {
         self.word(0) == Some("master")
     }
 
-    /// Whether that is the role of the seat's node under this primary.
+    /// Whether the seat's node has the role it should have when `leader` is the primary.
     fn fits(&self, leader: NodeId, address: &str, seat: &Seat) -> bool {
         if leader == seat.node {
             return self.is_primary();
@@ -129,14 +124,14 @@ impl Role {
     }
 }
 
-struct Follower {
+struct SentinelClient {
     durability: Durability,
     locks: Locks,
     seat: Seat,
     primary: Option<Wire>,
 }
 
-impl Client for Follower {
+impl Client for SentinelClient {
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let mut primary = match self.primary.take() {
@@ -169,20 +164,20 @@ impl Client for Follower {
     }
 }
 
-impl Follower {
+impl SentinelClient {
     async fn find_primary(&self) -> Result<Wire, String> {
         let address = self.ask_sentinels().await?;
         let mut primary = Wire::open(&self.seat, server(address)).await?;
         match Role::of(&mut primary).await {
             Ok(role) if role.is_primary() => Ok(primary),
             Ok(_) => Err(format!(
-                "{address} is not the primary its sentinel takes it for"
+                "a sentinel named {address}, which is not a primary"
             )),
             Err(Trouble::Refused(why) | Trouble::Unclear(why)) => Err(why),
         }
     }
 
-    /// The first answer of any sentinel, the own node's asked first.
+    /// Asks the sentinels for the primary, starting with the client's own node, until one answers.
     async fn ask_sentinels(&self) -> Result<Ipv4Addr, String> {
         let nodes = self.seat.addresses.len();
         let own = self.seat.node.0;
@@ -204,9 +199,9 @@ impl Follower {
         match connection.ask(&ask).await.and_then(Reply::list).as_deref() {
             Ok([address, _port]) => {
                 let address = address.text().and_then(|address| address.parse().ok());
-                address.ok_or_else(|| "it names no address".to_owned())
+                address.ok_or_else(|| "the sentinel returned an invalid address".to_owned())
             }
-            Ok(_) => Err("it names no primary".to_owned()),
+            Ok(_) => Err("the sentinel knows no primary".to_owned()),
             Err(Trouble::Refused(why) | Trouble::Unclear(why)) => Err(why.clone()),
         }
     }

@@ -1,5 +1,4 @@
-//! The protocol of Redis (`redis.io/docs/latest/develop/reference/protocol-spec`, RESP2): a command
-//! is a list of words, and the first byte of a reply says what it is.
+//! The Redis protocol, RESP2 (`redis.io/docs/latest/develop/reference/protocol-spec`).
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -10,16 +9,15 @@ use tokio::net::TcpStream;
 
 use crate::targets::seat::{Seat, connected};
 
-/// A connection not made by then is given up: nothing was sent.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
-/// No line of a reply is longer: errors and numbers are lines.
+/// The limit for single-line replies, such as errors and integers.
 const LINE_BYTES_MAX: u64 = 64 << 10;
-/// Nor is a text: what a server says of its cluster is the longest.
+/// The limit for bulk strings. The longest is the output of `CLUSTER NODES`.
 const TEXT_BYTES_MAX: usize = 1 << 20;
-/// Lists inside lists.
+/// The nesting limit for arrays.
 const DEPTH_MAX: usize = 8;
 
-/// Errors a server answers without having done anything.
+/// Errors that guarantee that the command had no effect.
 const REFUSALS: &[&str] = &[
     "READONLY",
     "LOADING",
@@ -37,18 +35,18 @@ const REFUSALS: &[&str] = &[
     "NOAUTH",
 ];
 
-/// One connection to one server, for one client. After an error it is of no more use.
+/// A connection to one server. Do not reuse it after an error.
 pub struct Wire {
     stream: BufStream<TcpStream>,
     pub server: SocketAddr,
 }
 
-/// Why there is no reply to go on with.
+/// Why a command failed.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// The server certainly did nothing, and says why.
+    /// The command definitely had no effect.
     Refused(String),
-    /// It may have done what it was asked for.
+    /// The command may have taken effect.
     Unclear(String),
 }
 
@@ -60,10 +58,10 @@ pub enum Reply {
     List(Vec<Reply>),
 }
 
-/// A word of a command.
+/// A command name or argument.
 pub type Word<'a> = &'a (dyn Display + Sync);
 
-/// A command as it is sent.
+/// Encodes a command.
 pub fn command(words: &[Word<'_>]) -> String {
     let mut sent = format!("*{}\r\n", words.len());
     for word in words {
@@ -74,10 +72,7 @@ pub fn command(words: &[Word<'_>]) -> String {
 }
 
 impl Wire {
-    /// Connects from a seat.
-    ///
-    /// # Errors
-    /// Why there is no connection: nothing was sent.
+    /// Connects to `server`. On failure, no request was sent.
     pub async fn open(seat: &Seat, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
             let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
@@ -93,7 +88,7 @@ impl Wire {
         self.reply().await
     }
 
-    /// Has [`command`]s done at once: `MULTI`, the commands, `EXEC`. A reply for each.
+    /// Runs [`command`]s between `MULTI` and `EXEC`, and returns their replies.
     pub async fn transact(&mut self, commands: &[String]) -> Result<Vec<Reply>, Trouble> {
         let [begin, end] = [command(&[&"MULTI"]), command(&[&"EXEC"])];
         self.send(begin + &commands.concat() + &end).await?;
@@ -104,7 +99,7 @@ impl Wire {
             }
         }
         match self.reply().await {
-            // One of the commands is the reason that none was done.
+            // Report the error of the command that aborted the transaction.
             Err(Trouble::Refused(aborted)) => Err(Trouble::Refused(first.unwrap_or(aborted))),
             reply => reply?.list(),
         }
@@ -119,18 +114,18 @@ impl Wire {
     }
 
     async fn reply(&mut self) -> Result<Reply, Trouble> {
-        // Lists that are not complete, with how many members each still lacks.
+        // The incomplete arrays, each with its number of missing elements.
         let mut open: Vec<(usize, Vec<Reply>)> = Vec::new();
         loop {
             let mut reply = match self.item().await {
-                // Of a list some was done.
+                // An error inside an array means that other commands may have run.
                 Err(Trouble::Refused(why)) if !open.is_empty() => Err(Trouble::Unclear(why)),
                 Ok(Item::List(0)) => Ok(Reply::List(Vec::new())),
                 Ok(Item::List(members)) if open.len() < DEPTH_MAX => {
                     open.push((members, Vec::new()));
                     continue;
                 }
-                Ok(Item::List(_)) => Err(unclear("the server answered lists in lists in lists")),
+                Ok(Item::List(_)) => Err(unclear("the reply is nested too deeply")),
                 Ok(Item::Whole(reply)) => Ok(reply),
                 Err(trouble) => Err(trouble),
             }?;
@@ -150,7 +145,7 @@ impl Wire {
 
     async fn item(&mut self) -> Result<Item, Trouble> {
         let line = self.line().await?;
-        let odd = || unclear(format!("the server answered {line:?}, which is no reply"));
+        let odd = || unclear(format!("the server answered {line:?}, which is not RESP"));
         let (kind, rest) = line.split_at_checked(1).ok_or_else(odd)?;
         let count = || rest.parse::<usize>().map_err(|_| odd());
         Ok(match kind {
@@ -188,10 +183,10 @@ impl Wire {
     }
 }
 
-/// What a line of a reply begins.
+/// A complete reply or the start of an array.
 enum Item {
     Whole(Reply),
-    /// So many members follow.
+    /// The length of the array.
     List(usize),
 }
 
@@ -200,7 +195,7 @@ fn unclear(why: impl ToString) -> Trouble {
 }
 
 impl Reply {
-    /// The number it is or spells, if it is not nil.
+    /// Parses an integer or a numeric string. Nil becomes `None`.
     pub fn int(&self) -> Result<Option<i64>, Trouble> {
         match self {
             Reply::Nil => Ok(None),
@@ -212,7 +207,7 @@ impl Reply {
         }
     }
 
-    /// The members of a list of numbers.
+    /// Parses an array of integers.
     pub fn ints(self) -> Result<Vec<i64>, Trouble> {
         let members = self.list()?.into_iter();
         let number = |member: Reply| {
@@ -248,7 +243,7 @@ impl Reply {
 mod tests {
     use super::*;
 
-    /// What a server's bytes are to a client that reads one reply, or the result of a transaction.
+    /// Parses `bytes` twice: as a single reply and as the result of a transaction.
     async fn answered(
         bytes: &'static str,
     ) -> (Result<Reply, Trouble>, Result<Vec<Reply>, Trouble>) {
@@ -305,7 +300,7 @@ mod tests {
             ("*2\r\n:1\r\n", closed()),
             (
                 "HTTP/1.1 400\r\n",
-                unclear("the server answered \"HTTP/1.1 400\", which is no reply"),
+                unclear("the server answered \"HTTP/1.1 400\", which is not RESP"),
             ),
         ] {
             assert_eq!(answered(bytes).await.0, expected, "{bytes:?}");

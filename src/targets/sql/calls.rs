@@ -1,4 +1,4 @@
-//! Each call in SQL.
+//! Translates operations to SQL.
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
@@ -8,22 +8,19 @@ use super::tables::{ELEMENTS, LISTS, REGISTERS};
 use super::{Answer, Connection, Dialect};
 use crate::targets::outcomes::{declined, unsupported};
 
-/// The key of the one counter.
+/// The key of the counter.
 const COUNTER: i64 = 0;
 
-/// How calls are made on a connection.
+/// Runs operations on a connection.
 pub struct Calls<'a> {
     pub connection: &'a mut dyn Connection,
     pub dialect: &'a dyn Dialect,
-    /// What follows a `SELECT` of a transaction, such as ` FOR UPDATE`.
+    /// The suffix for each `SELECT` in a transaction, such as ` FOR UPDATE`.
     pub locks: &'a str,
 }
 
 impl Calls<'_> {
-    /// Makes a call.
-    ///
-    /// # Errors
-    /// Those of the database. One that is not in doubt may have left a transaction open.
+    /// Runs an operation. A definite failure may leave a transaction open.
     pub async fn make(&mut self, call: &Call) -> Result<Outcome, SqlError> {
         let done = Ok(Outcome::Ok(None));
         match *call {
@@ -92,7 +89,6 @@ impl Calls<'_> {
         begun.map(drop).map_err(SqlError::before_commit)
     }
 
-    /// Inserts rows, or updates the value of those that are there.
     async fn upsert(&mut self, table: &str, rows: &str, update: &str) -> Result<(), SqlError> {
         let or_update = self.dialect.or_update();
         let insert = format!("INSERT INTO {table} VALUES {rows} {or_update} v = {update}");
@@ -110,7 +106,7 @@ impl Calls<'_> {
             .await
     }
 
-    /// What the steps of a transaction find.
+    /// Runs the steps of a transaction and returns the values read.
     async fn steps(&mut self, steps: &[Step]) -> Result<Vec<Option<Vec<i64>>>, SqlError> {
         let mut all = Vec::new();
         for step in steps {
@@ -142,7 +138,7 @@ impl Calls<'_> {
         self.run(&select).await
     }
 
-    /// Reads both balances and writes them back, as an application does that computes by itself.
+    /// Reads both balances, computes the new balances in the client, and writes them back.
     async fn transfer(&mut self, from: i64, to: i64, amount: i64) -> Result<Outcome, SqlError> {
         self.begin().await?;
         let moved = self.move_money(from, to, amount).await;
@@ -155,7 +151,7 @@ impl Calls<'_> {
         }
     }
 
-    /// Returns whether there was enough.
+    /// Returns whether the source account had enough money.
     async fn move_money(&mut self, from: i64, to: i64, amount: i64) -> Result<bool, SqlError> {
         let mut balances = [0; 2];
         for (balance, account) in balances.iter_mut().zip([from, to]) {
@@ -174,7 +170,7 @@ impl Calls<'_> {
         Ok(true)
     }
 
-    /// Takes elements out, passing over those that others are about to take.
+    /// Dequeues elements, skipping rows that other transactions have locked.
     async fn take(&mut self, which: &str) -> Result<Vec<i64>, SqlError> {
         self.begin().await?;
         let taken = self.take_in_transaction(which).await;
@@ -202,7 +198,7 @@ fn select(table: &str, key: i64) -> String {
     format!("SELECT v FROM {table} WHERE k = {key}")
 }
 
-/// The numbers of a list in its table.
+/// Parses a comma-separated list.
 fn list(text: &str) -> Result<Vec<i64>, SqlError> {
     let numbers = text.strip_suffix(',').unwrap_or(text).split(',');
     let number = |number: &str| number.parse().map_err(|_| unreadable(Some(text)));

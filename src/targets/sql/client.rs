@@ -1,4 +1,4 @@
-//! A client of a database, as a target file says where and how it is to work.
+//! An SQL client, configured by a target file.
 
 use futures_util::future::BoxFuture;
 
@@ -13,18 +13,17 @@ use crate::targets::description::Database;
 use crate::targets::seat::Seat;
 use crate::targets::template::Template;
 
-/// A client at one seat.
 pub struct SqlClient {
     seat: Seat,
     dialect: &'static dyn Dialect,
-    manner: Result<Manner, String>,
-    /// Connections that are open: for all that may write, and for what only reads, if that goes
-    /// elsewhere.
+    settings: Result<Settings, String>,
+    /// The open connections, indexed by `ALL` and `READS`. `READS` is used only if reads have a
+    /// separate URL.
     open: [Option<Box<dyn Connection>>; 2],
 }
 
-/// What a [`Database`] says, at the client's place.
-struct Manner {
+/// A [`Database`] with its placeholders expanded.
+struct Settings {
     urls: [Option<String>; 2],
     locks: &'static str,
     session: Vec<String>,
@@ -34,7 +33,7 @@ const ALL: usize = 0;
 const READS: usize = 1;
 
 impl SqlClient {
-    /// `render` replaces the placeholders of the description. Calls fail if that has no meaning.
+    /// `render` expands the placeholders. If the result is invalid, every operation fails.
     pub fn new(
         seat: Seat,
         dialect: &'static dyn Dialect,
@@ -44,15 +43,13 @@ impl SqlClient {
         SqlClient {
             seat,
             dialect,
-            manner: Manner::of(dialect, database, render),
+            settings: Settings::of(dialect, database, render),
             open: [None, None],
         }
     }
 
-    /// Makes the tables, or waits until those made elsewhere can be read here.
-    ///
-    /// # Errors
-    /// They cannot be, yet; or never, if the client is misconfigured.
+    /// Creates any missing tables and checks that reads can see them. Any error except
+    /// `Misconfigured` is worth retrying.
     pub async fn prepare(&mut self) -> Result<(), SqlError> {
         let connection = self.connection(ALL).await?;
         if connection.run(LOOK).await.is_err() {
@@ -66,7 +63,7 @@ impl SqlClient {
         }
     }
 
-    /// Whether reads show all that was written before, as a mark shows that is written now.
+    /// Writes a marker and waits until reads see it, and therefore all earlier writes.
     pub async fn has_caught_up(&mut self) -> bool {
         self.see_mark().await.unwrap_or(false)
     }
@@ -89,18 +86,20 @@ impl SqlClient {
     }
 
     fn reads_elsewhere(&self) -> bool {
-        self.manner.as_ref().is_ok_and(|m| m.urls[READS].is_some())
+        self.settings
+            .as_ref()
+            .is_ok_and(|m| m.urls[READS].is_some())
     }
 
     /// The open connection for a purpose, or a new one.
     async fn connection(&mut self, purpose: usize) -> Result<&mut dyn Connection, SqlError> {
-        let manner = self.manner.as_ref();
-        let manner = manner.map_err(|problem| SqlError::Misconfigured(problem.clone()))?;
+        let settings = self.settings.as_ref();
+        let settings = settings.map_err(|problem| SqlError::Misconfigured(problem.clone()))?;
         if self.open[purpose].is_none() {
-            let url = manner.urls[purpose].as_deref().unwrap_or_default();
+            let url = settings.urls[purpose].as_deref().unwrap_or_default();
             let connected = self.dialect.connect(&self.seat, url).await;
             let mut connection = connected.map_err(SqlError::before_commit)?;
-            for statement in &manner.session {
+            for statement in &settings.session {
                 let made = connection.run(statement).await;
                 made.map_err(SqlError::before_commit)?;
             }
@@ -119,13 +118,13 @@ impl SqlClient {
         if let Err(error) = self.connection(purpose).await {
             return error.outcome(call);
         }
-        // Whatever goes wrong below, a connection in an unknown state is not used again.
+        // Take the connection out, so that it is never reused in an unknown state.
         let mut connection = self.open[purpose].take().expect("it was opened above");
         let mut calls = Calls {
             connection: &mut *connection,
             dialect: self.dialect,
-            locks: match (purpose, &self.manner) {
-                (ALL, Ok(manner)) => manner.locks,
+            locks: match (purpose, &self.settings) {
+                (ALL, Ok(settings)) => settings.locks,
                 _ => "",
             },
         };
@@ -146,12 +145,12 @@ impl Client for SqlClient {
     }
 }
 
-impl Manner {
+impl Settings {
     fn of(
         dialect: &dyn Dialect,
         database: &Database,
         render: impl Fn(&Template) -> String,
-    ) -> Result<Manner, String> {
+    ) -> Result<Settings, String> {
         let url = render(&database.url);
         let reads = database.reads.as_ref().map(&render);
         let mut session = Vec::new();
@@ -159,7 +158,7 @@ impl Manner {
             session.push(dialect.set_isolation(&level(&render(isolation))?));
         }
         session.extend(database.session.iter().map(&render));
-        Ok(Manner {
+        Ok(Settings {
             urls: [Some(url.clone()), reads.filter(|reads| *reads != url)],
             locks: match &database.row_locks {
                 Some(locks) => row_locks(dialect, &render(locks))?,
@@ -170,26 +169,26 @@ impl Manner {
     }
 }
 
-/// An isolation level in SQL's words; `repeatable-read` is one too.
-fn level(said: &str) -> Result<String, String> {
-    let level = said.to_ascii_uppercase().replace('-', " ");
+/// Converts an isolation level such as `repeatable-read` to SQL.
+fn level(value: &str) -> Result<String, String> {
+    let level = value.to_ascii_uppercase().replace('-', " ");
     let is_word = |c: char| c.is_ascii_uppercase() || c == ' ';
     match !level.is_empty() && level.chars().all(is_word) {
         true => Ok(level),
         false => Err(format!(
-            "isolation {said:?} is none: say read-committed, repeatable-read or serializable"
+            "invalid isolation {value:?}: use read-committed, repeatable-read or serializable"
         )),
     }
 }
 
-/// What follows a `SELECT` of a transaction.
-fn row_locks(dialect: &dyn Dialect, said: &str) -> Result<&'static str, String> {
-    match said {
+/// The suffix for each `SELECT` in a transaction.
+fn row_locks(dialect: &dyn Dialect, value: &str) -> Result<&'static str, String> {
+    match value {
         "none" => Ok(""),
         "share" => Ok(dialect.for_share()),
         "update" => Ok(" FOR UPDATE"),
         _ => Err(format!(
-            "row-locks {said:?} are none: say none, share or update"
+            "invalid row-locks {value:?}: use none, share or update"
         )),
     }
 }

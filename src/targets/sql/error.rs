@@ -1,24 +1,24 @@
-//! What an error of a database says of the statement that met it.
+//! Database errors, classified by whether the statement took effect.
 
 use faultbench_workloads::{Call, Outcome};
 
 use crate::targets::outcomes::{declined, in_doubt, unavailable};
 
-/// Why there is no answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SqlError {
-    /// The transaction was rolled back because of other data or transactions: the database served.
+    /// The database is available, but rolled the transaction back on a conflict or constraint.
     Declined(String),
-    /// Nothing happened: the database could not be reached, or not do this.
+    /// The database was unreachable or refused the statement. Nothing took effect.
     Refused(String),
-    /// A commit that was asked for may have been made, or not.
+    /// The transaction may or may not have committed.
     InDoubt(String),
-    /// The client is not as the database wants it, such as a password that is wrong.
+    /// The client's settings, such as its password, are wrong.
     Misconfigured(String),
 }
 
 impl SqlError {
-    /// The same of a statement after which nothing is committed, whatever became of it.
+    /// Turns an unknown outcome into a definite failure, for errors that occur before `COMMIT` is
+    /// sent.
     #[must_use]
     pub fn before_commit(self) -> SqlError {
         match self {
@@ -27,11 +27,10 @@ impl SqlError {
         }
     }
 
-    /// What it makes of a call.
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
             SqlError::Declined(reason) => declined(reason),
-            // What worked when the run began was lost since.
+            // The settings worked at the start of the run, so the database must have lost state.
             SqlError::Refused(reason) | SqlError::Misconfigured(reason) => unavailable(reason),
             SqlError::InDoubt(reason) => in_doubt(call, reason),
         }
@@ -47,13 +46,15 @@ impl SqlError {
     }
 }
 
-/// Of a field that does not hold what was written there.
+/// The error for a field that should hold a number but does not.
 pub fn unreadable(field: Option<&str>) -> SqlError {
     let field = field.unwrap_or("NULL");
-    SqlError::Refused(format!("the database answered {field:?} for a number"))
+    SqlError::Refused(format!(
+        "the database answered {field:?} instead of a number"
+    ))
 }
 
-/// An error with its causes: alone it says no more than `db error`.
+/// Formats an error with its causes. The top-level message is often just `db error`.
 pub fn whole(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

@@ -1,4 +1,4 @@
-//! MySQL, MariaDB, and what speaks their protocol: Galera, TiDB, Vitess.
+//! The client for MySQL, MariaDB and compatible databases: Galera, TiDB, Vitess.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,30 +11,27 @@ use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
 use crate::targets::seat::Seat;
 
-/// A connection not made by then is given up: nothing was sent.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
-/// What is asked of every new connection if it is not said: bytes of a packet, and the seconds
-/// after which the server ends an idle one.
+/// The packet limit and the idle timeout. Unless they are set, the library queries them on every
+/// new connection.
 const PACKET_BYTES_MAX: usize = 16 << 20;
 const IDLE_S: usize = 28_800;
 
-/// Errors by which a transaction was rolled back for what others did: a duplicate (1062), a lock
-/// that was not had in time (1205, 3572), a deadlock or a conflict between nodes (1213), and a row
-/// that changed since it was read (1020).
+/// Conflicts with other transactions: duplicate key (1062), lock not acquired in time (1205, 3572),
+/// deadlock or conflict between nodes (1213), row changed since it was read (1020).
 const CONFLICTS: &[u16] = &[1020, 1062, 1205, 1213, 3572];
 
-/// Errors by which a statement was refused before it did anything: no rights, no such thing or no
-/// such words (1044 to 1064 and 1146), too many connections (1040), a node outside of its cluster
-/// (1047), a table that is full (1114), a server that takes no writes (1290, 1792, 1836).
+/// Errors that reject a statement before it runs: access denied, unknown object or bad syntax (1044
+/// to 1064, 1142, 1146), too many connections (1040), node not in its cluster (1047), table full
+/// (1114), read-only server (1290, 1792, 1836).
 const REFUSALS: &[u16] = &[
     1040, 1044, 1045, 1046, 1047, 1049, 1054, 1064, 1114, 1142, 1146, 1290, 1792, 1836,
 ];
 
-/// Of these, the ones that waiting does not mend: they are the client's own.
-const UNFIT: &[u16] = &[1044, 1045, 1049];
+/// Refusals caused by the client's settings. Retrying cannot fix them.
+const MISCONFIGURED: &[u16] = &[1044, 1045, 1049];
 
-/// The dialect and its protocol.
 pub struct Mysql;
 
 impl Dialect for Mysql {
@@ -42,7 +39,7 @@ impl Dialect for Mysql {
         "ON DUPLICATE KEY UPDATE"
     }
 
-    /// In the words that MariaDB has too.
+    /// MariaDB does not support `FOR SHARE`.
     fn for_share(&self) -> &'static str {
         " LOCK IN SHARE MODE"
     }
@@ -51,7 +48,7 @@ impl Dialect for Mysql {
         format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")
     }
 
-    /// Connects from the clients' network: descriptions have such clients nowhere else.
+    /// Ignores the seat, because MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
         _seat: &'a Seat,
@@ -61,7 +58,7 @@ impl Dialect for Mysql {
             let opened = Conn::new(options(url).map_err(SqlError::Misconfigured)?);
             match tokio::time::timeout(CONNECT_WITHIN, opened).await {
                 Ok(Ok(connection)) => Ok(Box::new(Open(connection)) as _),
-                Ok(Err(Error::Server(error))) if UNFIT.contains(&error.code) => {
+                Ok(Err(Error::Server(error))) if MISCONFIGURED.contains(&error.code) => {
                     Err(SqlError::Misconfigured(error.to_string()))
                 }
                 Ok(Err(error)) => Err(SqlError::Refused(whole(&error))),
@@ -75,16 +72,16 @@ impl Dialect for Mysql {
 }
 
 fn options(url: &str) -> Result<Opts, String> {
-    // The URL itself is not told: it may hold a password.
-    let said = Opts::from_url(url).map_err(|error| format!("the URL of the database: {error}"))?;
+    // Do not print the URL, which may contain a password.
+    let said = Opts::from_url(url).map_err(|error| format!("invalid database URL: {error}"))?;
     if said.ip_or_hostname().parse::<IpAddr>().is_err() {
-        return Err("the URL of the database must have an address such as {ip}".to_owned());
+        return Err("the host in the database URL must be an IP address such as {ip}".to_owned());
     }
     let options = OptsBuilder::from_opts(said)
         .prefer_socket(false)
         .max_allowed_packet(Some(PACKET_BYTES_MAX))
         .wait_timeout(Some(IDLE_S))
-        // A row that is set to what it was counts too.
+        // Count matched rows even if their value did not change.
         .client_found_rows(true);
     Ok(options.into())
 }
@@ -108,7 +105,7 @@ impl Connection for Open {
     }
 }
 
-/// Fields of an answer to a plain query, which come as text.
+/// The fields of a row. The text protocol returns every field as a string.
 fn fields(row: Row) -> Vec<Option<String>> {
     let text = |value: Value| match value {
         Value::Bytes(text) => Some(String::from_utf8_lossy(&text).into_owned()),
@@ -119,15 +116,14 @@ fn fields(row: Row) -> Vec<Option<String>> {
 
 fn failed(error: &Error) -> SqlError {
     match error {
-        Error::Server(said) => judge(said.code, said.to_string()),
+        Error::Server(said) => classify(said.code, said.to_string()),
         error => SqlError::InDoubt(whole(error)),
     }
 }
 
-/// What an error says of the statement, which may have been a commit. Those that are not known
-/// leave it in doubt, such as one during the commit itself (1180) or a server that shuts down
-/// (1053).
-fn judge(code: u16, reason: String) -> SqlError {
+/// Classifies an error of a statement that may have been a commit. Unlisted codes mean an unknown
+/// outcome, for example an error during commit (1180) or a server shutdown (1053).
+fn classify(code: u16, reason: String) -> SqlError {
     match code {
         code if CONFLICTS.contains(&code) => SqlError::Declined(reason),
         code if REFUSALS.contains(&code) => SqlError::Refused(reason),
@@ -140,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_says_what_became_of_a_commit() {
+    fn error_codes_are_classified() {
         let reason = String::new;
         for (code, expected) in [
             (1213, SqlError::Declined(reason())),
@@ -149,7 +145,7 @@ mod tests {
             (1180, SqlError::InDoubt(reason())),
             (1053, SqlError::InDoubt(reason())),
         ] {
-            assert_eq!(judge(code, reason()), expected, "{code}");
+            assert_eq!(classify(code, reason()), expected, "{code}");
         }
     }
 

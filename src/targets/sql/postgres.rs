@@ -1,4 +1,4 @@
-//! PostgreSQL, and what speaks its protocol: CockroachDB, YugabyteDB, poolers.
+//! The client for PostgreSQL and compatible servers: CockroachDB, YugabyteDB, connection poolers.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,28 +13,27 @@ use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
 use crate::targets::seat::Seat;
 
-/// The port of a URL that names none.
+/// The default port.
 const PORT: u16 = 5432;
 
-/// A connection not made by then is given up: nothing was sent. A server starts a process for each.
+/// Allows time for the server to start a process for the connection.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
-/// Classes of SQLSTATE with which a statement was refused and its transaction rolled back, by
-/// appendix A of PostgreSQL's manual. All others leave a commit in doubt: connections that broke
-/// (08), an operator who intervened (57), system errors (58) and internal ones (XX).
+/// SQLSTATE classes that mean a rollback (appendix A of the PostgreSQL manual). After any other
+/// class, the outcome of a commit is unknown: connection errors (08), operator intervention (57),
+/// system errors (58) and internal errors (XX).
 const ROLLED_BACK: &[&str] = &[
     "0A", "0B", "0L", "0P", "20", "21", "22", "23", "25", "26", "27", "28", "2B", "2D", "2F", "34",
     "38", "39", "3B", "3D", "3F", "40", "42", "44", "53", "54", "55", "P0",
 ];
 
-/// Of these, the ones that say so of what other transactions did: 23 is an integrity constraint,
-/// 40 a conflict or deadlock.
+/// Rollbacks caused by other transactions: integrity constraints (23), conflicts and deadlocks
+/// (40).
 const CONFLICTS: &[&str] = &["23", "40"];
 
-/// In class 40, but nobody knows whether the statement was completed.
+/// The exception in class 40: the statement may have completed.
 const COMPLETION_UNKNOWN: &str = "40003";
 
-/// The dialect and its protocol.
 pub struct Postgres;
 
 impl Dialect for Postgres {
@@ -46,7 +45,7 @@ impl Dialect for Postgres {
         " FOR SHARE"
     }
 
-    /// Standbys have no serializable transactions: theirs are at the level below.
+    /// Standbys do not support serializable transactions and use repeatable read instead.
     fn set_isolation(&self, level: &str) -> String {
         let level = level.to_lowercase();
         format!(
@@ -70,7 +69,7 @@ impl Dialect for Postgres {
 
 struct Open {
     client: Client,
-    /// Carries its packets.
+    /// The task that performs the connection's I/O.
     driver: JoinHandle<()>,
 }
 
@@ -87,9 +86,12 @@ impl Open {
             SqlError::Refused(format!("cannot connect to {server}: {error}"))
         };
         let stream = seat.dial(server).await.map_err(refused)?;
-        let (client, connection) = config.connect_raw(stream, NoTls).await.map_err(unopened)?;
+        let (client, connection) = config
+            .connect_raw(stream, NoTls)
+            .await
+            .map_err(connect_error)?;
         let driver = tokio::spawn(async move {
-            // What goes wrong is told to whoever waits for an answer.
+            // A connection error also fails the pending query, which reports it.
             let _ = connection.await;
         });
         Ok(Open { client, driver })
@@ -116,30 +118,30 @@ impl Connection for Open {
     }
 }
 
-/// What a URL says, and the address of the server in it.
+/// Parses a URL into the settings and the server's address.
 fn server(url: &str) -> Result<(Config, SocketAddr), String> {
     let parsed = url.parse::<Config>();
-    // The URL itself is not told: it may hold a password.
-    let config = parsed.map_err(|error| format!("the URL of the database: {}", whole(&error)))?;
+    // Do not print the URL, which may contain a password.
+    let config = parsed.map_err(|error| format!("invalid database URL: {}", whole(&error)))?;
     let port = config.get_ports().first().copied().unwrap_or(PORT);
     let address = match config.get_hosts() {
         [Host::Tcp(host)] => host.parse().ok(),
         _ => None,
     };
     let address = address.ok_or_else(|| {
-        "the URL of the database must have one host, an address such as {ip}".to_owned()
+        "the database URL must have one host, an IP address such as {ip}".to_owned()
     })?;
     Ok((config, SocketAddr::new(address, port)))
 }
 
-/// Why there is no connection. Errors that waiting does not mend are the client's own.
-fn unopened(error: tokio_postgres::Error) -> SqlError {
+/// Classifies a connection error. Errors that a retry cannot fix are `Misconfigured`.
+fn connect_error(error: tokio_postgres::Error) -> SqlError {
     let reason = whole(&error);
     let code = error.code().map_or("", |code| code.code());
     match code.get(..2) {
-        // Authorization, and a database that is not there.
+        // Invalid authorization or unknown database.
         Some("28" | "3D") => SqlError::Misconfigured(reason),
-        // The server answered, and the client cannot go on: a password is missing, for example.
+        // Authentication failed on the client side, for example because the password is missing.
         None if !error.is_closed() && error.to_string().contains("authentication") => {
             SqlError::Misconfigured(reason)
         }
@@ -150,18 +152,18 @@ fn unopened(error: tokio_postgres::Error) -> SqlError {
 fn failed(error: &tokio_postgres::Error) -> SqlError {
     let reason = whole(error);
     match error.as_db_error() {
-        Some(said) => judge(said.code().code(), severity(said), reason),
+        Some(said) => classify(said.code().code(), severity(said), reason),
         None => SqlError::InDoubt(reason),
     }
 }
 
 fn severity(error: &DbError) -> Severity {
-    // Servers before 9.6 tell it in their own language alone.
+    // Servers before 9.6 send only a localized severity.
     error.parsed_severity().unwrap_or(Severity::Error)
 }
 
-/// What an error says of the statement, which may have been a commit.
-fn judge(code: &str, severity: Severity, reason: String) -> SqlError {
+/// Classifies an error of a statement that may have been a commit.
+fn classify(code: &str, severity: Severity, reason: String) -> SqlError {
     let is_of = |classes: &[&str]| classes.iter().any(|class| code.starts_with(class));
     match severity {
         Severity::Error if code == COMPLETION_UNKNOWN => SqlError::InDoubt(reason),
@@ -176,8 +178,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_says_what_became_of_a_commit() {
-        let judged = |code, severity| judge(code, severity, String::new());
+    fn error_codes_are_classified() {
+        let classified = |code, severity| classify(code, severity, String::new());
         let reason = String::new;
         for (code, severity, expected) in [
             ("40001", Severity::Error, SqlError::Declined(reason())),
@@ -188,11 +190,11 @@ mod tests {
             ("40003", Severity::Error, SqlError::InDoubt(reason())),
             ("08007", Severity::Error, SqlError::InDoubt(reason())),
             ("XX000", Severity::Error, SqlError::InDoubt(reason())),
-            // A server that shuts down may have written the commit before it says so.
+            // A server may commit just before it reports its shutdown.
             ("57P01", Severity::Fatal, SqlError::InDoubt(reason())),
             ("53300", Severity::Fatal, SqlError::InDoubt(reason())),
         ] {
-            assert_eq!(judged(code, severity), expected, "{code}");
+            assert_eq!(classified(code, severity), expected, "{code}");
         }
     }
 

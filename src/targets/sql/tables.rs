@@ -1,16 +1,15 @@
-//! The tables that hold what workloads write. A run has a workload and a database of its own, so
-//! those that need the same columns share a table.
+//! The SQL schema. Each run has one workload and a fresh database, so workloads can share tables.
 
 /// Numbers by key: registers, counters, accounts.
 pub const REGISTERS: &str = "faultbench_registers";
-/// Keys alone: the elements of the set, or of the queue.
+/// The elements of the set or the queue.
 pub const ELEMENTS: &str = "faultbench_elements";
-/// Lists by key, as text: their numbers with a comma after each.
+/// Lists by key, stored as text with a comma after each number.
 pub const LISTS: &str = "faultbench_lists";
-/// A number that grows when somebody asks how far a node has got.
+/// A counter that is incremented to check whether a node has caught up.
 pub const MARKS: &str = "faultbench_marks";
 
-/// Makes them where they are not there.
+/// Creates any missing tables.
 pub const CREATE: &[&str] = &[
     "CREATE TABLE IF NOT EXISTS faultbench_registers (k BIGINT PRIMARY KEY, v BIGINT NOT NULL)",
     "CREATE TABLE IF NOT EXISTS faultbench_elements (k BIGINT PRIMARY KEY)",
@@ -18,5 +17,5 @@ pub const CREATE: &[&str] = &[
     "CREATE TABLE IF NOT EXISTS faultbench_marks (k BIGINT PRIMARY KEY, v BIGINT NOT NULL)",
 ];
 
-/// Fails where the last of them is not there yet.
+/// Reads the marker. Its table is created last, so success means that all tables exist.
 pub const LOOK: &str = "SELECT v FROM faultbench_marks WHERE k = 0";

@@ -21,7 +21,7 @@ local function append(key, element)
     table.insert(list, element)
     return write(key, list)
 end
--- That of a mark is none.
+-- Starts at 0 to skip the marker, whose key is negative.
 local function keys()
     local keys = {}
     for _, row in data:pairs(0, 'GE') do table.insert(keys, row[1]) end

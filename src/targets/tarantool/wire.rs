@@ -1,6 +1,5 @@
-//! The client protocol of Tarantool, as far as it takes to have a server run a text in Lua that
-//! returns one text: MessagePack behind its length (`tarantool.io/en/doc/latest/reference`, "Binary
-//! protocol").
+//! Enough of Tarantool's protocol to run a Lua script that returns a string. Messages are
+//! length-prefixed MessagePack (`tarantool.io/en/doc/latest/reference`, "Binary protocol").
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -12,31 +11,29 @@ use tokio::net::TcpStream;
 
 use crate::targets::seat::{Seat, connected};
 
-/// The client port in the description.
+/// Must match the target file.
 const PORT: u16 = 3301;
-/// A connection not made by then is given up: nothing was sent.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
-/// What a server says before anything else.
 const GREETING_BYTES: usize = 128;
-/// No answer is longer: a read of the whole set is the longest.
+/// Large enough for a read of the whole set.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// Keys of maps in requests and answers.
+/// Map keys in requests and responses.
 const KIND: u64 = 0x00;
 const ARGUMENTS: u8 = 0x21;
 const EXPRESSION: u8 = 0x27;
 const DATA: u64 = 0x30;
 /// The kind of request that evaluates an expression.
 const EVALUATE: u8 = 0x08;
-/// The kind of an answer that tells of an error has this bit, and the error's code below it.
+/// This bit marks an error response. The lower bits hold the error code.
 const IS_ERROR: u64 = 0x8000;
 
-/// Why a server has no text for an answer.
+/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
-    /// The server's error, by its code and in its words.
+    /// The server's error code and message.
     Error(u64, String),
-    /// There was no answer, or none that can be understood.
+    /// The response was missing or malformed.
     Lost(String),
 }
 
@@ -48,7 +45,7 @@ impl From<std::io::Error> for Problem {
 
 impl From<TryGetError> for Problem {
     fn from(_: TryGetError) -> Problem {
-        Problem::Lost("the server sent an answer that is cut off".to_owned())
+        Problem::Lost("the server sent a truncated response".to_owned())
     }
 }
 
@@ -56,10 +53,7 @@ impl From<TryGetError> for Problem {
 pub struct Wire(TcpStream);
 
 impl Wire {
-    /// Connects from a seat.
-    ///
-    /// # Errors
-    /// Why there is no connection: nothing was sent.
+    /// Connects to `address`. On failure, no request was sent.
     pub async fn open(seat: &Seat, address: Ipv4Addr) -> Result<Wire, String> {
         let server = SocketAddr::from((address, PORT));
         let open = async {
@@ -71,13 +65,10 @@ impl Wire {
         connected(server, CONNECT_WITHIN, open).await
     }
 
-    /// Has the server run a text in Lua, and returns the text that it returns.
-    ///
-    /// # Errors
-    /// The error that ended it, or there was no answer.
+    /// Runs a Lua script on the server and returns its string result.
     pub async fn run(&mut self, lua: &str) -> Result<String, Problem> {
         self.0.write_all(&request(lua)).await?;
-        // Its length is always written in these five bytes.
+        // The server always encodes the length in five bytes.
         self.0.read_u8().await?;
         let length = self.0.read_u32().await? as usize;
         if length > ANSWER_BYTES_MAX {
@@ -101,8 +92,8 @@ fn request(lua: &str) -> Vec<u8> {
     framed
 }
 
-/// Reads a map that says what kind of answer it is, and the first entry of another, which has what
-/// was returned, or the error in words.
+/// Parses the header map and the first entry of the body map, which holds the result or the error
+/// message.
 fn read(answer: &mut &[u8]) -> Result<String, Problem> {
     let mut kind = 0;
     for _ in 0..number(answer)? {
@@ -118,7 +109,7 @@ fn read(answer: &mut &[u8]) -> Result<String, Problem> {
     let length = number(answer)? as usize;
     let text = answer.get(..length).ok_or_else(|| {
         Problem::Lost(format!(
-            "the server announced {length} bytes that are not there"
+            "the server announced {length} bytes but sent fewer"
         ))
     })?;
     let text = String::from_utf8_lossy(text).into_owned();
@@ -128,7 +119,7 @@ fn read(answer: &mut &[u8]) -> Result<String, Problem> {
     }
 }
 
-/// A number, or how long the map, list or text is that follows.
+/// Reads an integer, or the length of a map, array or string.
 fn number(from: &mut &[u8]) -> Result<u64, Problem> {
     Ok(match from.try_get_u8()? {
         small @ 0x00..=0x7f => small.into(),
@@ -148,7 +139,7 @@ mod tests {
 
     #[test]
     fn answers_are_read() {
-        // Kind, number of the request and version of the schema; then a list of one text.
+        // The response type, request id and schema version, then an array with one string.
         let fine = b"\x83\x00\xce\x00\x00\x00\x00\x01\xcf\x00\x00\x00\x00\x00\x00\x00\x00\x05\x50\
                      \x81\x30\xdd\x00\x00\x00\x01\xa2[]";
         assert_eq!(read(&mut &fine[..]), Ok("[]".to_owned()));

@@ -1,4 +1,4 @@
-//! Registers, lists and the set in ZooKeeper's tree of nodes.
+//! Registers, lists and the set, stored as znodes.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,8 @@ use super::wire::{ANY, BAD_VERSION, Held, NO_NODE, NODE_EXISTS, Problem, Request
 use crate::targets::optimistic::{TRIES_MAX, apply, contended};
 use crate::targets::outcomes::{declined, unavailable, unsupported};
 
-/// The node below which the elements of the set are.
+/// The parent znode of the set's elements.
 pub const SET: &str = "/set";
-/// A list that nobody wrote to.
 const EMPTY: &str = "[]";
 
 /// The tree as a session sees it.
@@ -23,10 +22,7 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Makes a call.
-    ///
-    /// # Errors
-    /// The server's answer to the request that decides, or there was none.
+    /// Runs an operation.
     pub async fn make(&mut self, call: &Call) -> Result<Outcome, Problem> {
         match *call {
             Call::Read { key } => {
@@ -77,7 +73,7 @@ impl Tree {
         done.map(|()| Outcome::Ok(None))
     }
 
-    /// What was read may be old; the version sees to it that nothing is written then.
+    /// The read may be stale. In that case, the version check rejects the write.
     async fn compare_and_set(
         &mut self,
         path: &str,
@@ -98,8 +94,8 @@ impl Tree {
         self.session.ask(&set).await.map(|_| Outcome::Ok(None))
     }
 
-    /// Lists are JSON arrays. What only reads is a request of several parts too, each of which
-    /// checks that a node is still what was read: so it has the order of writes.
+    /// Stores lists as JSON arrays. A read-only transaction also sends a `multi` of version checks,
+    /// which orders it among the writes.
     async fn transact(&mut self, call: &Call, steps: &[Step]) -> Result<Outcome, Problem> {
         for _ in 0..TRIES_MAX {
             let read = match self.snapshot(steps).await {
@@ -126,8 +122,7 @@ impl Tree {
         Ok(contended())
     }
 
-    /// The lists of the steps, each with the version of its node. One that is not there is made, so
-    /// that it has a version too.
+    /// Reads the lists and their versions. Creates missing lists, so that every list has a version.
     async fn snapshot(
         &mut self,
         steps: &[Step],
@@ -147,7 +142,7 @@ impl Tree {
 
     async fn make_empty(&mut self, path: &str) -> Result<Held, Problem> {
         match self.create(path, EMPTY.to_owned()).await {
-            // If somebody else was faster and has written to it, its version will tell.
+            // If another client has already written to the list, the version check will fail.
             Ok(()) | Err(Problem::Code(NODE_EXISTS)) => Ok(Held {
                 data: EMPTY.to_owned(),
                 version: 0,
@@ -162,7 +157,7 @@ impl Tree {
     }
 }
 
-/// The part of a transaction that is about one list.
+/// The request within a `multi` that writes or checks one list.
 fn part<'a>(path: &'a str, version: i32, changed: Option<&Vec<i64>>) -> Request<'a> {
     match changed {
         Some(items) => Request::Set {
@@ -187,5 +182,5 @@ fn number(held: &Held) -> Result<i64, Problem> {
 }
 
 fn unreadable(data: &str) -> Problem {
-    Problem::Lost(format!("a node holds {data:?}, which nobody wrote there"))
+    Problem::Lost(format!("a znode holds {data:?}, which nobody wrote there"))
 }

@@ -1,5 +1,5 @@
-//! The client protocol of ZooKeeper: records of big-endian numbers and texts behind their length,
-//! each record behind its own. `zookeeper.jute` in its source has them all.
+//! ZooKeeper's client protocol: length-prefixed records of big-endian integers and strings.
+//! `zookeeper.jute` in the ZooKeeper source defines the records.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -13,39 +13,39 @@ use tokio::net::TcpStream;
 use crate::targets::outcomes::{declined, in_doubt, unavailable};
 use crate::targets::seat::{Seat, connected};
 
-/// The client port in the description.
+/// Must match the target file.
 const PORT: u16 = 2181;
-/// A session not opened by then is given up: no request was sent. All servers agree on each.
+/// Allows time for the servers to agree on the new session.
 const OPEN_WITHIN: Duration = Duration::from_secs(1);
-/// What a server takes for a session's end. Those of this client keep nothing that should end with
-/// them, so they may last as long as the description allows.
+/// The session timeout. This client creates no ephemeral znodes, so it uses the maximum that the
+/// target file allows.
 const SESSION_MS: i32 = 600_000;
-/// No answer is longer: a read of the whole set is the longest.
+/// Large enough for a read of the whole set.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// Everyone may do everything.
+/// All ACL permission bits.
 const ALL_RIGHTS: i32 = 31;
-/// The version that fits every node.
+/// Matches any version of a znode.
 pub const ANY: i32 = -1;
 
-/// Codes of errors that say what became of a request.
+/// Error codes that mean a definite failure.
 pub const NO_NODE: i32 = -101;
 pub const BAD_VERSION: i32 = -103;
 pub const NODE_EXISTS: i32 = -110;
 const SESSION_EXPIRED: i32 = -112;
 const SESSION_MOVED: i32 = -118;
 
-/// Why a request was not carried out, as far as is known.
+/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
-    /// The server answered with the code of an error.
+    /// The server returned an error code.
     Code(i32),
-    /// There was no answer, or none that can be understood.
+    /// The response was missing or malformed.
     Lost(String),
 }
 
 impl Problem {
-    /// Whether it is about the tree alone: any other ends the session, on this side or on that.
-    fn is_of_the_tree(&self) -> bool {
+    /// Whether the error only concerns a znode. After any other error, the session is abandoned.
+    fn is_znode_error(&self) -> bool {
         matches!(self, Problem::Code(NO_NODE | BAD_VERSION | NODE_EXISTS))
     }
 
@@ -56,10 +56,10 @@ impl Problem {
         }
     }
 
-    /// What it makes of a call. Only these errors say that nothing was done.
+    /// Only znode errors and session errors are definite failures.
     pub fn outcome(&self, call: &Call) -> Outcome {
         match self {
-            problem if problem.is_of_the_tree() => declined(self.reason()),
+            problem if problem.is_znode_error() => declined(self.reason()),
             Problem::Code(SESSION_EXPIRED | SESSION_MOVED) => unavailable(self.reason()),
             _ => in_doubt(call, self.reason()),
         }
@@ -74,15 +74,15 @@ impl From<std::io::Error> for Problem {
 
 impl From<TryGetError> for Problem {
     fn from(_: TryGetError) -> Problem {
-        cut_off()
+        truncated()
     }
 }
 
-fn cut_off() -> Problem {
-    Problem::Lost("the server sent a record that is cut off".to_owned())
+fn truncated() -> Problem {
+    Problem::Lost("the server sent a truncated record".to_owned())
 }
 
-/// A request that is made alone, or together with others.
+/// A request, sent alone or as part of a `multi`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request<'a> {
     Create {
@@ -94,7 +94,7 @@ pub enum Request<'a> {
         data: String,
         version: i32,
     },
-    /// Fails unless the node has this version. Only together with others.
+    /// Fails unless the znode has this version. Valid only in a `multi`.
     Check {
         path: &'a str,
         version: i32,
@@ -105,14 +105,14 @@ pub enum Request<'a> {
     Children {
         path: &'a str,
     },
-    /// Has the server catch up with the leader.
+    /// Makes the server catch up with the leader.
     Sync {
         path: &'a str,
     },
 }
 
 impl Request<'_> {
-    /// The number of its kind.
+    /// The opcode.
     fn kind(&self) -> i32 {
         match self {
             Request::Create { .. } => 1,
@@ -129,7 +129,7 @@ impl Request<'_> {
             Request::Create { path, data } => {
                 put_text(to, path);
                 put_text(to, data);
-                // One rule of access, and no flags.
+                // One ACL entry and no flags.
                 to.put_i32(1);
                 to.put_i32(ALL_RIGHTS);
                 put_text(to, "world");
@@ -151,7 +151,7 @@ impl Request<'_> {
             }
             Request::Get { path } | Request::Children { path } => {
                 put_text(to, path);
-                // Nobody watches it.
+                // No watch.
                 to.put_u8(0);
             }
             Request::Sync { path } => put_text(to, path),
@@ -159,11 +159,11 @@ impl Request<'_> {
     }
 }
 
-/// What a node of the tree holds.
+/// The contents of a znode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Held {
     pub data: String,
-    /// How often it was set.
+    /// The number of times the data was set.
     pub version: i32,
 }
 
@@ -171,15 +171,12 @@ pub struct Held {
 pub struct Session {
     stream: TcpStream,
     requests: i32,
-    /// A request was not answered, or with the end of the session: it is of no more use.
+    /// The session is unusable, because it expired or a request went unanswered.
     has_ended: bool,
 }
 
 impl Session {
-    /// Opens a session with the seat's node.
-    ///
-    /// # Errors
-    /// Why there is none.
+    /// Opens a session with the seat's node. On failure, no request was sent.
     pub async fn open(seat: &Seat) -> Result<Session, String> {
         let server = server(seat.address());
         let greetings = Session::greet(seat, server).map_err(|problem| problem.reason());
@@ -194,11 +191,11 @@ impl Session {
             has_ended: false,
         };
         let mut hello = Vec::new();
-        // The version of the protocol, and the last change seen.
+        // The protocol version and the last zxid seen.
         hello.put_i32(0);
         hello.put_i64(0);
         hello.put_i32(SESSION_MS);
-        // A session that goes on would have its number and its password here.
+        // A new session has no id or password.
         hello.put_i64(0);
         put_text(&mut hello, &"\0".repeat(16));
         session.send(&hello).await?;
@@ -211,15 +208,12 @@ impl Session {
         }
     }
 
-    /// Whether requests are still answered, as far as is known.
+    /// Whether the session is believed to be usable.
     pub fn is_open(&self) -> bool {
         !self.has_ended
     }
 
-    /// What a node holds; `None` if it is not there.
-    ///
-    /// # Errors
-    /// It was not answered.
+    /// Reads a znode. `None` if it does not exist.
     pub async fn get(&mut self, path: &str) -> Result<Option<Held>, Problem> {
         let answer = match self.ask(&Request::Get { path }).await {
             Ok(answer) => answer,
@@ -228,7 +222,7 @@ impl Session {
         };
         let mut answer = &answer[..];
         let data = text(&mut answer)?;
-        // Four numbers of changes and moments come before the version.
+        // Skip czxid, mzxid, ctime and mtime.
         for _ in 0..4 {
             answer.try_get_i64()?;
         }
@@ -236,10 +230,7 @@ impl Session {
         Ok(Some(Held { data, version }))
     }
 
-    /// The names of the nodes below one.
-    ///
-    /// # Errors
-    /// It was not answered.
+    /// The names of a znode's children.
     pub async fn children(&mut self, path: &str) -> Result<Vec<String>, Problem> {
         let answer = self.ask(&Request::Children { path }).await?;
         let mut answer = &answer[..];
@@ -247,26 +238,20 @@ impl Session {
         (0..count).map(|_| text(&mut answer)).collect()
     }
 
-    /// Carries all requests out, or none.
-    ///
-    /// # Errors
-    /// The code of the one that failed, or there was no answer.
+    /// Runs the requests atomically as a `multi`. If a request fails, returns its error code.
     pub async fn together(&mut self, requests: &[Request<'_>]) -> Result<(), Problem> {
-        const TOGETHER: i32 = 14;
+        const MULTI: i32 = 14;
         let mut body = Vec::new();
         for request in requests {
             put_part(&mut body, request.kind(), false);
             request.write(&mut body);
         }
         put_part(&mut body, -1, true);
-        let answer = self.exchange(TOGETHER, &body).await?;
+        let answer = self.exchange(MULTI, &body).await?;
         failed_part(&answer)?.map_or(Ok(()), |code| Err(Problem::Code(code)))
     }
 
-    /// Makes a request.
-    ///
-    /// # Errors
-    /// The code the server answered with, or there was no answer.
+    /// Sends a request and returns the response body.
     pub async fn ask(&mut self, request: &Request<'_>) -> Result<Vec<u8>, Problem> {
         let mut body = Vec::new();
         request.write(&mut body);
@@ -275,7 +260,7 @@ impl Session {
 
     async fn exchange(&mut self, kind: i32, body: &[u8]) -> Result<Vec<u8>, Problem> {
         let answer = self.answer(kind, body).await;
-        let ends = |problem: &Problem| !problem.is_of_the_tree();
+        let ends = |problem: &Problem| !problem.is_znode_error();
         self.has_ended |= answer.as_ref().is_err_and(ends);
         answer
     }
@@ -290,7 +275,7 @@ impl Session {
         let mut answer = self.receive().await?;
         let mut head = &answer[..];
         let of = head.try_get_i32()?;
-        // The last change seen comes between.
+        // Skip the zxid.
         head.try_get_i64()?;
         let code = head.try_get_i32()?;
         let length = head.len();
@@ -314,7 +299,7 @@ impl Session {
         let length = self.stream.read_i32().await?;
         let length = usize::try_from(length).ok();
         let length = length.filter(|length| *length <= ANSWER_BYTES_MAX);
-        let too_long = || Problem::Lost("the server sent a record of no sensible length".into());
+        let too_long = || Problem::Lost("the server sent an invalid record length".into());
         let mut record = vec![0; length.ok_or_else(too_long)?];
         self.stream.read_exact(&mut record).await?;
         Ok(record)
@@ -325,7 +310,7 @@ fn server(address: Ipv4Addr) -> SocketAddr {
     SocketAddr::from((address, PORT))
 }
 
-/// What a server says of itself when asked `srvr`; `None` if it does not answer.
+/// The output of the `srvr` command. `None` if the server does not answer.
 pub async fn about(seat: &Seat, address: Ipv4Addr) -> Option<String> {
     let mut stream = seat.dial(server(address)).await.ok()?;
     stream.write_all(b"srvr").await.ok()?;
@@ -340,24 +325,24 @@ fn put_text(to: &mut Vec<u8>, text: &str) {
 }
 
 fn text(from: &mut &[u8]) -> Result<String, Problem> {
-    // Of nothing at all the length is negative.
+    // A null string has a negative length.
     let length = usize::try_from(from.try_get_i32()?).unwrap_or(0);
-    let (text, rest) = from.split_at_checked(length).ok_or_else(cut_off)?;
+    let (text, rest) = from.split_at_checked(length).ok_or_else(truncated)?;
     *from = rest;
     Ok(String::from_utf8_lossy(text).into_owned())
 }
 
-/// Announces one of several requests, or that there are no more.
+/// Writes the header of a request in a `multi`, or the end marker.
 fn put_part(to: &mut Vec<u8>, kind: i32, is_end: bool) {
     to.put_i32(kind);
     to.put_u8(is_end.into());
     to.put_i32(-1);
 }
 
-/// The code of the request that had all fail; `None` if they succeeded.
+/// The error code of the request that aborted a `multi`. `None` on success.
 fn failed_part(mut answer: &[u8]) -> Result<Option<i32>, Problem> {
     const ERROR: i32 = -1;
-    /// What those have that failed because another did, and those before it.
+    /// The codes of the requests after and before the failed request.
     const NOT_TO_BLAME: [i32; 2] = [-2, 0];
     let mut failed = None;
     while answer.try_get_i32()? == ERROR && answer.try_get_u8()? == 0 {
@@ -388,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn the_request_that_failed_tells_why() {
+    fn a_multi_reports_the_code_of_the_failed_request() {
         let end = (-1, true, -1);
         let failed = answer(&[
             (-1, false, 0),
@@ -402,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_longer_than_its_record_is_no_text() {
+    fn a_truncated_string_is_rejected() {
         let mut record = Vec::new();
         put_text(&mut record, "ab");
         assert_eq!(text(&mut &record[..]), Ok("ab".to_owned()));

@@ -1,4 +1,4 @@
-//! What a client makes of a database that answers by a script.
+//! Tests of the SQL client against a mock database.
 
 use std::sync::{Arc, Mutex};
 
@@ -9,12 +9,12 @@ use crate::targets::seat::{Network, Pipes};
 use crate::targets::sql::Answer;
 use faultbench_workloads::{Failure, Step};
 
-/// Answers every statement but one.
+/// A mock database that can fail one kind of statement.
 #[derive(Clone, Default)]
 struct Script {
-    /// The beginning of the statement that fails, and how.
+    /// The prefix of the failing statement, and its error.
     fails: Option<(&'static str, SqlError)>,
-    said: Arc<Mutex<Vec<String>>>,
+    sent: Arc<Mutex<Vec<String>>>,
 }
 
 impl Dialect for Script {
@@ -35,14 +35,14 @@ impl Dialect for Script {
         _seat: &'a Seat,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
-        self.said.lock().unwrap().push(format!("CONNECT {url}"));
+        self.sent.lock().unwrap().push(format!("CONNECT {url}"));
         Box::pin(async { Ok(Box::new(self.clone()) as _) })
     }
 }
 
 impl Connection for Script {
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>> {
-        self.said.lock().unwrap().push(statement.to_owned());
+        self.sent.lock().unwrap().push(statement.to_owned());
         let failure = self.fails.as_ref();
         let failure = failure.filter(|(statement_of, _)| statement.starts_with(statement_of));
         let answer = failure.map_or(Ok(Answer::default()), |(_, error)| Err(error.clone()));
@@ -77,12 +77,12 @@ fn client(script: Script, database: &str) -> SqlClient {
     SqlClient::new(seat, Box::leak(Box::new(script)), &database, render)
 }
 
-/// What becomes of a call, and what was said to the database.
+/// Runs an operation. Returns its outcome and the statements sent.
 async fn made(script: Script, database: &str, call: Call) -> (Outcome, Vec<String>) {
-    let said = Arc::clone(&script.said);
+    let sent = Arc::clone(&script.sent);
     let outcome = client(script, database).call(&call).await;
-    let said = said.lock().unwrap().clone();
-    (outcome, said)
+    let sent = sent.lock().unwrap().clone();
+    (outcome, sent)
 }
 
 fn append() -> Call {
@@ -98,7 +98,7 @@ fn failing(statement: &'static str, error: SqlError) -> Script {
 }
 
 #[tokio::test]
-async fn only_a_commit_leaves_doubt() {
+async fn only_a_commit_can_have_an_unknown_outcome() {
     let lost = || SqlError::InDoubt("the connection broke".to_owned());
     for (statement, call) in [
         ("BEGIN", append()),
@@ -125,7 +125,7 @@ async fn only_a_commit_leaves_doubt() {
 #[tokio::test]
 async fn after_a_conflict_the_connection_is_cleaned_and_kept() {
     let script = failing("INSERT", SqlError::Declined("deadlock".to_owned()));
-    let said = Arc::clone(&script.said);
+    let sent = Arc::clone(&script.sent);
     let mut client = client(script, "url = 'a'");
     for _ in 0..2 {
         let outcome = client.call(&append()).await;
@@ -134,33 +134,33 @@ async fn after_a_conflict_the_connection_is_cleaned_and_kept() {
             "{outcome:?}"
         );
     }
-    let said = said.lock().unwrap();
-    let count = |wanted: &str| said.iter().filter(|said| said.starts_with(wanted)).count();
-    assert_eq!((count("CONNECT"), count("ROLLBACK")), (1, 2), "{said:?}");
+    let sent = sent.lock().unwrap();
+    let count = |wanted: &str| sent.iter().filter(|sent| sent.starts_with(wanted)).count();
+    assert_eq!((count("CONNECT"), count("ROLLBACK")), (1, 2), "{sent:?}");
 }
 
 #[tokio::test]
-async fn reads_go_where_they_are_sent() {
+async fn read_only_transactions_use_the_reads_url() {
     let database = "url = 'a'\nreads = 'b'\nrow-locks = 'update'\nisolation = 'repeatable-read'";
-    let (_, said) = made(Script::default(), database, append()).await;
-    assert_eq!(said[..2], ["CONNECT a", "SET REPEATABLE READ"]);
+    let (_, sent) = made(Script::default(), database, append()).await;
+    assert_eq!(sent[..2], ["CONNECT a", "SET REPEATABLE READ"]);
     assert!(
-        said.iter().any(|said| said.ends_with("k = 2 FOR UPDATE")),
-        "{said:?}"
+        sent.iter().any(|sent| sent.ends_with("k = 2 FOR UPDATE")),
+        "{sent:?}"
     );
     let read = Call::Txn {
         ops: vec![Step::Read { key: 2 }],
     };
-    let (_, said) = made(Script::default(), database, read).await;
-    assert_eq!(said[0], "CONNECT b");
+    let (_, sent) = made(Script::default(), database, read).await;
+    assert_eq!(sent[0], "CONNECT b");
     assert!(
-        said.iter().all(|said| !said.contains("FOR UPDATE")),
-        "{said:?}"
+        sent.iter().all(|sent| !sent.contains("FOR UPDATE")),
+        "{sent:?}"
     );
 }
 
 #[tokio::test]
-async fn what_has_no_meaning_is_told_before_the_first_call() {
+async fn prepare_reports_invalid_settings() {
     for wrong in ["isolation = \"none; DROP TABLE x\"", "row-locks = 'all'"] {
         let database = format!("url = 'a'\n{wrong}");
         let prepared = client(Script::default(), &database).prepare().await;
