@@ -1,7 +1,7 @@
-//! The cluster: the nodes under test and their life.
+//! The nodes under test and their lifecycle.
 //!
-//! What each node is (up, paused, down) is kept here alone, so that healing needs no memory of what
-//! was done: it looks at what is, and makes every node run and every link whole again.
+//! Only this module tracks whether a node is up, paused or down. Healing therefore needs no record
+//! of injected faults: it inspects the current state and restores every node and link.
 
 mod bring_up;
 mod clocks;
@@ -38,7 +38,7 @@ use disks::Disks;
 use member::Member;
 use network::Clients;
 
-/// Real processes of one target, those of each node in a network namespace of its own.
+/// The real processes of one target. Each node has its own network namespace.
 pub struct Cluster {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
@@ -46,21 +46,18 @@ pub struct Cluster {
     target: Target,
     members: Vec<Member>,
     addresses: Arc<[Ipv4Addr]>,
-    /// Where clients of the load sit.
+    /// The network that workload clients connect from.
     clients: Arc<dyn Network>,
-    /// Where the cluster is looked at from: whatever is cut, every node is reached.
+    /// The network used for monitoring. It reaches every node regardless of partitions.
     watch: Arc<dyn Network>,
 }
 
-/// How long a node may take to tell its status: longer than any healthy one needs.
+/// Timeout for a status request; longer than any healthy node needs.
 const STATUS_WITHIN: Duration = Duration::from_millis(300);
 
 impl Cluster {
-    /// A cluster of which nothing runs yet. Node `n1`'s data and logs go to `dir/n1`. Of
-    /// their own the nodes have what faults `need` of them.
-    ///
-    /// # Errors
-    /// A directory could not be made.
+    /// Creates a cluster without starting it. Node `n1` keeps its data and logs in `dir/n1`.
+    /// `needs` decides whether nodes get fake clocks and virtual disks.
     pub fn new(
         fabric: Arc<Fabric>,
         target: Target,
@@ -102,7 +99,7 @@ impl Cluster {
         }
     }
 
-    /// Every node's own view, by node; `None` where a node does not answer.
+    /// The status each node reports, indexed by node; `None` if the node does not respond.
     async fn statuses(&self) -> Vec<Option<NodeStatus>> {
         futures_util::future::join_all(self.all().map(|node| self.status(node))).await
     }
@@ -118,7 +115,7 @@ impl Cluster {
         if self.members[node.0].lock().runs(process) {
             return Ok(());
         }
-        // Other threads have clients to serve meanwhile.
+        // Let other threads keep running clients while this one blocks.
         block_in_place(|| self.start_stopped(node, process))
     }
 
@@ -150,13 +147,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Who a process is to take itself for.
+    /// The user that the process should see itself running as.
     fn user(&self, process: usize) -> Result<Option<User>, String> {
         let user = self.target.description.process[process].user.as_deref();
         user.map_or(Ok(None), User::named)
     }
 
-    /// The logs of a process: its standard output and error.
+    /// Paths of the process's stdout and stderr logs.
     fn logs(&self, node: NodeId, process: usize) -> [PathBuf; 2] {
         let prefix = match self.target.description.process[process].name.as_str() {
             "" => String::new(),
@@ -166,7 +163,7 @@ impl Cluster {
         ["stdout.log", "stderr.log"].map(|log| dir.join(format!("{prefix}{log}")))
     }
 
-    /// A process as it is spoken of: its node, and which of the node's if there are several.
+    /// Names a process in messages: the node, plus the process name if it has one.
     fn name(&self, node: NodeId, process: usize) -> String {
         match self.target.description.process[process].name.as_str() {
             "" => node.to_string(),
@@ -174,8 +171,8 @@ impl Cluster {
         }
     }
 
-    /// Notices processes that ended by themselves. That is no crash of a node whose disk is sick or
-    /// that gets no memory.
+    /// Records processes that exited unexpectedly. An exit during a disk or memory fault on that
+    /// node does not count as a crash.
     pub fn watch(&self) {
         for (node, crash) in self.ended() {
             if self.disks.is_sick(node) || self.members[node.0].lock().starved {
@@ -187,7 +184,7 @@ impl Cluster {
         }
     }
 
-    /// How processes ended by themselves since the last look, with what their logs say.
+    /// Describes each unexpected exit since the last call, with a log excerpt.
     fn ended(&self) -> Vec<(NodeId, String)> {
         let mut all = Vec::new();
         for node in self.all() {
@@ -195,22 +192,22 @@ impl Cluster {
                 let logs = self.logs(node, process);
                 let name = self.name(node, process);
                 let (log, said) = (log::written(&logs).display(), log::telling(&logs));
-                let crash = format!("{name} ended by itself: {ended}; see {log}{said}");
+                let crash = format!("{name} exited unexpectedly: {ended}; see {log}{said}");
                 all.push((node, crash));
             }
         }
         all
     }
 
-    /// How nodes ended by themselves so far.
+    /// Describes every crash so far.
     pub fn crashes(&self) -> Vec<String> {
         let crashes = self.members.iter().map(|m| m.lock().crashes.clone());
         crashes.collect::<Vec<_>>().concat()
     }
 
-    /// Ends every node.
+    /// Stops every node.
     pub fn stop(&self) {
-        // All are to end: one that did by itself since the last look is no news.
+        // The cluster is shutting down, so ignore exits since the last poll.
         self.ended();
         self.run_stop_commands();
         for node in self.all() {

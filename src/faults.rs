@@ -1,9 +1,8 @@
-//! Faults: one file for each family, with its data, what is drawn of it, how it is put in place and
-//! what it is seen to do.
+//! Faults. Each family's module defines how its faults are generated, injected and observed.
 //!
-//! A fault is an [`Action`] on [`Whom`] it strikes, and the same text says it everywhere: in
-//! `--nemesis`, in a schedule, in a plan. Nothing here knows processes or packets: a [`Testbed`]
-//! does to nodes and links what a fault asks for.
+//! A fault is an [`Action`] plus the nodes or links it targets ([`Whom`]). It has the same syntax
+//! in `--nemesis`, schedules and plans. Faults act on nodes and links only through a [`Testbed`],
+//! never directly on processes or packets.
 
 pub mod choice;
 mod clock;
@@ -77,29 +76,29 @@ pub const FAMILIES: &[&Family] = &[
     &packets::HOLD,
 ];
 
-/// A row of the table: faults of one kind, as `--nemesis` names them.
+/// A kind of fault, as named in `--nemesis`.
 #[derive(Debug)]
 pub struct Family {
     pub name: &'static str,
     pub about: &'static str,
     pub strikes: Strikes,
-    /// The ways it strikes, asked for as `family:mode`. A family with one way has no name for it.
+    /// The variants, selected with `family:mode`. A family's only mode has an empty name.
     pub modes: &'static [Mode],
-    /// Whether `--nemesis all` may draw it. What no store can promise to bear is left to those who
-    /// ask for it.
+    /// Whether `--nemesis all` includes this family. Faults that a store cannot be expected to
+    /// tolerate must be requested by name.
     pub bearable: bool,
-    /// Whom it strikes where nobody says whom: names of [`choice::CHOICES`], in turn.
+    /// The default node choices, used in turn. Each is a name from [`choice::CHOICES`].
     pub usual: &'static [&'static str],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Strikes {
     Nodes,
-    /// Links between nodes: of the nodes named, those to the rest.
+    /// The links between the selected nodes and the other nodes.
     Links,
 }
 
-/// One way in which a family strikes.
+/// A variant of a fault family, such as `jump` in `clock:jump`.
 #[derive(Debug)]
 pub struct Mode {
     pub name: &'static str,
@@ -108,7 +107,7 @@ pub struct Mode {
 }
 
 impl Mode {
-    /// The mode of a family that has no other.
+    /// The only mode of a family.
     const fn unnamed(strength: Strength) -> Mode {
         Mode {
             name: "",
@@ -117,52 +116,49 @@ impl Mode {
         }
     }
 
-    /// The mode of a family that has no other, and nothing to choose but whom it strikes.
+    /// The only mode of a family that takes no strength.
     const fn plain(outage: Outage, inject: Inject) -> Mode {
         Mode::unnamed(Strength::Plain { outage, inject })
     }
 }
 
-/// How hard a fault strikes.
+/// A fault's parameter: the value after `=` in `--nemesis`.
 #[derive(Debug)]
 pub enum Strength {
-    /// There is only one way.
+    /// No parameter. The function creates the action.
     Only(fn() -> Arc<dyn Action>),
-    /// There is only one way, and this does it.
+    /// No parameter. `inject` implements the fault.
     Plain { outage: Outage, inject: Inject },
-    /// How hard links are struck, as [`Conditions`](crate::link::conditions::Conditions) of the
-    /// family's name say it.
+    /// The value of the field in [`Conditions`](crate::link::conditions::Conditions) that has the
+    /// family's name.
     OfPackets {
         draw: fn(&mut ChaCha8Rng) -> String,
         effect: Effect,
     },
-    /// Random, or as asked for by `=…`.
+    /// A value given after `=`, or a random value by default.
     Drawn {
-        /// What may follow `=`.
+        /// An example value for messages.
         example: &'static str,
         draw: fn(&mut ChaCha8Rng) -> Arc<dyn Action>,
         parse: fn(&str) -> Result<Arc<dyn Action>, String>,
     },
 }
 
-/// What a fault does, whoever it strikes. It prints as `--nemesis` takes it.
+/// A fault without its target nodes. Displays in `--nemesis` syntax.
 pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     fn family(&self) -> &'static Family;
 
-    /// What is out of use while it lasts.
+    /// The part of the cluster that is unavailable during the fault.
     fn outage(&self) -> Outage {
         Outage::Nothing
     }
 
-    /// The same with half its strength; `None` where it has no strength, or nothing is left of it.
+    /// This action at half strength; `None` if it has no strength or cannot be weakened further.
     fn milder(&self) -> Option<Arc<dyn Action>> {
         None
     }
 
-    /// Puts it in place on those it strikes.
-    ///
-    /// # Errors
-    /// Why that cannot be, at this moment.
+    /// Injects the fault on the selected nodes or links. Fails if that is currently impossible.
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
@@ -170,18 +166,18 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     ) -> Result<Box<dyn Injected>, String>;
 }
 
-/// What of a cluster is out of use during a fault.
+/// The part of a cluster that is unavailable during a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outage {
-    /// All goes on, if badly.
+    /// Everything keeps running, possibly degraded.
     Nothing,
-    /// The nodes struck do nothing.
+    /// The targeted nodes are down or paused.
     Nodes,
-    /// Nothing passes the links struck.
+    /// The targeted links deliver no packets.
     Links,
 }
 
-/// One fault of a plan: what is done to whom.
+/// One fault in a plan: an action and the nodes or links it targets.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Fault {
     #[serde(rename = "fault", with = "request::action")]
@@ -203,15 +199,13 @@ impl Fault {
         self.action.family().name
     }
 
-    /// The nodes it names.
+    /// The nodes that the fault names explicitly.
     pub fn nodes(&self) -> Vec<NodeId> {
         self.on.named()
     }
 
-    /// Puts it in place. Roles are resolved now, since only now it is known who has them.
-    ///
-    /// # Errors
-    /// Why that cannot be, at this moment.
+    /// Resolves roles such as "leader" to the current nodes and injects the fault. Fails if either
+    /// step is currently impossible.
     pub async fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
@@ -222,8 +216,8 @@ impl Fault {
     }
 }
 
-/// Does what may wait for processes to end, which other tasks need not wait for. In a simulation,
-/// which has one thread, nothing does.
+/// Runs blocking work, such as waiting for a process, without stalling other tasks. A simulation
+/// has one thread and never blocks, so it runs the work directly.
 fn aside<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::CurrentThread => work(),
@@ -231,12 +225,12 @@ fn aside<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// What nodes must have of their own for faults to strike it.
+/// The virtual devices that nodes need for a plan's faults.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Needs {
     pub clocks: bool,
     pub disks: bool,
-    /// A name lasts on these disks only once its directory was synced.
+    /// A directory entry survives a power cut only if its directory was synced.
     pub strict_names: bool,
 }
 

@@ -32,7 +32,8 @@ impl FromStr for Link {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Link, String> {
-        let expected = || format!("{text:?} is no link; links are written n1>n2+n3>n1");
+        let expected =
+            || format!("{text:?} is not a link; expected n1>n2, or a list such as n1>n2+n3>n1");
         let (from, to) = text.split_once('>').ok_or_else(expected)?;
         let (from, to): (NodeId, NodeId) = (from.trim_end().parse()?, to.trim_start().parse()?);
         match from == to {
@@ -42,7 +43,7 @@ impl FromStr for Link {
     }
 }
 
-/// The links from each of some nodes to each of others.
+/// The links from every node in `from` to every node in `to`.
 pub fn one_way(from: &[NodeId], to: &[NodeId]) -> impl Iterator<Item = Link> {
     let pairs = from
         .iter()
@@ -50,23 +51,26 @@ pub fn one_way(from: &[NodeId], to: &[NodeId]) -> impl Iterator<Item = Link> {
     pairs.filter(|link| link.from != link.to)
 }
 
-/// The same both ways.
+/// The links between `a` and `b`, in both directions.
 pub fn between(a: &[NodeId], b: &[NodeId]) -> Vec<Link> {
     one_way(a, b).chain(one_way(b, a)).collect()
 }
 
-/// The largest group of nodes connected by `hear`, which is symmetric; `None` if all are.
-pub fn largest_side(nodes: usize, hear: impl Fn(NodeId, NodeId) -> bool) -> Option<Vec<NodeId>> {
+/// The largest connected component under the symmetric `connected`; `None` if there is only one.
+pub fn largest_side(
+    nodes: usize,
+    connected: impl Fn(NodeId, NodeId) -> bool,
+) -> Option<Vec<NodeId>> {
     let mut unseen: Vec<NodeId> = NodeId::all(nodes).collect();
     let mut largest = Vec::new();
     while let Some(first) = unseen.pop() {
         let mut side = vec![first];
         let mut next = 0;
         while next < side.len() {
-            let heard = unseen
-                .extract_if(.., |other| hear(side[next], *other))
+            let reached = unseen
+                .extract_if(.., |other| connected(side[next], *other))
                 .collect::<Vec<_>>();
-            side.extend(heard);
+            side.extend(reached);
             next += 1;
         }
         if side.len() > largest.len() {
@@ -88,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn the_larger_side_is_what_still_hears_each_other() {
+    fn finds_the_largest_connected_component() {
         assert_eq!(side(3, &[(0, 1), (0, 2)]), Some(vec![1, 2]));
         let halves = [(0, 2), (0, 3), (0, 4), (1, 2), (1, 3), (1, 4)];
         assert_eq!(side(5, &halves), Some(vec![2, 3, 4]));
@@ -96,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bridge_divides_nobody() {
+    fn a_bridge_keeps_all_nodes_connected() {
         assert_eq!(side(3, &[(0, 2)]), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Names of cluster members: `n1`, `n2`, … in everything a user sees, an index in code.
+//! Node ids: zero-based indices in code, shown to users as `n1`, `n2`, ….
 
 use std::fmt;
 use std::str::FromStr;
@@ -35,7 +35,7 @@ impl FromStr for NodeId {
         let digits = text.strip_prefix(['n', 'N']).unwrap_or(text);
         match digits.parse::<usize>() {
             Ok(number) if number > 0 => Ok(NodeId(number - 1)),
-            _ => Err(format!("{text:?} is no node; nodes are named n1, n2, …")),
+            _ => Err(format!("{text:?} is not a node; nodes are named n1, n2, …")),
         }
     }
 }
@@ -48,7 +48,7 @@ impl TryFrom<String> for NodeId {
     }
 }
 
-/// Names joined for a sentence: `n1 n3`.
+/// Joins node names with spaces: `n1 n3`.
 pub fn names(nodes: &[NodeId]) -> String {
     nodes
         .iter()

@@ -1,20 +1,20 @@
-//! What can be wrong with a disk.
+//! The kinds of disk fault.
 
 use std::time::Duration;
 
 use crate::link::units::Share;
 
-/// How a disk fails those who use it.
+/// A disk fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
-    /// There is no room for another byte or name.
+    /// There is no space for new data or files.
     Full,
-    /// Nothing can be changed.
+    /// All changes are rejected.
     ReadOnly,
-    /// Each read, write and sync takes so much longer.
+    /// Each read, write and sync is delayed by this duration.
     Slow(Duration),
     /// This share of reads, writes and syncs fails.
     Errors(Share),
-    /// Syncs are acknowledged and not done.
+    /// Syncs report success but persist nothing.
     LyingSync,
 }

@@ -1,4 +1,4 @@
-//! Bringing a cluster up: process after process, each on every node, until all serve.
+//! Cluster startup: starts each process on every node and waits until it is ready.
 
 use std::time::{Duration, Instant};
 
@@ -10,14 +10,13 @@ use crate::node::NodeId;
 use crate::targets::description::Start;
 use crate::targets::one_leads;
 
-/// Between two looks at a cluster that is not ready.
 const READY_POLL: Duration = Duration::from_millis(20);
 
-/// A server that has not made by then what clients need is asked again: it may have lost the
-/// request.
+/// Timeout for creating the resources that clients need. The request is then retried, because the
+/// server may have lost it.
 const PREPARED_WITHIN: Duration = Duration::from_secs(5);
 
-/// When the whole cluster has to serve.
+/// The time by which the whole cluster must be ready.
 #[derive(Clone, Copy)]
 struct Deadline {
     start: Instant,
@@ -25,10 +24,8 @@ struct Deadline {
 }
 
 impl Deadline {
-    /// Sleeps until the next look.
-    ///
-    /// # Errors
-    /// There is none, since the time is over or waiting is of no use: what is `not_yet` so.
+    /// Sleeps until the next poll. Fails with the reason in `not_yet` if the deadline has passed or
+    /// the failure is permanent.
     async fn wait(self, what: &str, not_yet: NotYet) -> Result<(), String> {
         let NotYet { why, hopeless } = not_yet;
         if hopeless {
@@ -46,13 +43,11 @@ impl Deadline {
 }
 
 impl Cluster {
-    /// Starts every process, in the order of the description, each once the one before serves on
-    /// every node and the setup that follows it is done; then waits until all nodes agree who
-    /// leads. Returns how long that took.
+    /// Starts the cluster and returns how long that took.
     ///
-    /// # Errors
-    /// A process could not be started or ended by itself, or the deadline came first: what was
-    /// not ready, with what its log says.
+    /// Processes start in the order of the target file. Each waits until the previous process is
+    /// ready on every node and its setup steps have run. Finally, all nodes must agree on a leader.
+    /// Fails with a log excerpt if a process exits or is not ready by the deadline.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
         let start = Instant::now();
         let deadline = Deadline { start, within };
@@ -63,8 +58,8 @@ impl Cluster {
                 self.start_process(node, process)?;
                 if in_order {
                     self.until_serves(node, process, deadline).await?;
-                    // What it copied from the nodes before it is not lost with the first power cut.
-                    // Any other server syncs for itself what it makes, or is caught.
+                    // Data copied from earlier nodes must survive the first power cut. Servers that
+                    // start in parallel are expected to sync their own files.
                     self.disks.sync(node)?;
                 }
             }
@@ -77,37 +72,38 @@ impl Cluster {
         while self.target.says_leader()
             && let Err(why) = self.one_leads().await
         {
-            self.still_coming_up()?;
+            self.check_no_exits()?;
             deadline
-                .wait("the nodes did not agree who leads", why.into())
+                .wait("the nodes did not agree on a leader", why.into())
                 .await?;
         }
         Ok(start.elapsed())
     }
 
-    /// Waits until the store has what clients need, through every node: any of them may be the one
-    /// that can make it.
+    /// Waits until the resources that clients need exist. Tries every node, because it is unknown
+    /// which node can create them.
     async fn until_prepared(&self, deadline: Deadline) -> Result<(), String> {
         loop {
             let mut missing = None;
             for node in self.all() {
                 let seat = self.seat(node, &self.clients);
                 let prepared = timeout(PREPARED_WITHIN, self.target.prepare(&seat)).await;
-                let silent = |_| Err(format!("no answer came within {PREPARED_WITHIN:?}"));
+                let silent = |_| Err(format!("no response within {PREPARED_WITHIN:?}"));
                 let prepared = prepared.unwrap_or_else(silent);
-                missing = missing.or(prepared.err().map(|why| format!("through {node} {why}")));
+                missing = missing.or(prepared.err().map(|why| format!("via {node}: {why}")));
             }
             let Some(why) = missing else {
                 return Ok(());
             };
-            self.still_coming_up()?;
+            self.check_no_exits()?;
             deadline
                 .wait("the store was not ready for clients", why.into())
                 .await?;
         }
     }
 
-    /// Waits until all of a node serves, and all nodes agree who leads where they can tell.
+    /// Waits until all of the node's processes are ready. If the target reports leaders, also waits
+    /// until all nodes agree on one.
     pub(super) async fn until_node_serves(
         &self,
         node: NodeId,
@@ -131,8 +127,8 @@ impl Cluster {
         deadline: Deadline,
     ) -> Result<(), String> {
         while let Err(not_yet) = self.serves(node, process).await {
-            self.still_coming_up()?;
-            let what = format!("{} did not serve", self.name(node, process));
+            self.check_no_exits()?;
+            let what = format!("{} did not become ready", self.name(node, process));
             let waited = deadline.wait(&what, not_yet).await;
             waited.map_err(|why| why + &log::telling(&self.logs(node, process)))?;
         }
@@ -143,7 +139,7 @@ impl Cluster {
         for step in &self.target.description.process[process].setup {
             for node in self.all().filter(|node| step.on.includes(node.0)) {
                 while let Err(not_yet) = self.task(node, &step.command)?.run_aside().await {
-                    self.still_coming_up()?;
+                    self.check_no_exits()?;
                     deadline.wait("the setup did not succeed", not_yet).await?;
                 }
             }
@@ -151,10 +147,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until every node says who leads, and all say the same.
-    ///
-    /// # Errors
-    /// The time was over first: what they said.
+    /// Waits until all nodes report the same leader. Fails on timeout.
     pub(super) async fn until_one_leads(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
         while let Err(why) = self.one_leads().await {
@@ -170,10 +163,7 @@ impl Cluster {
         one_leads(&self.statuses().await).map(drop)
     }
 
-    /// Waits until every node has all that the others have.
-    ///
-    /// # Errors
-    /// The time was over first: which had not.
+    /// Waits until every node has caught up with the others. Fails on timeout.
     pub(super) async fn until_caught_up(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
         for node in self.all() {
@@ -189,8 +179,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Fails if a process has ended meanwhile.
-    fn still_coming_up(&self) -> Result<(), String> {
+    /// Fails if a process has exited.
+    fn check_no_exits(&self) -> Result<(), String> {
         match self.ended().into_iter().next() {
             Some((_, crash)) => Err(crash),
             None => Ok(()),

@@ -11,17 +11,14 @@ use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::targets::template::Template;
 
-/// A clock for each node, or why there is none.
+/// A fake clock per node, or the reason they are unavailable.
 pub struct Clocks(Result<Vec<Clock>, String>);
 
 impl Clocks {
-    /// Clocks of their own cost each program a little when it starts, so nodes have them only where
-    /// a plan changes them.
+    /// Fake clocks slow down program startup slightly, so they are created only if `wanted`.
     pub fn new(nodes: usize, wanted: bool) -> Clocks {
         if !wanted {
-            return Clocks(Err(
-                "the nodes of this run go by the host's clock".to_owned()
-            ));
+            return Clocks(Err("the nodes of this run use the host's clock".to_owned()));
         }
         let made = Keeper::new().and_then(|keeper| {
             let clocks = (0..nodes).map(|_| Clock::new(&keeper));
@@ -34,15 +31,12 @@ impl Clocks {
         Clocks(tried)
     }
 
-    /// The clock of a node; `None` if that is the host's.
+    /// The node's fake clock; `None` if it uses the host's clock.
     pub fn of(&self, node: NodeId) -> Option<&Clock> {
         self.0.as_ref().ok().map(|clocks| &clocks[node.0])
     }
 
-    /// Sets a clock by the host's, and wrong by so much.
-    ///
-    /// # Errors
-    /// Why the node has none of its own.
+    /// Sets the node's clock to the host's time plus `skew`. Fails if the node has no fake clock.
     pub fn set(&self, node: NodeId, skew: Skew) -> Result<(), String> {
         let clocks = self.0.as_ref().map_err(String::clone)?;
         match skew == Skew::NONE {
@@ -52,7 +46,7 @@ impl Clocks {
         Ok(())
     }
 
-    /// By how many nanoseconds each is ahead of the host's; empty if that is theirs.
+    /// Each node's offset from the host's clock in nanoseconds; empty without fake clocks.
     pub fn ahead(&self) -> Vec<i64> {
         self.0.iter().flatten().map(Clock::offset_ns).collect()
     }
@@ -63,30 +57,33 @@ impl Clocks {
 }
 
 impl Cluster {
-    /// Has a new process of the node tell the time, and looks which others go by the same clock.
+    /// Reads the time from a new process on the node, and counts the processes using that clock.
     pub(super) fn clock_seen(&self, node: NodeId) -> Result<ClockSeen, String> {
-        let clock = self.clocks.of(node).ok_or("it is the host's")?;
-        let told = self.time_told(node)?;
+        let clock = self
+            .clocks
+            .of(node)
+            .ok_or("the node uses the host's clock")?;
+        let offset_ns = self.measure_clock_offset(node)?;
         let processes = self.members[node.0].lock().by_clock(clock)?;
         Ok(ClockSeen {
-            offset_ns: told,
+            offset_ns,
             processes,
         })
     }
 
-    /// How much more a process of the node reads than we do. Both compare with the monotonic clock,
-    /// which nobody changes, so it does not matter how long the answer takes.
-    fn time_told(&self, node: NodeId) -> Result<i64, String> {
+    /// Measures how far a process on the node is ahead of us, in nanoseconds. Both sides compare
+    /// against the shared monotonic clock, so response latency does not affect the result.
+    fn measure_clock_offset(&self, node: NodeId) -> Result<i64, String> {
         let argv = ["{faultbench}", "time"].map(Template::of);
         let (mut process, output) = self.task(node, &argv)?.start_told()?;
-        let mut told = String::new();
-        let read = BufReader::new(File::from(output)).read_line(&mut told);
+        let mut line = String::new();
+        let read = BufReader::new(File::from(output)).read_line(&mut line);
         read.map_err(|error| error.to_string())?;
         process.kill().map_err(|error| error.to_string())?;
-        let lead: i64 = told
+        let lead: i64 = line
             .trim()
             .parse()
-            .map_err(|_| format!("a process that was to tell the time wrote {told:?}"))?;
+            .map_err(|_| format!("`faultbench time` printed {line:?}, expected a number"))?;
         Ok(lead - lead_ns())
     }
 }

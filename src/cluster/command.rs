@@ -1,4 +1,4 @@
-//! Commands of a target that are run to their end on a node: setup, wipe, stop, and probes.
+//! Runs a target's one-shot commands on a node: setup, wipe, stop and probes.
 
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
@@ -15,18 +15,16 @@ use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
 
-/// How long a command may take.
-const COMMAND_WITHIN: Duration = Duration::from_secs(10);
-/// Between two looks at whether it has ended.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMAND_POLL: Duration = Duration::from_millis(2);
-/// How shells end where there is no such program, or it cannot be executed.
+/// Shell exit codes for "not executable" and "not found".
 const NOT_EXECUTED: [i32; 2] = [126, 127];
 
-/// Why something is not as it should be.
+/// The reason a command or readiness probe failed.
 #[derive(Debug)]
 pub struct NotYet {
     pub why: String,
-    /// Waiting is of no use.
+    /// The failure is permanent, so retrying is pointless.
     pub hopeless: bool,
 }
 
@@ -39,30 +37,27 @@ impl From<String> for NotYet {
     }
 }
 
-/// A command, ready to be run on its node by any thread.
+/// A prepared command that any thread can run on its node.
 pub struct NodeTask {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
     node: NodeId,
     command: NodeCommand,
-    /// Who it takes itself for; whoever runs this if `None`.
+    /// The user the command sees itself running as; the current user if `None`.
     pub user: Option<User>,
-    /// How long it may take.
+    /// The command's timeout.
     pub within: Duration,
     cwd: PathBuf,
     log: PathBuf,
 }
 
 impl NodeTask {
-    /// Adds to the command's environment.
+    /// Sets an environment variable for the command.
     pub fn tell(&mut self, name: &str, value: &str) {
         self.command.env.push((name.into(), value.into()));
     }
 
-    /// Runs the command to its end.
-    ///
-    /// # Errors
-    /// It could not be started, failed, or took too long; with what it wrote.
+    /// Runs the command to completion. On failure or timeout, the error quotes its output.
     pub fn run(&self) -> Result<(), NotYet> {
         let mut process = self
             .spawn()
@@ -79,7 +74,7 @@ impl NodeTask {
                     return Err(self.failed(missing, &format!("it ended with {status}")));
                 }
                 Ok(None) if start.elapsed() > self.within => {
-                    let how = format!("it did not end within {:?}", self.within);
+                    let how = format!("timed out after {:?}", self.within);
                     return Err(self.failed(false, &how));
                 }
                 Ok(None) => std::thread::sleep(COMMAND_POLL),
@@ -88,7 +83,7 @@ impl NodeTask {
         }
     }
 
-    /// Starts the command and hands over what it writes to its standard output.
+    /// Starts the command and returns a pipe from its stdout.
     pub fn start_told(&self) -> Result<(Process, OwnedFd), String> {
         let started = self.spawn().start_piped();
         let (process, _input, output) = started.map_err(|error| error.to_string())?;
@@ -119,7 +114,7 @@ impl NodeTask {
         }
     }
 
-    /// The same on a thread that may block.
+    /// Calls [`Self::run`] on a blocking thread.
     pub async fn run_aside(self) -> Result<(), NotYet> {
         let ended = tokio::task::spawn_blocking(move || self.run()).await;
         ended.unwrap_or_else(|error| Err(error.to_string().into()))
@@ -127,7 +122,7 @@ impl NodeTask {
 }
 
 impl Cluster {
-    /// A command of the description on a node. What it writes goes to `commands.log`.
+    /// Prepares a command from the target file for a node. Its output goes to `commands.log`.
     pub(super) fn task(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
         let member = &self.members[node.0];
         let data = member.data();
@@ -138,13 +133,13 @@ impl Cluster {
             node,
             command: self.target.command(argv, &place)?,
             user: None,
-            within: COMMAND_WITHIN,
+            within: COMMAND_TIMEOUT,
             log: member.dir().join("commands.log"),
             cwd: data,
         })
     }
 
-    /// Runs a command on every node, if there is one.
+    /// Runs the command on every node. Does nothing if `argv` is empty.
     pub(super) fn run_everywhere(&self, argv: &Argv) -> Result<(), String> {
         if argv.is_empty() {
             return Ok(());
@@ -157,7 +152,7 @@ impl Cluster {
 
     pub(super) fn run_stop_commands(&self) {
         if let Err(error) = self.run_everywhere(&self.target.description.stop) {
-            tracing::warn!("cannot stop: {error}");
+            tracing::warn!("the stop command failed: {error}");
         }
     }
 }

@@ -12,15 +12,15 @@ use crate::host::disk::{Disk, Forgotten};
 use crate::node::NodeId;
 use crate::trouble::Trouble;
 
-/// A disk for each node, or why there is none.
+/// A virtual disk per node, or the reason they are unavailable.
 pub struct Disks(Result<Vec<Disk>, String>);
 
-/// Where the files of a node's disk lie, beside its data directory.
+/// Name of a disk's backing directory, next to the node's data directory.
 const BACKING: &str = "disk";
 
 impl Disks {
-    /// Disks of their own cost every call to a file a little, so nodes have them only where a plan
-    /// needs them.
+    /// Virtual disks slow down every file operation, so they are mounted only if the plan needs
+    /// them.
     pub fn new(members: &[Member], needs: Needs) -> Disks {
         if !needs.disks {
             return Disks(Err(
@@ -35,23 +35,17 @@ impl Disks {
         Disks(disks.map_err(|error| error.to_string()))
     }
 
-    /// Whether a node finds what it left.
-    ///
-    /// # Errors
-    /// Its disk is gone.
+    /// Fails if the node's disk was not remounted after a power cut.
     pub fn check(&self, node: NodeId) -> Result<(), String> {
         match &self.0 {
             Ok(disks) if !disks[node.0].is_mounted() => Err(format!(
-                "the disk of {node} did not come back from a power cut"
+                "the disk of {node} was not remounted after a power cut"
             )),
             _ => Ok(()),
         }
     }
 
-    /// Has all that is on a node's disk outlive power cuts.
-    ///
-    /// # Errors
-    /// It could not be written.
+    /// Syncs the node's whole disk, so that its contents survive power cuts.
     pub fn sync(&self, node: NodeId) -> Result<(), String> {
         let Ok(disks) = &self.0 else {
             return Ok(());
@@ -60,10 +54,8 @@ impl Disks {
         synced.map_err(|error| format!("cannot sync the disk of {node}: {error}"))
     }
 
-    /// Makes a disk sick, or well. Returns how many calls met trouble so far.
-    ///
-    /// # Errors
-    /// Why the node has none of its own.
+    /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
+    /// Fails if the node has no virtual disk.
     pub fn trouble(&self, node: NodeId, trouble: Option<Trouble>) -> Result<u64, String> {
         let disks = self.0.as_ref().map_err(String::clone)?;
         let health = disks[node.0].health();
@@ -84,7 +76,7 @@ impl Disks {
     }
 }
 
-/// Removes what is in a directory, and counts it.
+/// Deletes a directory's contents and adds their totals to `removed`.
 pub(super) fn empty(dir: &Path, removed: &mut Contents) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
@@ -114,13 +106,14 @@ impl Cluster {
         let forgotten = disks[node.0].cut_power(tear);
         let forgotten = forgotten.map_err(|error| format!("the disk of {node}: {error}"))?;
         let observed = match forgotten {
-            Forgotten::NOTHING => format!("{killed} with all synced"),
+            Forgotten::NOTHING => format!("{killed} with no unsynced data"),
             Forgotten {
                 files,
                 bytes,
                 names,
             } => format!(
-                "{killed} with {bytes} bytes of {files} files and {names} changes of names forgotten"
+                "{killed}, losing {bytes} unsynced bytes in {files} files and {names} directory \
+                 changes"
             ),
         };
         Ok(Some(PowerCut {

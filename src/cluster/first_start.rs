@@ -1,5 +1,4 @@
-//! What is done on a node before a process starts there for the first time, and again when the
-//! node's disk was lost.
+//! Initializes a node before a process first starts on it, and again after it loses its disk.
 
 use std::fs;
 use std::time::Duration;
@@ -7,11 +6,11 @@ use std::time::Duration;
 use super::Cluster;
 use crate::node::NodeId;
 
-/// How long a process's `init` may take: some copy all data of another node.
-const INIT_WITHIN: Duration = Duration::from_secs(60);
+/// Generous, because some `init` commands copy all data from another node.
+const INIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Cluster {
-    /// Writes the process's files and runs its `init`, if its disk has not seen that yet.
+    /// Writes the process's files and runs its `init`, unless already done on this disk.
     pub(super) fn make_ready_to_start(&self, node: NodeId, process: usize) -> Result<(), String> {
         let member = &self.members[node.0];
         let data = member.data();
@@ -41,10 +40,10 @@ impl Cluster {
         if !kind.init.is_empty() {
             let mut task = self.task(node, &kind.init)?;
             task.user = self.user(process)?;
-            task.within = INIT_WITHIN;
+            task.within = INIT_TIMEOUT;
             task.run().map_err(|failed| failed.why)?;
         }
-        // Whoever sets up a server does not cut its power at once.
+        // A real server does not lose power right after installation.
         self.disks.sync(node)
     }
 }

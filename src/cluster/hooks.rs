@@ -1,4 +1,4 @@
-//! Commands of the target that answer to faults, and the one that tells who leads.
+//! Runs the target's fault hooks and its `replace` and `leader` commands.
 
 use std::time::Duration;
 
@@ -8,18 +8,14 @@ use super::Cluster;
 use crate::faults::testbed::Moment;
 use crate::node::{NodeId, names};
 
-/// What a hook's command finds in its environment.
+/// Environment variables passed to hooks.
 const FAULT: &str = "FAULTBENCH_FAULT";
 const STRUCK: &str = "FAULTBENCH_STRUCK";
 
-/// How long a node may take to have a member replaced.
-const REPLACES_WITHIN: Duration = Duration::from_secs(3);
+const REPLACE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Cluster {
-    /// Runs the hooks of a fault that begins or ends, one after another.
-    ///
-    /// # Errors
-    /// Which command failed, and what it wrote.
+    /// Runs the hooks for the start or end of a fault, in order. Stops at the first failure.
     pub(super) async fn run_hooks(
         &self,
         moment: Moment,
@@ -41,15 +37,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// By the first of the other nodes that can do it.
+    /// Asks each other node in turn to replace `node`, until one succeeds.
     pub(super) async fn replace_by_others(&self, node: NodeId) -> Result<String, String> {
         let mut refusals = Vec::new();
         for other in self.all().filter(|other| *other != node) {
             let replaced = match self.target.description.replace.as_slice() {
                 [] => {
                     let seat = self.seat(other, &self.watch);
-                    let replaced = timeout(REPLACES_WITHIN, self.target.replace(&seat, node));
-                    let late = |_| Err(format!("no answer within {REPLACES_WITHIN:?}"));
+                    let replaced = timeout(REPLACE_TIMEOUT, self.target.replace(&seat, node));
+                    let late = |_| Err(format!("no answer within {REPLACE_TIMEOUT:?}"));
                     replaced.await.unwrap_or_else(late)
                 }
                 command => {
@@ -64,10 +60,10 @@ impl Cluster {
                 Err(refusal) => refusals.push(format!("{other}: {refusal}")),
             }
         }
-        Err(format!("nobody replaced {node}: {}", refusals.join("; ")))
+        Err(format!("cannot replace {node}: {}", refusals.join("; ")))
     }
 
-    /// The first node on which the target's command says that it leads.
+    /// The first node on which the target's `leader` command succeeds.
     pub(super) async fn leader_by_command(&self) -> Option<NodeId> {
         let asks = self.all().map(|node| self.leads_by_command(node));
         let answers = futures_util::future::join_all(asks).await;
@@ -77,7 +73,7 @@ impl Cluster {
             .map(|(node, _)| node)
     }
 
-    /// Whether the target's command says so of a node.
+    /// Whether the target's `leader` command succeeds on the node.
     pub(super) async fn leads_by_command(&self, node: NodeId) -> bool {
         match self.task(node, &self.target.description.leader) {
             Ok(task) => task.run_aside().await.is_ok(),

@@ -1,31 +1,30 @@
-//! What a process wrote, as far as it tells why it does not serve.
+//! Extracts the log lines that explain why a process failed.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-/// Lines shown of a log, and characters of each.
 const SHOWN_LINES: usize = 6;
-/// The cause stands late in a line of a log that is JSON.
+/// Generous, because JSON logs put the cause late in the line.
 const SHOWN_LINE_CHARS: usize = 400;
-/// Bytes looked through at a log's end.
+/// How many bytes at the end of a log are searched.
 const SHOWN_BYTES: u64 = 16 * 1024;
 
-/// Words by which logs of any kind mark what went wrong.
-const GRAVE: &[&str] = &["error", "fatal", "panic", "panicked", "critical"];
+/// Words that mark an error in most log formats.
+const ERROR_WORDS: &[&str] = &["error", "fatal", "panic", "panicked", "critical"];
 
-/// What a process's logs say of a failure, each line on one of its own: those that are marked as an
-/// error, else the last ones; nothing if there are none.
+/// Formats a log excerpt to append to an error message: the error lines if there are any, otherwise
+/// the last lines. Returns an empty string for empty logs.
 pub fn telling(logs: &[PathBuf]) -> String {
     let texts: Vec<String> = logs.iter().map(|log| end_of(log, SHOWN_BYTES)).collect();
     let lines = || texts.iter().flat_map(|text| text.lines());
-    let mut told: Vec<&str> = lines().filter(|line| is_grave(line)).collect();
-    if told.is_empty() {
-        told = lines().filter(|line| !line.trim().is_empty()).collect();
+    let mut excerpt: Vec<&str> = lines().filter(|line| is_error(line)).collect();
+    if excerpt.is_empty() {
+        excerpt = lines().filter(|line| !line.trim().is_empty()).collect();
     }
-    // What is tried again complains again.
+    // Retries repeat the same message, so drop duplicates.
     let mut shown: Vec<&str> = Vec::new();
-    for line in told.into_iter().rev() {
+    for line in excerpt.into_iter().rev() {
         if shown.len() < SHOWN_LINES && !shown.contains(&line) {
             shown.push(line);
         }
@@ -37,18 +36,22 @@ pub fn telling(logs: &[PathBuf]) -> String {
         .collect()
 }
 
-/// The last of a process's logs that has anything in it.
+/// The log to point the user to: stderr, unless only stdout has content.
 pub fn written(logs: &[PathBuf; 2]) -> &Path {
     let has_text = |log: &&PathBuf| log.metadata().is_ok_and(|log| log.len() > 0);
     logs.iter().rev().find(has_text).unwrap_or(&logs[1])
 }
 
-fn is_grave(line: &str) -> bool {
+fn is_error(line: &str) -> bool {
     let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
-    words.any(|word| GRAVE.iter().any(|grave| grave.eq_ignore_ascii_case(word)))
+    words.any(|word| {
+        ERROR_WORDS
+            .iter()
+            .any(|marker| marker.eq_ignore_ascii_case(word))
+    })
 }
 
-/// The last bytes of a file as text; nothing if it cannot be read.
+/// The last `bytes` of a file as text; empty if the file cannot be read.
 pub fn end_of(path: &Path, bytes: u64) -> String {
     let read = || -> std::io::Result<Vec<u8>> {
         let mut file = File::open(path)?;
@@ -65,7 +68,7 @@ pub fn end_of(path: &Path, bytes: u64) -> String {
 mod tests {
     use super::*;
 
-    fn told(text: &str) -> String {
+    fn excerpt(text: &str) -> String {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("stderr.log");
         std::fs::write(&log, text).unwrap();
@@ -73,21 +76,21 @@ mod tests {
     }
 
     #[test]
-    fn a_log_without_errors_is_told_by_its_last_lines() {
+    fn shows_last_lines_if_there_are_no_errors() {
         let lines: Vec<String> = (0..100).map(|n| format!("line {n}, 0 errors")).collect();
-        let told = told(&lines.join("\n"));
-        assert!(told.ends_with("| line 99, 0 errors"), "{told}");
-        assert_eq!(told.trim().lines().count(), SHOWN_LINES);
+        let excerpt = excerpt(&lines.join("\n"));
+        assert!(excerpt.ends_with("| line 99, 0 errors"), "{excerpt}");
+        assert_eq!(excerpt.trim().lines().count(), SHOWN_LINES);
     }
 
     #[test]
-    fn what_comes_again_is_told_once() {
-        let told = told(&"Traceback:\nKeyError\n".repeat(9));
-        assert_eq!(told, "\n    | Traceback:\n    | KeyError");
+    fn repeated_lines_are_shown_once() {
+        let excerpt = excerpt(&"Traceback:\nKeyError\n".repeat(9));
+        assert_eq!(excerpt, "\n    | Traceback:\n    | KeyError");
     }
 
     #[test]
-    fn the_log_to_look_into_is_one_with_text() {
+    fn prefers_a_non_empty_log() {
         let dir = tempfile::tempdir().unwrap();
         let logs = ["stdout.log", "stderr.log"].map(|log| dir.path().join(log));
         assert_eq!(written(&logs), logs[1]);
@@ -99,11 +102,11 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_told_however_much_follows_them() {
+    fn shows_errors_followed_by_other_output() {
         let chatter = "[Note] shutting down\n".repeat(50);
-        let told = told(&format!(
+        let excerpt = excerpt(&format!(
             "[Note] begin\n[ERROR] PT1S is out of range\n{chatter}"
         ));
-        assert_eq!(told, "\n    | [ERROR] PT1S is out of range");
+        assert_eq!(excerpt, "\n    | [ERROR] PT1S is out of range");
     }
 }

@@ -12,8 +12,7 @@ use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
 use crate::node::NodeId;
 
-/// Between two looks whether a node has ended.
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
+const EXIT_POLL: Duration = Duration::from_millis(2);
 
 /// A node of the cluster.
 pub struct Member {
@@ -23,20 +22,19 @@ pub struct Member {
 
 #[derive(Default)]
 pub struct State {
-    /// What runs, by the position of the process in the target's description.
+    /// Running processes, in the order of the target file.
     processes: Vec<Option<Process>>,
     paused: bool,
-    /// It was asked to end, and whoever asked waits for it.
+    /// The node was sent SIGTERM, and [`Member::stop`] is waiting for it to exit.
     ending: bool,
-    /// It gets no more memory.
+    /// A memory fault is active.
     pub starved: bool,
-    /// Processes whose `init` its disk has seen.
+    /// Processes whose `init` has run on the current disk.
     pub initialised: BTreeSet<usize>,
-    /// How it is started.
     pub manner: Manner,
-    /// Grows with every start: tells one life of a node from the next.
+    /// Incremented each time the node starts.
     incarnation: u64,
-    /// How processes ended by themselves, each time one did.
+    /// A description of each unexpected exit.
     pub crashes: Vec<String>,
 }
 
@@ -44,7 +42,7 @@ impl Member {
     pub fn new(node: NodeId, dir: PathBuf, processes: usize) -> Result<Member, String> {
         let data = dir.join("data");
         fs::create_dir_all(&data)
-            .map_err(|error| format!("cannot make {} of {node}: {error}", data.display()))?;
+            .map_err(|error| format!("cannot create {} for {node}: {error}", data.display()))?;
         let state = State {
             processes: (0..processes).map(|_| None).collect(),
             ..State::default()
@@ -55,12 +53,12 @@ impl Member {
         })
     }
 
-    /// Where its logs are.
+    /// The directory that holds the node's logs.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// What outlives a kill.
+    /// The data directory, which survives a kill.
     pub fn data(&self) -> PathBuf {
         self.dir.join("data")
     }
@@ -69,15 +67,14 @@ impl Member {
         self.state.lock().expect("no holder of this lock panics")
     }
 
-    /// Asks what runs to end, and kills what still does after `within`, as service managers do.
-    /// `None` if nothing runs, or another fault ended it first: nobody is kept from the node
-    /// meanwhile.
+    /// Sends SIGTERM, then SIGKILL after `within`, like a service manager. The node is unlocked
+    /// during the wait. Returns `None` if the node was down or another fault killed it first.
     pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
-        let cannot = |error| format!("cannot end {node}: {error}");
+        let cannot = |error| format!("cannot stop {node}: {error}");
         let asked = Instant::now();
         self.lock().ask_to_end().map_err(cannot)?;
         while self.lock().is_ending().map_err(cannot)? && asked.elapsed() < within {
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(EXIT_POLL);
         }
         let mut state = self.lock();
         match state.ending {
@@ -115,7 +112,7 @@ impl State {
         Ok(())
     }
 
-    /// Whether something still runs that was asked to end.
+    /// Whether any process is still running after SIGTERM.
     fn is_ending(&mut self) -> Result<bool, ProcessError> {
         let mut runs = false;
         for process in self.running() {
@@ -124,7 +121,7 @@ impl State {
         Ok(runs && self.ending)
     }
 
-    /// Ends what runs, by SIGKILL unless it has ended as asked; `None` if nothing does.
+    /// Kills all remaining processes and describes how they exited; `None` if the node was down.
     pub fn kill(&mut self, node: NodeId) -> Result<Option<String>, String> {
         let mut observed = Vec::new();
         for process in &mut self.processes {
@@ -132,7 +129,7 @@ impl State {
                 continue;
             };
             let killed = process.kill();
-            let killed = killed.map_err(|error| format!("cannot end {node}: {error}"))?;
+            let killed = killed.map_err(|error| format!("cannot stop {node}: {error}"))?;
             let others = match killed.processes.saturating_sub(1) {
                 0 => String::new(),
                 others => format!(" and {others} more"),
@@ -144,7 +141,7 @@ impl State {
         Ok((!observed.is_empty()).then(|| observed.join(", ")))
     }
 
-    /// Pauses what runs; `None` if nothing does or all is paused.
+    /// Pauses all processes. Returns `None` if the node is down or already paused.
     pub fn pause(&mut self, node: NodeId) -> Result<Option<Pause>, String> {
         if self.paused || self.is_down() {
             return Ok(None);
@@ -157,7 +154,7 @@ impl State {
                 processes: observed.iter().map(|o| o.processes).sum(),
                 threads: observed.iter().map(|o| o.threads).sum(),
             })),
-            // A node is not left half stopped.
+            // Do not leave the node partly paused.
             Err(error) => {
                 let problem = format!("cannot pause {node}: {error}");
                 self.resume(node).and(Err(problem))
@@ -165,12 +162,12 @@ impl State {
         }
     }
 
-    /// Whether it is paused in the life in which it was.
+    /// Whether the node is still paused and has not restarted since `pause`.
     pub fn is_still(&self, pause: &Pause) -> bool {
         self.paused && self.incarnation == pause.incarnation
     }
 
-    /// Resumes what runs if it is still paused. Returns whether it was.
+    /// Resumes the node if `pause` is still in effect, and returns whether it was.
     pub fn resume_from(&mut self, node: NodeId, pause: &Pause) -> Result<bool, String> {
         let still = self.is_still(pause);
         if still {
@@ -183,18 +180,18 @@ impl State {
         if !self.paused {
             return Ok(());
         }
-        let resumed = self.go_on();
+        let resumed = self.resume_processes();
         self.paused = resumed.is_err();
         resumed.map_err(|error| format!("cannot resume {node}: {error}"))
     }
 
-    /// Lets all that runs go on. One that cannot does not keep the others from it.
-    fn go_on(&mut self) -> Result<(), ProcessError> {
+    /// Resumes every process, even if resuming one of them fails.
+    fn resume_processes(&mut self) -> Result<(), ProcessError> {
         let resumed: Vec<_> = self.running().map(Process::resume).collect();
         resumed.into_iter().try_for_each(|one| one.map(drop))
     }
 
-    /// The CPU time its processes have had.
+    /// Total CPU time of the node's processes.
     pub fn cpu_time(&self) -> Result<Duration, String> {
         let running = self.processes.iter().flatten();
         let times = running.map(Process::cpu_time);
@@ -203,7 +200,7 @@ impl State {
             .map_err(|e| e.to_string())
     }
 
-    /// Stops what runs for a moment, or lets it go on, unless a pause decides that.
+    /// Stops (`back`) or resumes the node for CPU throttling. Does nothing during a pause fault.
     pub fn hold_back(&mut self, node: NodeId, back: bool) -> Result<(), String> {
         if self.paused {
             return Ok(());
@@ -213,16 +210,16 @@ impl State {
             false => Ok(Vec::new()),
         };
         if !back || stopped.is_err() {
-            // A node is not left half stopped.
-            let went = self.go_on();
-            went.map_err(|error| format!("{node} does not go on: {error}"))?;
+            // Do not leave the node partly stopped.
+            let went = self.resume_processes();
+            went.map_err(|error| format!("cannot resume {node}: {error}"))?;
         }
         stopped
             .map(drop)
-            .map_err(|error| format!("cannot hold {node} back: {error}"))
+            .map_err(|error| format!("cannot throttle {node}: {error}"))
     }
 
-    /// Refuses its processes more memory than they have, or no longer. Returns how much they have.
+    /// Caps the processes' memory at current usage, or removes the cap. Returns the usage in bytes.
     pub fn refuse_memory(&mut self, node: NodeId, refuse: bool) -> Result<u64, String> {
         if !refuse && !self.starved {
             return Ok(0);
@@ -230,12 +227,12 @@ impl State {
         let running = self.processes.iter().flatten();
         let refused = running.map(|process| process.refuse_memory(refuse));
         let refused = refused.sum::<Result<u64, _>>();
-        // Whoever is refused memory may end, which is no crash then.
+        // An exit during a memory fault does not count as a crash.
         self.starved = refuse;
         refused.map_err(|error| format!("cannot limit the memory of {node}: {error}"))
     }
 
-    /// How many processes go by a clock.
+    /// Counts the processes that use `clock`.
     pub fn by_clock(&self, clock: &Clock) -> Result<usize, String> {
         let running = self.processes.iter().flatten();
         let clocked = running.map(|process| process.clocked(clock).map(|seen| seen.clocked));
@@ -244,7 +241,7 @@ impl State {
             .map_err(|error| error.to_string())
     }
 
-    /// The words of all commands that run.
+    /// The concatenated command lines of all running processes.
     pub fn commands(&self) -> Result<Vec<String>, String> {
         let running = self.processes.iter().flatten();
         let words: Result<Vec<_>, _> = running.map(Process::command).collect();
@@ -253,8 +250,8 @@ impl State {
             .map_err(|error| error.to_string())
     }
 
-    /// Forgets the processes that ended by themselves, and tells which and how. Those that were
-    /// asked to are left to who asked.
+    /// Removes processes that exited unexpectedly and returns their indices and exit statuses.
+    /// Exits after SIGTERM are left to [`Member::stop`].
     pub fn ended(&mut self) -> Vec<(usize, String)> {
         let mut all = Vec::new();
         if self.ending {

@@ -1,4 +1,4 @@
-//! Where clients connect from: the network of their own, or beside the node they belong to.
+//! Connects clients, either from the client network or from their node's namespace.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -16,14 +16,14 @@ use crate::targets::NodeCommand;
 use crate::targets::description::Seating;
 use crate::targets::seat::{Network, Pipes};
 
-/// What clients that are programs complain of, in the directory of their node.
+/// The file in a node's directory that receives the stderr of its client programs.
 pub const CLIENT_LOG: &str = "client.log";
 
-/// Clients of a cluster on its fabric.
+/// Connects a cluster's clients through its fabric.
 pub struct Clients {
     pub fabric: Arc<Fabric>,
     pub seating: Seating,
-    /// Has a directory for each node.
+    /// Parent of the per-node log directories.
     pub logs: PathBuf,
 }
 
@@ -59,10 +59,10 @@ impl Network for Clients {
             clock: None,
             user: None,
         };
-        // Loading a program may wait for the disk; calls of other clients must not.
+        // Loading a program may block on the disk, which must not stall other clients.
         let started = tokio::task::block_in_place(|| spawn.start_piped());
         let (process, input, output) = started.map_err(|error| error.to_string())?;
-        let no_pipe = |error: io::Error| format!("no pipe to a client: {error}");
+        let no_pipe = |error: io::Error| format!("cannot open a pipe to a client: {error}");
         Ok(Pipes {
             input: Box::new(pipe::Sender::from_owned_fd(input).map_err(no_pipe)?),
             output: Box::new(pipe::Receiver::from_owned_fd(output).map_err(no_pipe)?),

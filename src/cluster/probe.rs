@@ -1,4 +1,4 @@
-//! Whether a process serves.
+//! Readiness probes.
 
 use std::time::Duration;
 
@@ -10,24 +10,20 @@ use crate::node::NodeId;
 use crate::targets::description::Probe;
 use crate::targets::http::Http;
 
-/// How long one look may take.
-const LOOK_WITHIN: Duration = Duration::from_secs(1);
-/// Bytes of a log's end in which a line is looked for.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How many bytes at the end of a log the log probe searches.
 const LOG_BYTES: u64 = 1 << 20;
 
 impl Cluster {
-    /// Looks once whether a process of a node serves.
-    ///
-    /// # Errors
-    /// Why it does not.
+    /// Runs the process's readiness probe once.
     pub(super) async fn serves(&self, node: NodeId, process: usize) -> Result<(), NotYet> {
         let Some(probe) = &self.target.description.process[process].ready else {
             return Ok(());
         };
         let look = self.look(node, process, probe);
-        match tokio::time::timeout(LOOK_WITHIN, look).await {
+        match tokio::time::timeout(PROBE_TIMEOUT, look).await {
             Ok(answer) => answer,
-            Err(_) => Err(format!("no answer within {LOOK_WITHIN:?}").into()),
+            Err(_) => Err(format!("no answer within {PROBE_TIMEOUT:?}").into()),
         }
     }
 
@@ -56,7 +52,7 @@ impl Cluster {
                     .any(|l| log::end_of(l, LOG_BYTES).contains(&text));
                 found
                     .then_some(())
-                    .ok_or_else(|| format!("it did not write {text:?}").into())
+                    .ok_or_else(|| format!("the log does not contain {text:?}").into())
             }
         }
     }
@@ -65,7 +61,7 @@ impl Cluster {
         let uri: Uri = url.parse().map_err(|error| format!("{error}"))?;
         let authority = uri.authority().ok_or("the URL names no host")?;
         let server = authority.as_str().parse();
-        let server = server.map_err(|_| "the host of the URL is not {ip}:port".to_owned())?;
+        let server = server.map_err(|_| "the URL's host must be {ip}:port".to_owned())?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let mut http = Http::new(self.seat(node, &self.watch), server);
         let answer = http.ask(Method::GET, path, Vec::new()).await;

@@ -1,4 +1,4 @@
-//! What faults do to a cluster.
+//! Implements [`Testbed`] for a cluster of real processes.
 
 use std::io;
 use std::path::PathBuf;
@@ -17,19 +17,19 @@ use crate::skew::Skew;
 use crate::targets::newest_leader;
 use crate::trouble::Trouble;
 
-/// How long a node may take to end when asked to; then it is killed.
-const STOPS_WITHIN: Duration = Duration::from_secs(10);
-/// Between two questions whether a node leads: what it says itself costs next to nothing, a command
-/// is a process for each node.
-const LEADS_SAID_EVERY: Duration = Duration::from_millis(200);
-const LEADS_BY_COMMAND_EVERY: Duration = Duration::from_secs(2);
+/// Grace period between SIGTERM and SIGKILL.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Leader polling intervals. A status request is cheap, but a `leader` command starts a process on
+/// each node.
+const LEADER_STATUS_POLL: Duration = Duration::from_millis(200);
+const LEADER_COMMAND_POLL: Duration = Duration::from_secs(2);
 
 impl Testbed for Cluster {
     fn nodes(&self) -> usize {
         self.members.len()
     }
 
-    /// As the target's command says, or by the newest term any node knows.
+    /// Uses the target's `leader` command if it has one, otherwise the leader of the newest term.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
         Box::pin(async {
             if !self.target.description.leader.is_empty() {
@@ -41,9 +41,9 @@ impl Testbed for Cluster {
 
     fn tells_leaders_every(&self) -> Option<Duration> {
         match self.target.says_leader() {
-            true => Some(LEADS_SAID_EVERY),
+            true => Some(LEADER_STATUS_POLL),
             false if self.target.description.leader.is_empty() => None,
-            false => Some(LEADS_BY_COMMAND_EVERY),
+            false => Some(LEADER_COMMAND_POLL),
         }
     }
 
@@ -81,14 +81,14 @@ impl Testbed for Cluster {
     }
 
     fn trouble_disk(&self, node: NodeId, trouble: Option<Trouble>) -> Result<u64, String> {
-        // What ended by now did so of the trouble there was.
+        // Attribute exits so far to the previous disk state.
         self.watch();
         self.disks.trouble(node, trouble)
     }
 
     fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
         self.watch();
-        self.members[node.0].stop(node, STOPS_WITHIN)
+        self.members[node.0].stop(node, STOP_TIMEOUT)
     }
 
     fn recovery_deadline(&self) -> Duration {
@@ -151,7 +151,7 @@ impl Testbed for Cluster {
     }
 
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
-        // What ended by now did so of the memory there was.
+        // Attribute exits so far to the previous memory limit.
         self.watch();
         self.members[node.0].lock().refuse_memory(node, refuse)
     }

@@ -1,4 +1,4 @@
-//! The ways to choose whom a fault strikes, the same for every family.
+//! Named ways to choose the nodes or links that a fault targets. All families share them.
 
 use rand::Rng;
 use rand::seq::SliceRandom;
@@ -10,27 +10,27 @@ use super::whom::Whom;
 use crate::names::same;
 use crate::node::NodeId;
 
-/// A row of the table: victims that can be asked for by name.
+/// A named choice of nodes or links, such as `minority`.
 #[derive(Debug)]
 pub struct Choice {
     pub name: &'static str,
     pub about: &'static str,
-    /// The smallest cluster that has such victims.
+    /// The minimum cluster size for this choice.
     pub nodes_min: usize,
     victims: Victims,
 }
 
 #[derive(Debug)]
 enum Victims {
-    /// Random nodes, as many as this of a cluster of so many.
+    /// Random nodes. The function maps the cluster size to their number.
     Some(fn(usize) -> usize),
-    /// Those only the cluster can name.
+    /// The nodes that have a role when the fault starts.
     Role(Whom),
     /// Random links in a certain shape.
     Shape(fn(&[NodeId], &mut ChaCha8Rng) -> Whom),
 }
 
-/// Every way to choose. A fault of links strikes those between the nodes chosen and the rest.
+/// All choices. A link fault targets the links between the chosen nodes and the other nodes.
 pub const CHOICES: &[Choice] = &[
     Choice {
         name: "one",
@@ -40,19 +40,19 @@ pub const CHOICES: &[Choice] = &[
     },
     Choice {
         name: "minority",
-        about: "as many nodes as a quorum can do without",
+        about: "the largest minority of nodes, chosen at random",
         nodes_min: 3,
         victims: Victims::Some(|nodes| (nodes - 1) / 2),
     },
     Choice {
         name: "halves",
-        about: "half of the nodes, the smaller half of an odd number",
+        about: "half of the nodes, rounded down",
         nodes_min: 2,
         victims: Victims::Some(|nodes| nodes / 2),
     },
     Choice {
         name: "majority",
-        about: "one node more than a quorum can do without",
+        about: "the smallest majority of nodes, chosen at random",
         nodes_min: 2,
         victims: Victims::Some(|nodes| nodes / 2 + 1),
     },
@@ -64,31 +64,31 @@ pub const CHOICES: &[Choice] = &[
     },
     Choice {
         name: "leader",
-        about: "whoever leads at that moment",
+        about: "the current leader",
         nodes_min: 1,
         victims: Victims::Role(Whom::Leader),
     },
     Choice {
         name: "followers",
-        about: "all but whoever leads at that moment",
+        about: "all nodes except the current leader",
         nodes_min: 2,
         victims: Victims::Role(Whom::Followers),
     },
     Choice {
         name: MAJORITY_SIDE,
-        about: "the larger side of a partition, once it serves alone; goes with --overlap",
+        about: "the larger side of a partition, once it has a leader; use with --overlap",
         nodes_min: 3,
         victims: Victims::Role(Whom::MajoritySide),
     },
     Choice {
         name: "majority-ring",
-        about: "links so that every node hears a majority, no two the same",
+        about: "links chosen so that each node reaches a different majority",
         nodes_min: 4,
         victims: Victims::Shape(|nodes, rng| Whom::MajorityRing(shuffled(nodes, rng))),
     },
     Choice {
         name: "bridge",
-        about: "links between two sides, but for one node that hears both",
+        about: "links between two sides; one bridge node still reaches both",
         nodes_min: 3,
         victims: Victims::Shape(|nodes, rng| {
             let mut left = shuffled(nodes, rng);
@@ -113,37 +113,36 @@ pub const CHOICES: &[Choice] = &[
 
 const MAJORITY_SIDE: &str = "majority-side";
 
-/// The row of that name.
 pub fn choice_named(name: &str) -> Option<&'static Choice> {
     CHOICES.iter().find(|choice| same(name, choice.name))
 }
 
 impl Choice {
-    /// Whether a fault can strike such victims.
+    /// Whether this choice applies to that kind of fault. Shapes apply only to link faults.
     pub fn suits(&self, strikes: Strikes) -> bool {
         strikes == Strikes::Links || !matches!(self.victims, Victims::Shape(_))
     }
 
-    /// The smallest cluster that has such victims of a fault.
+    /// The minimum cluster size for this choice and kind of fault.
     pub fn nodes_min(&self, strikes: Strikes) -> usize {
         match strikes {
             Strikes::Nodes => self.nodes_min,
-            // One node has no links.
+            // A single node has no links.
             Strikes::Links => self.nodes_min.max(2),
         }
     }
 
-    /// Whether only the cluster can name them.
+    /// Whether the target must be able to report its leader.
     pub fn needs_leader(&self) -> bool {
         matches!(self.victims, Victims::Role(_))
     }
 
-    /// Whether they are there only while a partition is.
+    /// Whether this choice requires an active partition.
     pub fn needs_partition(&self) -> bool {
         self.name == MAJORITY_SIDE
     }
 
-    /// Chooses victims of a fault that can happen beside those in place; `None` if there are none.
+    /// Chooses nodes or links that are compatible with the active faults, if there are any.
     pub fn draw(&self, strikes: Strikes, in_place: &InPlace, rng: &mut ChaCha8Rng) -> Option<Whom> {
         let all = in_place.all();
         match (&self.victims, strikes) {
@@ -156,8 +155,8 @@ impl Choice {
             (Victims::Some(count), Strikes::Links) => some(all.clone(), count(all.len()), rng),
             (Victims::Some(count), Strikes::Nodes) => {
                 let count = count(all.len());
-                // Nobody knows which nodes faults by role have stopped: one victim at least must
-                // be none of them.
+                // The plan cannot know which nodes were stopped by role. Choose enough nodes that
+                // at least one of them is running.
                 let stopped = in_place.stopped_by_role();
                 let running = in_place.running();
                 let enough = running.len() >= count + stopped && count > stopped;

@@ -1,8 +1,7 @@
-//! Wall clocks that are wrong: set forward or back, too fast or too slow, or never still. What a
-//! node measures by its monotonic clock goes on as ever.
+//! Wall clock faults: jumps, drift and strobing. Monotonic clocks are not affected.
 //!
-//! When the fault ends the clock is set by the host's again, which is one more jump: what a time
-//! service does when it comes back.
+//! Healing resets the clock to the host's time. The node sees this as another jump, as it would
+//! when a time service recovers.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,28 +23,28 @@ use crate::skew::{RATE_MAX, Skew};
 
 pub const FAMILY: Family = Family {
     name: "clock",
-    about: "wall clocks are wrong, then set right again",
+    about: "skew wall clocks, then reset them",
     strikes: Strikes::Nodes,
     modes: &[
         Mode {
             name: "jump",
-            about: "set forward or back, by milliseconds to a day",
+            about: "the clock jumps forward or back by 1 ms to 1 day",
             strength: Strength::Drawn {
                 example: "-30s",
-                draw: |rng| Arc::new(Wrong::Jump(signed(rng, MS, DAY))),
-                parse: |text| Ok(Arc::new(Wrong::Jump(duration::parse_signed(text)?))),
+                draw: |rng| Arc::new(ClockFault::Jump(signed(rng, MS, DAY))),
+                parse: |text| Ok(Arc::new(ClockFault::Jump(duration::parse_signed(text)?))),
             },
         },
         Mode {
             name: "drift",
-            about: "too fast or too slow, by up to twice",
+            about: "the clock runs fast or slow by a factor of up to 2",
             strength: Strength::Drawn {
                 example: "1.5",
                 draw: |rng| {
                     let percent = rng.random_range(5..=100);
                     let faster = 1.0 + f64::from(percent) / 100.0;
                     let fast = rng.random_bool(0.5);
-                    Arc::new(Wrong::Drift(if fast {
+                    Arc::new(ClockFault::Drift(if fast {
                         faster
                     } else {
                         round(1.0 / faster)
@@ -53,21 +52,21 @@ pub const FAMILY: Family = Family {
                 },
                 parse: |text| match text.parse::<f64>() {
                     Ok(rate) if (1.0 / RATE_MAX..=RATE_MAX).contains(&rate) => {
-                        Ok(Arc::new(Wrong::Drift(rate)))
+                        Ok(Arc::new(ClockFault::Drift(rate)))
                     }
                     _ => Err(format!(
-                        "expected how many times as fast, between 1/{RATE_MAX} and {RATE_MAX}"
+                        "expected a speed factor between 1/{RATE_MAX} and {RATE_MAX}"
                     )),
                 },
             },
         },
         Mode {
             name: "strobe",
-            about: "set forward and right again a hundred times a second",
+            about: "the clock jumps and resets 100 times per second",
             strength: Strength::Drawn {
                 example: "200ms",
-                draw: |rng| Arc::new(Wrong::Strobe(signed(rng, MS, 60 * SECOND))),
-                parse: |text| Ok(Arc::new(Wrong::Strobe(duration::parse_signed(text)?))),
+                draw: |rng| Arc::new(ClockFault::Strobe(signed(rng, MS, 60 * SECOND))),
+                parse: |text| Ok(Arc::new(ClockFault::Strobe(duration::parse_signed(text)?))),
             },
         },
     ],
@@ -82,15 +81,15 @@ const DAY: i64 = 24 * 3600 * SECOND;
 /// How often a strobing clock changes.
 const STROBE_EVERY: Duration = Duration::from_millis(5);
 
-/// How a clock is wrong. Times are in nanoseconds.
+/// Offsets are in nanoseconds.
 #[derive(Debug, Clone, Copy)]
-enum Wrong {
+enum ClockFault {
     Jump(i64),
     Drift(f64),
     Strobe(i64),
 }
 
-/// Some time forward or back, of every order of magnitude alike.
+/// A log-uniform random offset with a random sign.
 fn signed(rng: &mut ChaCha8Rng, min: i64, max: i64) -> i64 {
     let magnitude = rng.random_range((min as f64).ln()..(max as f64).ln()).exp();
     let whole_ms = (magnitude as i64 / MS).max(1) * MS;
@@ -105,19 +104,19 @@ fn round(rate: f64) -> f64 {
     (rate * 1000.0).round() / 1000.0
 }
 
-impl fmt::Display for Wrong {
+impl fmt::Display for ClockFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = FAMILY.name;
         match self {
-            Wrong::Jump(by) => write!(f, "{name}:jump={}", duration::signed(*by)),
-            Wrong::Drift(rate) => write!(f, "{name}:drift={rate}"),
-            Wrong::Strobe(by) => write!(f, "{name}:strobe={}", duration::signed(*by)),
+            ClockFault::Jump(by) => write!(f, "{name}:jump={}", duration::signed(*by)),
+            ClockFault::Drift(rate) => write!(f, "{name}:drift={rate}"),
+            ClockFault::Strobe(by) => write!(f, "{name}:strobe={}", duration::signed(*by)),
         }
     }
 }
 
-impl Wrong {
-    /// How much more than the host's a clock reads that was set wrong so long ago.
+impl ClockFault {
+    /// The expected offset from the host's clock once the fault has lasted `since`.
     fn offset_ns(self, since: Duration) -> i64 {
         let Skew { offset_ns, rate } = self.skew();
         offset_ns.saturating_add((since.as_nanos() as f64 * (rate - 1.0)) as i64)
@@ -125,14 +124,14 @@ impl Wrong {
 
     fn skew(self) -> Skew {
         let (offset_ns, rate) = match self {
-            Wrong::Jump(by) | Wrong::Strobe(by) => (by, 1.0),
-            Wrong::Drift(rate) => (0, rate),
+            ClockFault::Jump(by) | ClockFault::Strobe(by) => (by, 1.0),
+            ClockFault::Drift(rate) => (0, rate),
         };
         Skew { offset_ns, rate }
     }
 }
 
-impl Action for Wrong {
+impl Action for ClockFault {
     fn family(&self) -> &'static Family {
         &FAMILY
     }
@@ -140,11 +139,11 @@ impl Action for Wrong {
     fn milder(&self) -> Option<Arc<dyn Action>> {
         let half = |by: i64| Some(by / 2 / MS * MS).filter(|by| *by != 0);
         Some(Arc::new(match *self {
-            Wrong::Jump(by) => Wrong::Jump(half(by)?),
-            Wrong::Strobe(by) => Wrong::Strobe(half(by)?),
-            Wrong::Drift(rate) => {
+            ClockFault::Jump(by) => ClockFault::Jump(half(by)?),
+            ClockFault::Strobe(by) => ClockFault::Strobe(half(by)?),
+            ClockFault::Drift(rate) => {
                 let milder = round(f64::midpoint(rate, 1.0));
-                Wrong::Drift(Some(milder).filter(|milder| *milder != 1.0 && *milder != rate)?)
+                ClockFault::Drift(Some(milder).filter(|milder| *milder != 1.0 && *milder != rate)?)
             }
         }))
     }
@@ -157,11 +156,11 @@ impl Action for Wrong {
         for &node in &struck.nodes {
             testbed.set_clock(node, self.skew())?;
         }
-        let strobe =
-            matches!(self, Wrong::Strobe(_)).then(|| strobe(testbed, &struck.nodes, self.skew()));
-        Ok(Box::new(InPlace {
+        let strobe = matches!(self, ClockFault::Strobe(_))
+            .then(|| strobe(testbed, &struck.nodes, self.skew()));
+        Ok(Box::new(ActiveFault {
             what: format!("{self} {}", struck.nodes_in_words),
-            clocks: WrongClocks {
+            clocks: SkewedClocks {
                 testbed: Arc::clone(testbed),
                 nodes: struck.nodes.clone(),
                 wrong: *self,
@@ -172,21 +171,21 @@ impl Action for Wrong {
     }
 }
 
-struct InPlace {
+struct ActiveFault {
     what: String,
-    clocks: WrongClocks,
-    /// Counts how often they were changed.
+    clocks: SkewedClocks,
+    /// The strobe task, which returns the number of clock changes.
     strobe: Option<Meanwhile<u64>>,
 }
 
-struct WrongClocks {
+struct SkewedClocks {
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
-    wrong: Wrong,
+    wrong: ClockFault,
     begun: Instant,
 }
 
-impl Injected for InPlace {
+impl Injected for ActiveFault {
     fn what(&self) -> String {
         self.what.clone()
     }
@@ -197,29 +196,31 @@ impl Injected for InPlace {
                 Some(strobe) => strobe.end().await,
                 None => None,
             };
-            self.clocks.set_right(changes)
+            self.clocks.reset(changes)
         })
     }
 }
 
-impl WrongClocks {
-    /// Sets the clocks right. What they read before tells whether they were wrong.
-    fn set_right(self, changes: Option<u64>) -> Evidence {
+impl SkewedClocks {
+    /// Reads each clock as evidence of the fault, then resets it.
+    fn reset(self, changes: Option<u64>) -> Evidence {
         let mut read = Vec::new();
         let mut processes = 0;
         let mut unseen = Vec::new();
         for &node in &self.nodes {
             match self.testbed.read_clock(node) {
-                // Down for another fault, as a rule.
+                // Usually another fault has taken the node down.
                 Ok(seen) if seen.processes == 0 => {
-                    unseen.push(format!("no process of {node} went by its clock"));
+                    unseen.push(format!("no process on {node} was using the fake clock"));
                 }
                 Ok(seen) => {
-                    let told = format!("{node} {}", duration::signed_ms(seen.offset_ns));
+                    let offset = format!("{node} {}", duration::signed_ms(seen.offset_ns));
                     match is_nearer(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
-                        true => read.push(told),
-                        // Another fault of the clock may have ended, and set it right.
-                        false => unseen.push(format!("{told}, nearer to right than to wrong")),
+                        true => read.push(offset),
+                        // Healing an overlapping clock fault may have reset this clock.
+                        false => {
+                            unseen.push(format!("{offset} (less than half of the injected skew)"))
+                        }
                     }
                     processes += seen.processes;
                 }
@@ -239,24 +240,24 @@ impl WrongClocks {
         let changed = changes.map_or(String::new(), |times| format!(", changed {times} times"));
         Evidence::Installed {
             observed: format!(
-                "read back in the nodes: {}{changed} (processes that go by it: {processes})",
+                "measured clock offsets: {}{changed} (processes affected: {processes})",
                 read.join(", ")
             ),
         }
     }
 }
 
-/// Whether what a clock read is nearer to the wrong time than to the right one, which is 0.
+/// Whether the measured offset is closer to the injected offset than to zero.
 fn is_nearer(read_ns: i64, wrong_ns: i64) -> bool {
     read_ns.abs_diff(wrong_ns) < read_ns.unsigned_abs()
 }
 
-/// Sets clocks wrong and right in turn, and leaves them wrong.
+/// Toggles the clocks between skewed and correct. Leaves them skewed when the fault ends.
 fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> Meanwhile<u64> {
     let (testbed, nodes) = (Arc::clone(testbed), nodes.to_vec());
     let set_all = move |skew| {
         for &node in &nodes {
-            // One that cannot be set could not be at first either.
+            // A clock that cannot be set would already have failed the injection.
             let _ = testbed.set_clock(node, skew);
         }
     };
@@ -276,13 +277,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_was_set_right_meanwhile_is_told_from_a_wrong_one() {
-        let wrong = |wrong: Wrong| wrong.offset_ns(Duration::from_secs(2));
+    fn distinguishes_a_reset_clock_from_a_skewed_clock() {
+        let wrong = |wrong: ClockFault| wrong.offset_ns(Duration::from_secs(2));
         let (hour, late) = (3600 * SECOND, -5 * MS);
-        assert!(is_nearer(hour + late, wrong(Wrong::Jump(hour))));
-        assert!(is_nearer(late - hour, wrong(Wrong::Strobe(-hour))));
-        assert!(is_nearer(SECOND + late, wrong(Wrong::Drift(1.5))));
-        for wrong_ns in [wrong(Wrong::Jump(hour)), wrong(Wrong::Drift(1.5)), -hour] {
+        assert!(is_nearer(hour + late, wrong(ClockFault::Jump(hour))));
+        assert!(is_nearer(late - hour, wrong(ClockFault::Strobe(-hour))));
+        assert!(is_nearer(SECOND + late, wrong(ClockFault::Drift(1.5))));
+        for wrong_ns in [
+            wrong(ClockFault::Jump(hour)),
+            wrong(ClockFault::Drift(1.5)),
+            -hour,
+        ] {
             assert!(!is_nearer(late, wrong_ns));
         }
     }

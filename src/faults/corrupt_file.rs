@@ -1,4 +1,4 @@
-//! Rotten disks: a node is killed, and a bit of some of its files is another when it comes back.
+//! File corruption: kills a node and flips random bits in its files before it restarts.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -21,24 +21,24 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "corrupt-file",
-    about: "SIGKILL, and bits of a node's files flip; then a restart",
+    about: "kill nodes, flip random bits in their files, then restart them",
     strikes: Strikes::Nodes,
     modes: &[Mode::unnamed(Strength::Drawn {
-        example: "7, for the same places each time",
+        example: "7 (a seed that selects the bits)",
         draw: |rng| Arc::new(CorruptFile(rng.random_range(0..1000))),
         parse: |text| match text.parse() {
             Ok(seed) => Ok(Arc::new(CorruptFile(seed))),
-            Err(_) => Err("expected a whole number that the places are drawn from".to_owned()),
+            Err(_) => Err("expected a non-negative integer".to_owned()),
         },
     })],
     bearable: false,
     usual: &["one", "minority"],
 };
 
-/// Bits that flip on each node.
+/// The number of bits flipped on each node.
 const FLIPS: usize = 4;
 
-/// What the places are drawn from.
+/// Holds the seed that selects the bits.
 #[derive(Debug)]
 struct CorruptFile(u64);
 
@@ -72,11 +72,11 @@ impl Action for CorruptFile {
             let flips = flips.map_err(|error| format!("{}: {error}", data.display()))?;
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
         }
-        Ok(Box::new(Rotten { down, flipped }))
+        Ok(Box::new(Corrupted { down, flipped }))
     }
 }
 
-/// Flips random bits of all there are in files, so that large ones rot more; returns where.
+/// Flips random bits and returns their locations. Files are weighted by size.
 fn flip(data: &Path, rng: &mut ChaCha8Rng) -> io::Result<Vec<String>> {
     let mut files = Vec::new();
     list(data, &mut files)?;
@@ -98,7 +98,7 @@ fn flip(data: &Path, rng: &mut ChaCha8Rng) -> io::Result<Vec<String>> {
     Ok(places)
 }
 
-/// All files below a directory that are not empty, with their sizes.
+/// Recursively lists non-empty files with their sizes.
 fn list(dir: &Path, files: &mut Vec<(PathBuf, u64)>) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
@@ -112,12 +112,12 @@ fn list(dir: &Path, files: &mut Vec<(PathBuf, u64)>) -> io::Result<()> {
     Ok(())
 }
 
-struct Rotten {
+struct Corrupted {
     down: Down,
     flipped: Vec<String>,
 }
 
-impl Injected for Rotten {
+impl Injected for Corrupted {
     fn what(&self) -> String {
         self.down.what()
     }
@@ -128,14 +128,14 @@ impl Injected for Rotten {
 
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
-            // How it was killed says less than what came of its files.
+            // Report the flipped bits as evidence instead of the kill.
             let _ = Box::new(self.down).heal().await;
             match self.flipped.is_empty() {
                 true => Evidence::Indeterminate {
-                    reason: "there was no file with anything in it".to_owned(),
+                    reason: "there were no non-empty files to corrupt".to_owned(),
                 },
                 false => Evidence::Installed {
-                    observed: format!("a bit flipped of {}", self.flipped.join(", ")),
+                    observed: format!("flipped a bit in {}", self.flipped.join(", ")),
                 },
             }
         })

@@ -1,8 +1,7 @@
-//! Less of a processor than a node wants: in each period it runs until its share is used up, and
-//! then does nothing until the next, as a container with a quota.
+//! CPU throttling. Like a container with a quota, a node runs until it has used its share of the
+//! period, and is then stopped until the next period.
 //!
-//! Control groups do the same where one may make them. This needs no permission, and leaves nothing
-//! behind if all is killed.
+//! Unlike cgroups, this needs no privileges and leaves nothing behind if faultbench is killed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,7 +21,7 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "cpu",
-    about: "processes get a share of one processor, and stand still once it is used up",
+    about: "throttle nodes to a share of one CPU",
     strikes: Strikes::Nodes,
     modes: &[Mode::unnamed(Strength::Drawn {
         example: "10%",
@@ -36,12 +35,12 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "leader"],
 };
 
-/// The period of quotas where nobody says otherwise, in the kernel and in container engines.
+/// The default quota period of the kernel and of container engines.
 const PERIOD: Duration = Duration::from_millis(100);
-/// Between two looks at how much of it was used.
-const LOOK_MIN: Duration = Duration::from_millis(2);
+/// The minimum interval between CPU usage polls.
+const POLL_MIN: Duration = Duration::from_millis(2);
 
-/// What a node may have of one processor.
+/// The share of one CPU that a node may use.
 #[derive(Debug)]
 struct Quota(Share);
 
@@ -63,13 +62,13 @@ impl Action for Quota {
     ) -> Result<Box<dyn Injected>, String> {
         let quota = PERIOD.mul_f64(self.0.fraction());
         let hold = |&node: &NodeId| {
-            // Whose use is not known cannot be held to a share.
+            // Fail early if the node's CPU usage cannot be read.
             testbed.cpu_time(node)?;
             let testbed = Arc::clone(testbed);
-            let held = Meanwhile::begin(|fault| Held::hold(testbed, node, quota, fault));
+            let held = Meanwhile::begin(|fault| Throttled::hold(testbed, node, quota, fault));
             Ok((node, held))
         };
-        Ok(Box::new(InPlace {
+        Ok(Box::new(ActiveFault {
             what: format!("{self} {}", struck.nodes_in_words),
             nodes: struck
                 .nodes
@@ -80,12 +79,12 @@ impl Action for Quota {
     }
 }
 
-struct InPlace {
+struct ActiveFault {
     what: String,
-    nodes: Vec<(NodeId, Meanwhile<Result<Held, String>>)>,
+    nodes: Vec<(NodeId, Meanwhile<Result<Throttled, String>>)>,
 }
 
-impl Injected for InPlace {
+impl Injected for ActiveFault {
     fn what(&self) -> String {
         self.what.clone()
     }
@@ -96,9 +95,9 @@ impl Injected for InPlace {
             for (node, held) in self.nodes {
                 match held.end().await {
                     Some(Ok(held)) if held.times > 0 => held_back.push(format!("{node} {held}")),
-                    Some(Ok(held)) => not.push(format!("{node} wanted no more: it {held}")),
+                    Some(Ok(held)) => not.push(format!("{node} stayed within its quota: {held}")),
                     Some(Err(error)) => not.push(error),
-                    None => not.push(format!("nobody watched {node}")),
+                    None => not.push(format!("the task throttling {node} panicked")),
                 }
             }
             match held_back.is_empty() {
@@ -113,25 +112,25 @@ impl Injected for InPlace {
     }
 }
 
-/// What became of a node under a quota.
+/// Throttling statistics of one node.
 #[derive(Debug, Default)]
-struct Held {
+struct Throttled {
     periods: u32,
-    /// Periods in which its share was used up.
+    /// The number of periods in which the node exhausted its quota.
     times: u32,
     used: Duration,
     lasted: Duration,
 }
 
-impl Held {
-    /// Keeps a node to its quota until the fault ends.
+impl Throttled {
+    /// Enforces the quota until the fault ends.
     async fn hold(
         testbed: Arc<dyn Testbed>,
         node: NodeId,
         quota: Duration,
         mut fault: Lasting,
-    ) -> Result<Held, String> {
-        let mut held = Held::default();
+    ) -> Result<Throttled, String> {
+        let mut held = Throttled::default();
         let begun = Instant::now();
         let mut lasts = true;
         while lasts {
@@ -140,9 +139,9 @@ impl Held {
             let before = testbed.cpu_time(node)?;
             let mut used = Duration::ZERO;
             while lasts && used < quota && Instant::now() < end {
-                // It cannot be used up sooner, but for several threads at once.
-                lasts = fault.sleep(((quota - used) / 2).max(LOOK_MIN)).await;
-                // A node that was started again begins from nothing.
+                // Only several busy threads could exhaust the quota sooner than this.
+                lasts = fault.sleep(((quota - used) / 2).max(POLL_MIN)).await;
+                // CPU time resets to zero if the node restarts.
                 used = testbed.cpu_time(node)?.saturating_sub(before);
             }
             held.used += used;
@@ -158,13 +157,13 @@ impl Held {
     }
 }
 
-impl fmt::Display for Held {
+impl fmt::Display for Throttled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Held { periods, times, .. } = self;
+        let Throttled { periods, times, .. } = self;
         let share = 100.0 * self.used.as_secs_f64() / self.lasted.as_secs_f64();
         write!(
             f,
-            "had {share:.1}% of a processor, held back in {times} of {periods} periods"
+            "used {share:.1}% of a CPU, throttled in {times} of {periods} periods"
         )
     }
 }

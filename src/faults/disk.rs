@@ -1,7 +1,7 @@
-//! Sick disks: full, read-only, slow, failing, or lying about what they have synced.
+//! Disk faults: a disk is full, read-only or slow, returns errors, or ignores syncs.
 //!
-//! Many servers end themselves at the first error of their disk. While the fault lasts that is no
-//! crash, and when it is over they are started again.
+//! Many servers exit on the first disk error. An exit during the fault does not count as a crash,
+//! and healing restarts the node.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,18 +21,18 @@ use crate::trouble::Trouble;
 
 pub const FAMILY: Family = Family {
     name: "disk",
-    about: "a node's disk is sick, then well again",
+    about: "make disks fail or slow down, then restore them",
     strikes: Strikes::Nodes,
     modes: &[
         Mode {
             name: "full",
-            about: "no room for another byte or name",
-            strength: Strength::Only(|| Arc::new(Sick(Trouble::Full))),
+            about: "the disk has no space for new data or files",
+            strength: Strength::Only(|| Arc::new(DiskAction(Trouble::Full))),
         },
         Mode {
             name: "read-only",
-            about: "nothing can be changed",
-            strength: Strength::Only(|| Arc::new(Sick(Trouble::ReadOnly))),
+            about: "the disk rejects all changes",
+            strength: Strength::Only(|| Arc::new(DiskAction(Trouble::ReadOnly))),
         },
         Mode {
             name: "slow",
@@ -41,27 +41,27 @@ pub const FAMILY: Family = Family {
                 example: "20ms",
                 draw: |rng| {
                     let ms = rng.random_range(2..100);
-                    Arc::new(Sick(Trouble::Slow(Duration::from_millis(ms))))
+                    Arc::new(DiskAction(Trouble::Slow(Duration::from_millis(ms))))
                 },
-                parse: |text| Ok(Arc::new(Sick(Trouble::Slow(duration::parse(text)?)))),
+                parse: |text| Ok(Arc::new(DiskAction(Trouble::Slow(duration::parse(text)?)))),
             },
         },
         Mode {
             name: "errors",
-            about: "a share of reads, writes and syncs fails",
+            about: "a percentage of reads, writes and syncs fail",
             strength: Strength::Drawn {
                 example: "5%",
                 draw: |rng| {
                     let ppm = rng.random_range(10_000..200_000);
-                    Arc::new(Sick(Trouble::Errors(Share { ppm })))
+                    Arc::new(DiskAction(Trouble::Errors(Share { ppm })))
                 },
-                parse: |text| Ok(Arc::new(Sick(Trouble::Errors(text.parse()?)))),
+                parse: |text| Ok(Arc::new(DiskAction(Trouble::Errors(text.parse()?)))),
             },
         },
         Mode {
             name: "lying-sync",
-            about: "syncs are acknowledged and not done: a power cut tells",
-            strength: Strength::Only(|| Arc::new(Sick(Trouble::LyingSync))),
+            about: "syncs succeed but persist nothing, so a power cut loses the data",
+            strength: Strength::Only(|| Arc::new(DiskAction(Trouble::LyingSync))),
         },
     ],
     bearable: false,
@@ -69,9 +69,9 @@ pub const FAMILY: Family = Family {
 };
 
 #[derive(Debug)]
-struct Sick(Trouble);
+struct DiskAction(Trouble);
 
-impl fmt::Display for Sick {
+impl fmt::Display for DiskAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = FAMILY.name;
         match self.0 {
@@ -84,7 +84,7 @@ impl fmt::Display for Sick {
     }
 }
 
-impl Action for Sick {
+impl Action for DiskAction {
     fn family(&self) -> &'static Family {
         &FAMILY
     }
@@ -98,7 +98,7 @@ impl Action for Sick {
         for &node in &struck.nodes {
             before.push((node, testbed.trouble_disk(node, Some(self.0))?));
         }
-        Ok(Box::new(InPlace {
+        Ok(Box::new(ActiveFault {
             testbed: Arc::clone(testbed),
             what: format!("{self} {}", struck.nodes_in_words),
             before,
@@ -106,36 +106,36 @@ impl Action for Sick {
     }
 }
 
-struct InPlace {
+struct ActiveFault {
     testbed: Arc<dyn Testbed>,
     what: String,
-    /// Calls met on each node before.
+    /// Each node's count of affected file operations when the fault started.
     before: Vec<(NodeId, u64)>,
 }
 
-impl Injected for InPlace {
+impl Injected for ActiveFault {
     fn what(&self) -> String {
         self.what.clone()
     }
 
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
-            let mut met = 0;
+            let mut hit = 0;
             for (node, before) in &self.before {
                 match self.testbed.trouble_disk(*node, None) {
-                    Ok(after) => met += after - before,
+                    Ok(after) => hit += after - before,
                     Err(reason) => return Evidence::Indeterminate { reason },
                 }
                 if let Err(error) = self.testbed.start(*node) {
                     tracing::warn!("{error}");
                 }
             }
-            match met {
+            match hit {
                 0 => Evidence::Indeterminate {
-                    reason: "no file operation met the fault".to_owned(),
+                    reason: "no file operation hit the fault".to_owned(),
                 },
-                met => Evidence::Installed {
-                    observed: format!("{met} calls to files met it"),
+                hit => Evidence::Installed {
+                    observed: format!("{hit} file operations hit the fault"),
                 },
             }
         })

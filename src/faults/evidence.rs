@@ -1,39 +1,38 @@
-//! What is known of a fault in place.
+//! Active faults and the evidence that they took effect.
 
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 
 use crate::node::NodeId;
 
-/// A fault in place.
+/// An active fault.
 pub trait Injected: Send {
-    /// The fault in words, with what is known only now, such as who led.
+    /// Describes the fault, with roles such as "leader" resolved to nodes.
     fn what(&self) -> String;
 
-    /// Nodes that it stops whole, so that their clients can get no answer to a call made while it
-    /// lasts.
+    /// The nodes that the fault stops completely. They cannot answer any request until it heals.
     fn silenced(&self) -> Vec<NodeId> {
         Vec::new()
     }
 
-    /// Lifts it, and tells what it was seen to do.
+    /// Heals the fault and reports its observed effect.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence>;
 }
 
-/// What is known of a fault's effect.
+/// Whether a fault took effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Evidence {
-    /// It was in place and its effect was observed.
+    /// The fault was injected and its effect was observed.
     Installed { observed: String },
-    /// It was never in place.
+    /// The fault was never injected.
     Skipped { reason: String },
-    /// It was in place as far as can be told, but no effect was observed.
+    /// Injection appeared to succeed, but no effect was observed.
     Indeterminate { reason: String },
 }
 
 impl Evidence {
-    /// What was observed, or why nothing was.
+    /// The observed effect, or the reason there was none.
     pub fn reason(&self) -> &str {
         match self {
             Evidence::Installed { observed: reason }

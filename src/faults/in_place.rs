@@ -1,5 +1,5 @@
-//! The faults in place at a moment of a plan, and what they leave of the cluster: a schedule only
-//! has faults that can happen.
+//! Tracks the faults that are active at a point in a plan, so that the planner schedules only
+//! faults that can be injected.
 
 use std::collections::BTreeSet;
 
@@ -12,18 +12,18 @@ use crate::node::NodeId;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Members {
     pub nodes: usize,
-    /// Nobody can tell who leads: no fault is drawn that needs to know.
+    /// The target reports no leader, so no fault may select nodes by role.
     pub leaderless: bool,
 }
 
-/// What is in place, with the time at which each fault ends.
+/// The active faults and their end times.
 pub struct InPlace {
     nodes: usize,
     faults: Vec<(u64, Fault)>,
 }
 
 impl InPlace {
-    /// Nothing, in a cluster of `nodes`.
+    /// A cluster of `nodes` with no active faults.
     pub fn nothing(nodes: usize) -> InPlace {
         InPlace {
             nodes,
@@ -31,7 +31,7 @@ impl InPlace {
         }
     }
 
-    /// All nodes of the cluster, whatever is in place.
+    /// All nodes, including stopped nodes.
     pub fn all(&self) -> Vec<NodeId> {
         NodeId::all(self.nodes).collect()
     }
@@ -40,12 +40,12 @@ impl InPlace {
         self.faults.push((end_ms, fault));
     }
 
-    /// Forgets what has ended by then.
+    /// Removes faults that have ended by `now_ms`.
     pub fn lift_until(&mut self, now_ms: u64) {
         self.faults.retain(|(end_ms, _)| *end_ms > now_ms);
     }
 
-    /// Whom the faults strike that take so much out of use.
+    /// The node selectors of the active faults that cause `outage`.
     fn struck(&self, outage: Outage) -> impl Iterator<Item = &Whom> {
         let faults = self.faults.iter().map(|(_, fault)| fault);
         faults
@@ -61,29 +61,29 @@ impl InPlace {
         running
     }
 
-    /// How many of these are stopped all the same: by faults whose victims the cluster names.
+    /// The number of additional nodes that are stopped by role, such as "leader".
     pub fn stopped_by_role(&self) -> usize {
         let stopped = self.struck(Outage::Nodes);
         stopped.map(|whom| whom.by_role(self.nodes)).sum()
     }
 
-    /// Whether a node is left that can lead: with those it exchanges packets with it is a majority.
+    /// Whether some running node can still reach a majority, and so could become leader.
     pub fn has_quorum(&self) -> bool {
         let running = self.running();
-        let hear = self.hearing();
+        let hear = self.connectivity();
         let heard = |leader: &NodeId| running.iter().filter(|node| hear(*leader, **node)).count();
         let most = running.iter().map(heard).max().unwrap_or(0);
         let missing = self.stopped_by_role() + self.isolated_leaders();
         most > self.nodes / 2 + missing
     }
 
-    /// Whether partitions leave nodes that have nothing to do with each other.
+    /// Whether partitions split the nodes into disconnected groups.
     pub fn is_divided(&self) -> bool {
-        self.isolated_leaders() > 0 || largest_side(self.nodes, self.hearing()).is_some()
+        self.isolated_leaders() > 0 || largest_side(self.nodes, self.connectivity()).is_some()
     }
 
-    /// Whether two nodes hear each other, but for those that only the cluster can name.
-    fn hearing(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
+    /// Returns a test for whether two nodes reach each other. Ignores partitions by role.
+    fn connectivity(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
         let links = self
             .struck(Outage::Links)
             .map(|whom| whom.links(self.nodes));
@@ -92,7 +92,7 @@ impl InPlace {
         move |a, b| whole(a, b) && whole(b, a)
     }
 
-    /// Nodes cut off that only the cluster can name: the leader, from whichever side.
+    /// The number of partitions by role. Each counts as isolating one node, the leader.
     fn isolated_leaders(&self) -> usize {
         self.struck(Outage::Links)
             .filter(|whom| whom.is_role())
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_runs_and_hears_each_other() {
+    fn quorum_needs_a_running_connected_majority() {
         let half = ("partition", nodes(&[0, 1]));
         let leader = ("kill", Whom::Leader);
         let pause = |stopped| ("pause", nodes(stopped));
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_ended_is_in_place_no_more() {
+    fn ended_faults_are_removed() {
         let mut in_place = with(&[("pause", nodes(&[0, 1, 2]))]);
         in_place.lift_until(999);
         assert_eq!(in_place.running(), [NodeId(3), NodeId(4)]);

@@ -12,14 +12,14 @@ use crate::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "kill",
-    about: "SIGKILL, then a restart on the same disk",
+    about: "kill nodes with SIGKILL, then restart them on the same disk",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nodes, inject)],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// Kills those that are up; fails if none is.
+/// Kills the selected nodes. Fails if all are already down.
 fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
     let kill = |node| testbed.kill(node);
     Ok(Box::new(Down::bring(FAMILY.name, testbed, struck, kill)?))
@@ -34,10 +34,8 @@ pub struct Down {
 }
 
 impl Down {
-    /// Brings those down that are up, by `end`, which tells how; `None` of one that was down.
-    ///
-    /// # Errors
-    /// None was up, or one could not be ended.
+    /// Stops the selected nodes by calling `end`, which describes the exit or returns `None` for a
+    /// node that is down. Fails if all are already down or a node cannot be stopped.
     pub fn bring(
         family: &str,
         testbed: &Arc<dyn Testbed>,

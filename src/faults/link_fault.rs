@@ -1,5 +1,5 @@
-//! What faults of links have in common: they put links under conditions, and the links' counters
-//! tell what became of the packets.
+//! Code shared by all link faults: imposes conditions on links and reads the links' packet counters
+//! as evidence.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,25 +21,25 @@ use crate::link::impositions::Imposed;
 #[derive(Debug)]
 pub struct LinkFault {
     pub family: &'static Family,
-    /// As `--nemesis` takes it.
+    /// The fault in `--nemesis` syntax.
     pub text: String,
     pub conditions: Conditions,
     pub effect: &'static Effect,
 }
 
-/// What shows that conditions met packets.
+/// How to read a fault's effect from link counters.
 #[derive(Debug)]
 pub struct Effect {
-    /// How many packets it met, of those counted.
+    /// Counts the affected packets.
     pub met: fn(&LinkCounters) -> u64,
-    /// What became of them, in words.
+    /// Describes what happened to those packets, such as "dropped".
     pub told: fn(&LinkCounters) -> String,
-    /// Whether every packet is met, so that a single one of ours proves it.
+    /// The fault affects every packet, so one probe packet proves that it is active.
     pub spares_none: bool,
 }
 
 impl LinkFault {
-    /// `strength` is what `--nemesis` takes after the family's `=`; empty if that has none.
+    /// `strength` is the text after `=` in `--nemesis`, or empty if the family takes none.
     pub fn new(
         family: &'static Family,
         strength: &str,
@@ -58,10 +58,7 @@ impl LinkFault {
         }
     }
 
-    /// The condition of the family's name, that strong.
-    ///
-    /// # Errors
-    /// What would have a meaning.
+    /// Parses `strength` as the value of the link condition that has the family's name.
     pub fn of_strength(
         family: &'static Family,
         strength: &str,
@@ -113,11 +110,14 @@ impl Action for LinkFault {
         links.sort();
         links.dedup();
         if links.is_empty() {
-            return Err(format!("{} has no links to strike", struck.nodes_in_words));
+            return Err(format!(
+                "{} has no links to other nodes",
+                struck.nodes_in_words
+            ));
         }
         let before = links.iter().map(|link| testbed.counters(*link)).collect();
         let imposed = testbed.impose(&links, &self.conditions)?;
-        Ok(Box::new(InPlace {
+        Ok(Box::new(ActiveFault {
             testbed: Arc::clone(testbed),
             imposed,
             what: format!("{self} {}", struck.links_in_words),
@@ -128,17 +128,17 @@ impl Action for LinkFault {
     }
 }
 
-struct InPlace {
+struct ActiveFault {
     testbed: Arc<dyn Testbed>,
     imposed: Imposed,
     what: String,
     effect: &'static Effect,
     links: Vec<Link>,
-    /// The counters of each link when it began.
+    /// Each link's counters when the fault started.
     before: Vec<LinkCounters>,
 }
 
-impl Injected for InPlace {
+impl Injected for ActiveFault {
     fn what(&self) -> String {
         self.what.clone()
     }
@@ -150,10 +150,10 @@ impl Injected for InPlace {
                 told,
                 spares_none,
             } = self.effect;
-            let nodes_own: LinkCounters = self.counted().into_iter().sum();
-            // Where the nodes have nothing to say to each other over these links, as when a leader
-            // is the bridge between two sides, packets of our own are sent.
-            let probed = match met(&nodes_own) == 0 && *spares_none {
+            let node_traffic: LinkCounters = self.counted().into_iter().sum();
+            // Send probes if the nodes did not use these links. That happens, for example, when the
+            // leader is the bridge between two sides.
+            let probed = match met(&node_traffic) == 0 && *spares_none {
                 true => self.probe().await,
                 false => Ok(()),
             };
@@ -163,7 +163,7 @@ impl Injected for InPlace {
             let links = counted.iter().filter(|link| met(link) > 0).count();
             let sum: LinkCounters = counted.into_iter().sum();
             let (packets, how) = (met(&sum), told(&sum));
-            if met(&nodes_own) > 0 {
+            if met(&node_traffic) > 0 {
                 let of_all = match spares_none {
                     true => String::new(),
                     false => format!("of {} ", sum.packets),
@@ -175,12 +175,12 @@ impl Injected for InPlace {
             match probed {
                 Ok(()) if links == all => Evidence::Installed {
                     observed: format!(
-                        "probes {how} on all {all} links, which the nodes did not use"
+                        "probes {how} on all {all} links (the nodes sent no traffic on them)"
                     ),
                 },
                 Ok(()) => Evidence::Indeterminate {
                     reason: format!(
-                        "of {} packets on {all} links {packets} were {how}",
+                        "{packets} of {} packets on {all} links were {how}",
                         sum.packets
                     ),
                 },
@@ -192,26 +192,25 @@ impl Injected for InPlace {
     }
 }
 
-/// How long the network may take to judge a probe: it does so in microseconds when it runs.
-const PROBE_JUDGED_WITHIN: Duration = Duration::from_millis(200);
-/// Between two looks at the counters.
+/// How long to wait for probes to be counted. This normally takes microseconds.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 const PROBE_POLL: Duration = Duration::from_millis(2);
 
-impl InPlace {
-    /// What each link counted since the fault began.
+impl ActiveFault {
+    /// Each link's counters since the fault started.
     fn counted(&self) -> Vec<LinkCounters> {
         let links = self.links.iter().zip(&self.before);
         let since = links.map(|(link, before)| self.testbed.counters(*link).since(before));
         since.collect()
     }
 
-    /// Sends a packet over each link, and waits until each has met it.
+    /// Sends a probe over each link and waits until the fault has hit them all.
     async fn probe(&self) -> Result<(), String> {
         let sent = self.testbed.probe(&self.links);
         sent.map_err(|error| format!("probes could not be sent: {error}"))?;
         let start = Instant::now();
         let met = |link: &LinkCounters| (self.effect.met)(link) > 0;
-        while !self.counted().iter().all(met) && start.elapsed() < PROBE_JUDGED_WITHIN {
+        while !self.counted().iter().all(met) && start.elapsed() < PROBE_TIMEOUT {
             sleep(PROBE_POLL).await;
         }
         Ok(())

@@ -1,8 +1,8 @@
-//! Lost disks: a node is killed and comes back at once with nothing, as after its machine was
-//! replaced or its volume wiped.
+//! Disk loss: kills a node and immediately restarts it with an empty disk, as if its machine had
+//! been replaced or its volume wiped.
 //!
-//! A quorum counts on its members' memory, so no store without a change of membership is to bear
-//! this; what it may not do is to take others down with it.
+//! Quorums rely on members keeping their state, so a store is not expected to tolerate this without
+//! a membership change. However, the node must not take other nodes down.
 
 use std::sync::Arc;
 
@@ -16,14 +16,14 @@ use crate::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "lose-disk",
-    about: "SIGKILL, then a restart at once on an empty disk",
+    about: "kill nodes and restart them immediately with an empty disk",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,
     usual: &["one", "leader"],
 };
 
-/// Strikes those that are up; fails if none is.
+/// Wipes the selected nodes that are up. Fails if all are down.
 fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
     let mut lost = Lost {
         nodes: Vec::new(),
@@ -57,7 +57,7 @@ impl Injected for Lost {
         Box::pin(async move {
             match self.contents {
                 Contents { bytes: 0, .. } => Evidence::Indeterminate {
-                    reason: "there was nothing on the disk to lose".to_owned(),
+                    reason: "the disk was already empty".to_owned(),
                 },
                 contents => Evidence::Installed {
                     observed: format!("{contents} lost"),

@@ -1,5 +1,4 @@
-//! Nodes that run otherwise than they were set up: with the program of another version, or with
-//! settings that somebody changed on them alone.
+//! Upgrades and configuration drift: restarts nodes with another version or different settings.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::node::NodeId;
 
 pub const UPGRADE: Family = Family {
     name: "upgrade",
-    about: "a rolling restart with the programs of --upgrade-to, and another one back",
+    about: "do a rolling upgrade to the --upgrade-to binaries, then roll back",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nothing, |testbed, struck| {
         inject(&UPGRADE, Manner::Upgraded, testbed, struck)
@@ -25,7 +24,7 @@ pub const UPGRADE: Family = Family {
 
 pub const CONFIG_DRIFT: Family = Family {
     name: "config-drift",
-    about: "a restart with settings the other nodes do not have, and another one back",
+    about: "restart nodes with settings that differ from the rest, then revert them",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nothing, |testbed, struck| {
         inject(&CONFIG_DRIFT, Manner::Drifted, testbed, struck)
@@ -44,7 +43,7 @@ fn inject(
         testbed: Arc::clone(testbed),
         nodes: struck.nodes.clone(),
         what: format!("{} {}", family.name, struck.nodes_in_words),
-        there: Rolling::begin(testbed, &struck.nodes, manner),
+        rollout: Rolling::begin(testbed, &struck.nodes, manner),
     }))
 }
 
@@ -52,7 +51,7 @@ struct Otherwise {
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
     what: String,
-    there: Rolling,
+    rollout: Rolling,
 }
 
 impl Injected for Otherwise {
@@ -60,15 +59,15 @@ impl Injected for Otherwise {
         self.what.clone()
     }
 
-    /// The evidence is what the nodes ran with in between. A fault whose nodes do not come back
-    /// counts as not injected.
+    /// The evidence is the change in the nodes' command lines. The fault does not count as injected
+    /// if the nodes cannot be restored.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
-            let there = self.there.end().await;
+            let rollout = self.rollout.end().await;
             let back = Rolling::begin(&self.testbed, &self.nodes, Manner::Usual)
                 .end()
                 .await;
-            match there.and_then(|observed| back.map(|_| observed)) {
+            match rollout.and_then(|observed| back.map(|_| observed)) {
                 Ok(observed) => Evidence::Installed { observed },
                 Err(reason) => Evidence::Indeterminate { reason },
             }

@@ -1,4 +1,4 @@
-//! What is done again and again while a fault lasts.
+//! Background tasks that run while a fault is active.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// A task that works until the fault ends.
+/// A task that runs until the fault ends.
 pub struct Meanwhile<T> {
-    /// Dropped to end it.
+    /// Dropping this stops the task.
     lasts: oneshot::Sender<()>,
     task: JoinHandle<T>,
 }
@@ -23,19 +23,19 @@ impl<T: Send + 'static> Meanwhile<T> {
         Meanwhile { lasts, task }
     }
 
-    /// Returns what came of the work; `None` if it panicked.
+    /// Stops the task and returns its result; `None` if it panicked.
     pub async fn end(self) -> Option<T> {
         drop(self.lasts);
         self.task.await.ok()
     }
 }
 
-/// The fault, as the task knows it.
+/// Signals the end of the fault to the task.
 pub struct Lasting(oneshot::Receiver<()>);
 
 impl Lasting {
-    /// Sleeps for so long, or until the fault ends. Returns whether it lasts still; once it does
-    /// not, there is nothing more to wait for.
+    /// Sleeps for `time` or until the fault ends. Returns whether the fault is still active. Must
+    /// not be called again after it returns `false`.
     pub async fn sleep(&mut self, time: Duration) -> bool {
         timeout(time, &mut self.0).await.is_err()
     }

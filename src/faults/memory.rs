@@ -1,8 +1,7 @@
-//! No more memory: a node keeps what it has, and every request for more is refused, as on a machine
-//! that does not promise what it lacks.
+//! Memory exhaustion: a node keeps its memory but cannot allocate more, as on a full machine
+//! without overcommit.
 //!
-//! A server that cannot bear it ends. While the fault lasts that is no crash, and when it is over
-//! it is started again.
+//! An exit during the fault does not count as a crash, and healing restarts the node.
 
 use std::sync::Arc;
 
@@ -16,7 +15,7 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "memory",
-    about: "processes get no more memory than they have; one that ends of it is started again",
+    about: "cap memory at current usage, then restart any process that exited",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,
@@ -33,21 +32,21 @@ fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injecte
     if limits.iter().all(|(_, bytes)| *bytes == 0) {
         return Err(format!("{} already down", struck.nodes_in_words));
     }
-    Ok(Box::new(Refused {
+    Ok(Box::new(MemoryLimited {
         testbed: Arc::clone(testbed),
         what: format!("{} {}", FAMILY.name, struck.nodes_in_words),
         limits,
     }))
 }
 
-struct Refused {
+struct MemoryLimited {
     testbed: Arc<dyn Testbed>,
     what: String,
-    /// What each node may have, in bytes.
+    /// Each node's memory limit in bytes.
     limits: Vec<(NodeId, u64)>,
 }
 
-impl Injected for Refused {
+impl Injected for MemoryLimited {
     fn what(&self) -> String {
         self.what.clone()
     }
@@ -57,18 +56,18 @@ impl Injected for Refused {
     }
 }
 
-impl Refused {
-    /// Lets the nodes have memory again, and starts those that ended without.
+impl MemoryLimited {
+    /// Removes the limits and restarts nodes that exited.
     fn allow(self) -> Evidence {
         let mut observed = Vec::new();
         for (node, limit) in self.limits {
             let had = match self.testbed.refuse_memory(node, false) {
-                Ok(0) => "it ended".to_owned(),
-                Ok(had) => format!("it had {:.1} at the end", had as f64 / MIB),
+                Ok(0) => "exited".to_owned(),
+                Ok(had) => format!("used {:.1} MiB at the end", had as f64 / MIB),
                 Err(reason) => return Evidence::Indeterminate { reason },
             };
             observed.push(format!(
-                "{node} got no more than {:.1} MiB, {had}",
+                "{node} was limited to {:.1} MiB and {had}",
                 limit as f64 / MIB
             ));
             if let Err(error) = self.testbed.start(node) {

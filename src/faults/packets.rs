@@ -1,4 +1,4 @@
-//! Bad links: packets are late, lost, doubled, out of order, changed or too many for the line.
+//! Link faults other than partitions: delay, loss, duplication, reordering, corruption and more.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,16 +11,16 @@ use super::{Family, Mode, Strength, Strikes};
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 
-/// What needs no partition to be seen first: links of all, then of some.
+/// The default link choices. None of them requires an active partition.
 const USUAL: &[&str] = &["all", "one", "halves", "leader", "one-way"];
 
 pub const DELAY: Family = Family {
     name: "delay",
-    about: "packets arrive late, more or less",
+    about: "delay packets, with optional jitter",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| {
-            let ms = magnitude(rng, 2..500);
+            let ms = log_uniform(rng, 2..500);
             match rng.random_range(0..=ms / 2) {
                 0 => format!("{ms}ms"),
                 jitter => format!("{ms}ms±{jitter}ms"),
@@ -38,7 +38,7 @@ pub const DELAY: Family = Family {
 
 pub const LOSS: Family = Family {
     name: "loss",
-    about: "packets are lost, one by one or several in a row",
+    about: "drop random packets, singly or in bursts",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| match rng.random_range(1..=5) {
@@ -57,12 +57,12 @@ pub const LOSS: Family = Family {
 
 pub const DUPLICATE: Family = Family {
     name: "duplicate",
-    about: "packets arrive twice",
+    about: "deliver some packets twice",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
-            told: |_| "doubled".to_owned(),
+            told: |_| "duplicated".to_owned(),
             met: |link| link.duplicated_packets,
             spares_none: false,
         },
@@ -73,12 +73,12 @@ pub const DUPLICATE: Family = Family {
 
 pub const REORDER: Family = Family {
     name: "reorder",
-    about: "packets arrive after the next one",
+    about: "deliver some packets after the packet that follows them",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
-            told: |_| "put behind the next".to_owned(),
+            told: |_| "reordered".to_owned(),
             met: |link| link.reordered_packets,
             spares_none: false,
         },
@@ -89,7 +89,7 @@ pub const REORDER: Family = Family {
 
 pub const CORRUPT: Family = Family {
     name: "corrupt",
-    about: "a bit of a packet is flipped; the receiver's checksum finds it",
+    about: "flip a bit in some packets; the receiver's checksum detects it",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..20),
@@ -105,7 +105,7 @@ pub const CORRUPT: Family = Family {
 
 pub const TAMPER: Family = Family {
     name: "tamper",
-    about: "a bit of a packet is flipped and its checksum made to fit: the store sees it",
+    about: "flip a bit in some packets and fix the checksum, so the target gets bad data",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
@@ -121,14 +121,14 @@ pub const TAMPER: Family = Family {
 
 pub const RATE: Family = Family {
     name: "rate",
-    about: "a slow line with a queue before it",
+    about: "limit bandwidth and queue the excess packets",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
-        draw: |rng| format!("{}kbit", magnitude(rng, 64..10_000)),
+        draw: |rng| format!("{}kbit", log_uniform(rng, 64..10_000)),
         effect: Effect {
             told: |links| match links.busy_packets {
                 0 => late(links),
-                _ => "kept the line busy".to_owned(),
+                _ => "rate-limited".to_owned(),
             },
             met: |link| link.delayed_packets + link.busy_packets,
             spares_none: true,
@@ -140,12 +140,12 @@ pub const RATE: Family = Family {
 
 pub const MTU: Family = Family {
     name: "mtu",
-    about: "packets larger than this vanish without a word",
+    about: "silently drop packets above a given size",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| rng.random_range(200..1400).to_string(),
         effect: Effect {
-            told: |_| "dropped for their size".to_owned(),
+            told: |_| "dropped as too large".to_owned(),
             met: |link| link.too_big_packets,
             spares_none: false,
         },
@@ -156,7 +156,7 @@ pub const MTU: Family = Family {
 
 pub const RESET: Family = Family {
     name: "reset",
-    about: "packets turn into resets of their connection",
+    about: "replace some packets with TCP resets",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
@@ -172,7 +172,7 @@ pub const RESET: Family = Family {
 
 pub const HOLD: Family = Family {
     name: "hold",
-    about: "links keep their packets, and deliver them all at the end",
+    about: "hold all packets, then deliver them when the fault ends",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::Only(|| {
         let conditions = Conditions {
@@ -193,15 +193,15 @@ const HELD: Effect = Effect {
 
 fn late(links: &LinkCounters) -> String {
     let ms = links.mean_delay_us() as f64 / 1000.0;
-    format!("delayed, by {ms:.1} ms on average")
+    format!("delayed by {ms:.1} ms on average")
 }
 
-/// A number of every order of magnitude alike.
-fn magnitude(rng: &mut ChaCha8Rng, range: Range<u32>) -> u32 {
+/// A log-uniform random number.
+fn log_uniform(rng: &mut ChaCha8Rng, range: Range<u32>) -> u32 {
     let [least, most] = [range.start, range.end].map(|end| f64::from(end).ln());
     rng.random_range(least..most).exp() as u32
 }
 
 fn percent(rng: &mut ChaCha8Rng, range: Range<u32>) -> String {
-    format!("{}%", magnitude(rng, range))
+    format!("{}%", log_uniform(rng, range))
 }

@@ -1,4 +1,4 @@
-//! Partitions: nothing passes some links, in the shapes of Jepsen's nemesis and of *Alquraan et
+//! Partitions: some links drop all packets. The shapes follow Jepsen's nemesis and *Alquraan et
 //! al., An Analysis of Network-Partitioning Failures in Cloud Systems* (OSDI 2018): complete,
 //! partial and simplex.
 
@@ -10,7 +10,7 @@ use crate::link::conditions::Conditions;
 
 pub const FAMILY: Family = Family {
     name: "partition",
-    about: "packets between nodes are dropped; clients still reach every node",
+    about: "drop all packets between some nodes; clients still reach every node",
     strikes: Strikes::Links,
     modes: &[Mode::unnamed(Strength::Only(|| {
         Arc::new(LinkFault::new(&FAMILY, "", Conditions::cut(), &CUT))
@@ -31,7 +31,7 @@ const CUT: Effect = Effect {
         0 => "dropped".to_owned(),
         _ => "dropped or held back".to_owned(),
     },
-    // Where links carry streams, a cut holds back what it cannot drop.
+    // A fabric that carries streams cannot drop data, so it holds the data instead.
     met: |counters| counters.cut_packets + counters.held_packets,
     spares_none: true,
 };

@@ -1,5 +1,4 @@
-//! Pauses: SIGSTOP, then SIGCONT: a process that is there but does nothing, as in a long garbage
-//! collection or a stalled virtual machine.
+//! Pauses: SIGSTOP, then SIGCONT. Models a long garbage collection or a stalled virtual machine.
 
 use std::sync::Arc;
 
@@ -13,14 +12,14 @@ use crate::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "pause",
-    about: "SIGSTOP, then SIGCONT",
+    about: "pause nodes with SIGSTOP, then resume them with SIGCONT",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nodes, inject)],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// Pauses those that run; fails if none does.
+/// Pauses the selected nodes. Fails if none is running.
 fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
     let mut paused = Paused {
         testbed: Arc::clone(testbed),
@@ -68,9 +67,9 @@ impl Injected for Paused {
                         false
                     }
                 };
-                let killed = if was_killed { ", killed meanwhile" } else { "" };
+                let killed = if was_killed { ", then killed" } else { "" };
                 observed.push(format!(
-                    "every thread of {node} seen stopped (processes: {processes}, threads: \
+                    "every thread of {node} was stopped (processes: {processes}, threads: \
                      {threads}){killed}"
                 ));
             }

@@ -1,4 +1,4 @@
-//! Faults that have one way and one strength: all there is to choose is whom they strike.
+//! Faults that have no mode or strength.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use super::testbed::Testbed;
 use super::whom::Struck;
 use super::{Action, Family, Outage};
 
-/// As [`Action::inject`].
+/// The signature of [`Action::inject`].
 pub type Inject = fn(&Arc<dyn Testbed>, &Struck) -> Result<Box<dyn Injected>, String>;
 
-/// Such an action; its text is the name of its family.
+/// An action without parameters. Displays as its family's name.
 #[derive(Debug)]
 pub struct Plain {
     family: &'static Family,

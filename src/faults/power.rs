@@ -1,5 +1,5 @@
-//! Power cuts: a node is killed, and its disk forgets what was not synced. A mere kill leaves that
-//! in the kernel's page cache.
+//! Power cuts: kills a node and discards its unsynced writes. After a plain kill, those writes
+//! would survive in the kernel's page cache.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,26 +17,26 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "power",
-    about: "SIGKILL, and the disk forgets what was not synced; then a restart",
+    about: "kill nodes and discard their unsynced writes, then restart them",
     strikes: Strikes::Nodes,
     modes: &[
         Mode {
             name: "clean",
-            about: "nothing is left of what was not synced",
+            about: "all unsynced writes are lost",
             strength: Strength::Only(|| cut(&FAMILY, "clean", None)),
         },
         Mode {
             name: "torn",
-            about: "a part is left of it: some sectors, and some of what was appended",
+            about: "unsynced writes partly survive: some sectors and part of the appended data",
             strength: Strength::Drawn {
-                example: "7, to draw the same each time",
+                example: "7 (a seed that selects the surviving data)",
                 draw: |rng| {
                     let seed = rng.random_range(0..1000);
                     cut(&FAMILY, "torn", Some(seed))
                 },
                 parse: |text| match text.parse() {
                     Ok(seed) => Ok(cut(&FAMILY, "torn", Some(seed))),
-                    Err(_) => Err("expected a whole number that it is drawn from".to_owned()),
+                    Err(_) => Err("expected a non-negative integer".to_owned()),
                 },
             },
         },
@@ -45,10 +45,10 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// On disks whose names are strict, which ext4 is not and POSIX permits.
+/// A power cut that also loses unsynced directory entries. POSIX allows this; ext4 is more lenient.
 pub const STRICT: Family = Family {
     name: "strict-power",
-    about: "the same on disks that keep a name only once its directory was synced",
+    about: "like power, but a directory entry survives only if the directory was synced",
     strikes: Strikes::Nodes,
     modes: &[Mode::unnamed(Strength::Only(|| cut(&STRICT, "", None)))],
     bearable: false,
@@ -60,7 +60,7 @@ pub const STRICT: Family = Family {
 struct Cut {
     family: &'static Family,
     mode: &'static str,
-    /// What the part is drawn from that is left of what was not synced; nothing is, if `None`.
+    /// The seed that selects which unsynced data survives. With `None`, all of it is lost.
     tear: Option<u64>,
 }
 
@@ -87,7 +87,7 @@ impl Action for Cut {
         Outage::Nodes
     }
 
-    /// Cuts the power of those that are up; fails if none is.
+    /// Cuts power to the selected nodes. Fails if all are already down.
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
@@ -103,7 +103,7 @@ impl Action for Cut {
         };
         let mut stopped = Vec::new();
         let mut cut_all = || {
-            // All lose it at once: one that sees another go may save what it would have lost.
+            // Pause all nodes first. A node that saw a peer die might otherwise sync its data.
             if struck.nodes.len() > 1 {
                 for &node in &struck.nodes {
                     stopped.extend(testbed.pause(node)?.map(|pause| (node, pause)));
@@ -118,20 +118,20 @@ impl Action for Cut {
             }
         }
         let down = down?;
-        Ok(Box::new(Dark {
+        Ok(Box::new(PoweredOff {
             down,
             forgot: forgot.into_inner(),
         }))
     }
 }
 
-struct Dark {
+struct PoweredOff {
     down: Down,
-    /// Something was not synced: else this was a mere kill.
+    /// Unsynced data was lost. Otherwise the fault was equivalent to a kill.
     forgot: bool,
 }
 
-impl Injected for Dark {
+impl Injected for PoweredOff {
     fn what(&self) -> String {
         self.down.what()
     }
@@ -144,7 +144,7 @@ impl Injected for Dark {
         Box::pin(async move {
             match Box::new(self.down).heal().await {
                 Evidence::Installed { observed } if !self.forgot => Evidence::Indeterminate {
-                    reason: format!("all was synced, so this was no more than a kill: {observed}"),
+                    reason: format!("all data was synced, so this was just a kill: {observed}"),
                 },
                 evidence => evidence,
             }

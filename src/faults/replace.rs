@@ -1,8 +1,8 @@
-//! Replaced nodes: one is lost with its disk, taken out of the cluster, and another takes its place
-//! and its name with nothing on its disk.
+//! Node replacement: kills a node and removes it from the cluster, then adds a new member with the
+//! same name and an empty disk.
 //!
-//! Unlike after [`lose_disk`](super::lose_disk) the others know that it remembers nothing, so a
-//! store must bear it.
+//! Unlike with [`lose_disk`](super::lose_disk), the other nodes know that the member has no state,
+//! so a store must tolerate this fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,14 +19,13 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "replace",
-    about: "SIGKILL, and a new member with an empty disk takes the node's place",
+    about: "kill a node and replace it with a new member that has an empty disk",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,
     usual: &["one", "leader"],
 };
 
-/// Between two tries.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
@@ -37,7 +36,7 @@ fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injecte
     }))
 }
 
-/// One node after another. Returns what was observed of each.
+/// Replaces the nodes one at a time and returns the evidence.
 async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>) -> Result<String, String> {
     let mut observed = Vec::new();
     for node in nodes {
@@ -46,7 +45,7 @@ async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>) -> Result<String
         };
         let lost = testbed.empty_disk(node)?;
         let begun = Instant::now();
-        // Without a leader the others first need one.
+        // Retry, because the other nodes may have to elect a leader first.
         let within = testbed.recovery_deadline();
         let agreed = loop {
             match testbed.replace_member(node).await {
@@ -54,13 +53,13 @@ async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>) -> Result<String
                 agreed => break agreed,
             }
         };
-        // Started as usual it would found a cluster of its own, whatever the others say.
+        // Join even if the membership change failed: a normal start would bootstrap a new cluster.
         testbed.start_as(node, Manner::Joining)?;
         observed.push(format!("{killed} with {lost} lost, then {}", agreed?));
         testbed.until_serves(node).await?;
     }
     match observed.is_empty() {
-        true => Err("every node was down already".to_owned()),
+        true => Err("all selected nodes were already down".to_owned()),
         false => Ok(observed.join(", ")),
     }
 }
@@ -75,7 +74,7 @@ impl Injected for Replacing {
         self.what.clone()
     }
 
-    /// Waits until the new member serves.
+    /// Waits until the new member is ready.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
             let replaced = self.task.await;

@@ -1,10 +1,10 @@
-//! What `--nemesis` accepts, and how a request is turned into one concrete fault.
+//! Parses `--nemesis` entries and generates concrete faults from them.
 //!
 //! ```text
-//! FAMILY[:MODE][=STRENGTH][:WHOM]      kill   kill:leader   delay=20ms:n1>n2   clock:jump=30s:all
+//! FAMILY[:MODE][=STRENGTH][:NODES]     kill   kill:leader   delay=20ms:n1>n2   clock:jump=30s:all
 //! ```
 //!
-//! ` on WHOM` may stand for `:WHOM`.
+//! ` on NODES` is equivalent to `:NODES`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -23,16 +23,16 @@ use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Strength, Strikes};
 use crate::link::Link;
 use crate::names::{self, same};
 
-/// One entry of `--nemesis`: a family, and what of it was asked for.
+/// One `--nemesis` entry: a family with an optional mode, strength and choice of nodes.
 #[derive(Debug, Clone, Serialize)]
 #[serde(into = "String")]
 pub struct Request {
     family: &'static Family,
-    /// One of its modes; any if `None`.
+    /// `None` allows any mode.
     mode: Option<&'static Mode>,
-    /// The strength asked for; a random one if `None`.
+    /// The action with the requested strength. `None` picks a random strength.
     action: Option<Arc<dyn Action>>,
-    /// Whom it is to strike; the family's usual victims if `None`.
+    /// The nodes or links to target. `None` uses the family's defaults.
     on: Option<Asked>,
 }
 
@@ -42,40 +42,38 @@ enum Asked {
     Named(Whom),
 }
 
-/// A way to strike, and whom.
-type Way = (&'static Mode, Asked);
+/// A mode combined with a choice of nodes.
+type Variant = (&'static Mode, Asked);
 
 impl Request {
-    /// An endless stream of faults of this request: the fitting ways in random order, all of them
-    /// before any comes again. `None` while none of those left can happen beside the faults in
-    /// place.
+    /// Returns an endless generator of faults. It uses every variant once, in random order, before
+    /// repeating any. It yields `None` while all remaining variants conflict with active faults.
     ///
-    /// # Errors
-    /// What was asked for needs a larger cluster, or names a node that is not there.
+    /// Fails if the request needs more nodes or a leader, or names a node that does not exist.
     pub fn faults(
         &self,
         members: Members,
         mut rng: ChaCha8Rng,
     ) -> Result<impl FnMut(&InPlace) -> Option<Fault> + use<>, String> {
-        let ways = self.ways(members)?;
+        let variants = self.variants(members)?;
         let action = self.action.clone();
         let family = self.family;
         let strikes = family.strikes;
         let mut round: Vec<usize> = Vec::new();
         Ok(move |in_place: &InPlace| {
             if round.is_empty() {
-                round = (0..ways.len()).collect();
+                round = (0..variants.len()).collect();
                 round.shuffle(&mut rng);
             }
             let mut places = (0..round.len()).rev();
             let (place, on) = places.find_map(|place| {
-                let on = match &ways[round[place]].1 {
+                let on = match &variants[round[place]].1 {
                     Asked::Choice(choice) => choice.draw(strikes, in_place, &mut rng),
                     Asked::Named(whom) => Some(whom.clone()),
                 };
                 Some((place, on?))
             })?;
-            let (mode, _) = &ways[round.remove(place)];
+            let (mode, _) = &variants[round.remove(place)];
             let action = match &action {
                 Some(action) => Arc::clone(action),
                 None => mode.draw(family, &mut rng),
@@ -88,18 +86,18 @@ impl Request {
         self.family.name == family.name
     }
 
-    /// Whether faults of it divide the cluster.
+    /// Whether the requested faults partition the cluster.
     pub fn is_partition(&self) -> bool {
         let action = self.mode().only(self.family);
         action.is_some_and(|action| action.outage() == Outage::Links)
     }
 
-    /// Whether it asks for a fault that strikes only while a partition is in place.
+    /// Whether the requested faults require an active partition.
     pub fn needs_partition(&self) -> bool {
         matches!(&self.on, Some(Asked::Choice(choice)) if choice.needs_partition())
     }
 
-    /// What every fault of it does; `None` if that is drawn for each.
+    /// The action shared by all faults of this request; `None` if each gets a random strength.
     pub fn only_action(&self) -> Option<Arc<dyn Action>> {
         let asked = self.action.clone();
         asked.or_else(|| self.mode().only(self.family))
@@ -109,7 +107,7 @@ impl Request {
         self.mode.unwrap_or(&self.family.modes[0])
     }
 
-    fn ways(&self, members: Members) -> Result<Vec<Way>, String> {
+    fn variants(&self, members: Members) -> Result<Vec<Variant>, String> {
         let modes: Vec<&'static Mode> = match self.mode {
             Some(mode) => vec![mode],
             None => self.family.modes.iter().collect(),
@@ -119,7 +117,7 @@ impl Request {
         Ok(modes.into_iter().flat_map(of).collect())
     }
 
-    /// Whom it may strike in this cluster.
+    /// The node choices that are possible in this cluster.
     fn victims(&self, members: Members) -> Result<Vec<Asked>, String> {
         let Members { nodes, leaderless } = members;
         let mut choices: Vec<&'static Choice> = match &self.on {
@@ -129,7 +127,7 @@ impl Request {
                 return match there {
                     None => Ok(vec![Asked::Named(whom.clone())]),
                     Some(node) => Err(format!(
-                        "{self} names {node}, the last node of this cluster is n{nodes}"
+                        "{self} names {node}, but the last node of this cluster is n{nodes}"
                     )),
                 };
             }
@@ -138,17 +136,17 @@ impl Request {
                 usual.filter_map(|name| choice_named(name)).collect()
             }
         };
-        // Every family has victims that can be told without a leader.
+        // Every family has a default choice that needs no leader.
         choices.retain(|choice| !(leaderless && choice.needs_leader()));
         if choices.is_empty() {
-            return Err(format!("{self} needs a target whose nodes say who leads"));
+            return Err(format!("{self} needs a target that reports its leader"));
         }
         let strikes = self.family.strikes;
         let least = choices.iter().map(|choice| choice.nodes_min(strikes)).min();
         choices.retain(|choice| choice.nodes_min(strikes) <= nodes);
         match least {
             Some(least) if choices.is_empty() => Err(format!(
-                "{self} needs at least {least} nodes, this cluster has {nodes}"
+                "{self} needs at least {least} nodes, but this cluster has {nodes}"
             )),
             _ => Ok(choices.into_iter().map(Asked::Choice).collect()),
         }
@@ -163,12 +161,12 @@ impl Mode {
             Strength::Drawn { draw, .. } => draw(rng),
             Strength::OfPackets { draw, effect, .. } => {
                 let drawn = LinkFault::of_strength(family, &draw(rng), effect);
-                Arc::new(drawn.expect("a drawn strength has a meaning"))
+                Arc::new(drawn.expect("generated strengths are valid"))
             }
         }
     }
 
-    /// The action of a strength somebody asked for.
+    /// Parses a strength into an action.
     fn read(
         &'static self,
         family: &'static Family,
@@ -176,10 +174,10 @@ impl Mode {
     ) -> Result<Arc<dyn Action>, String> {
         match &self.strength {
             Strength::Only(_) | Strength::Plain { .. } => {
-                Err("it takes no strength; leave out =".to_owned())
+                Err("this fault takes no strength; remove `=` and the value".to_owned())
             }
             Strength::Drawn { parse, example, .. } => {
-                parse(strength).map_err(|error| format!("{error}; an example is ={example}"))
+                parse(strength).map_err(|error| format!("{error}; for example ={example}"))
             }
             Strength::OfPackets { effect, .. } => {
                 Ok(Arc::new(LinkFault::of_strength(family, strength, effect)?))
@@ -187,7 +185,7 @@ impl Mode {
         }
     }
 
-    /// Its action, if there is one alone.
+    /// The mode's action, if the mode takes no strength.
     fn only(&self, family: &'static Family) -> Option<Arc<dyn Action>> {
         match self.strength {
             Strength::Only(action) => Some(action()),
@@ -258,7 +256,7 @@ impl FromStr for Request {
     }
 }
 
-/// A word and what follows its `=`.
+/// Splits `name=strength`.
 fn with_strength(word: &str) -> (&str, Option<&str>) {
     match word.split_once('=') {
         Some((name, strength)) => (name.trim_end(), Some(strength.trim_start())),
@@ -280,7 +278,7 @@ impl Request {
         if self.mode.is_none() && self.family.modes.len() > 1 {
             let mode = self.family.modes[0].name;
             return Err(format!(
-                "{family} strikes in several ways: say which, as {family}:{mode}={strength}"
+                "{family} has several modes; name one, as in {family}:{mode}={strength}"
             ));
         }
         let read = self.mode().read(self.family, strength);
@@ -307,7 +305,10 @@ impl Request {
                 let known = modes.chain(choices.map(|choice| choice.name));
                 let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
                 let known = known.join(", ");
-                format!("{whom:?} is neither a mode nor a choice of nodes of {family}; use {known}, or nodes such as n1+n3")
+                format!(
+                    "{whom:?} is not a mode or node choice for {family}; use one of {known}, or \
+                     nodes such as n1+n3"
+                )
             })
     }
 }
@@ -333,7 +334,7 @@ impl<'de> Deserialize<'de> for Request {
     }
 }
 
-/// An action as the text that `--nemesis` takes for it.
+/// Serializes an action in `--nemesis` syntax.
 pub mod action {
     use serde::{Deserializer, Serializer};
 
@@ -351,9 +352,9 @@ pub mod action {
     ) -> Result<Arc<dyn Action>, D::Error> {
         let text = String::deserialize(deserializer)?;
         let request: Request = text.parse().map_err(serde::de::Error::custom)?;
-        request.only_action().ok_or_else(|| {
-            serde::de::Error::custom(format!("{text:?} does not say how strong the fault is"))
-        })
+        request
+            .only_action()
+            .ok_or_else(|| serde::de::Error::custom(format!("{text:?} needs a strength after `=`")))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Restarts as for maintenance: nodes are asked to end, and started again when the fault is over.
+//! Graceful restarts: stops nodes with SIGTERM and starts them again when the fault ends.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use super::{Family, Mode, Outage, Strikes};
 
 pub const FAMILY: Family = Family {
     name: "restart",
-    about: "SIGTERM, then a restart on the same disk",
+    about: "stop nodes with SIGTERM, then restart them on the same disk",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nodes, inject)],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// Ends those that are up; fails if none is.
+/// Stops the selected nodes. Fails if all are already down.
 fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
     let stop = |node| testbed.stop(node);
     Ok(Box::new(Down::bring(FAMILY.name, testbed, struck, stop)?))

@@ -1,5 +1,4 @@
-//! Rolling restarts, as an upgrade makes them: one node after another is ended and started, each
-//! once the one before serves again.
+//! Rolling restarts: restarts nodes one at a time, waiting until each is ready again.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "rolling-restart",
-    about: "SIGTERM and restart of one node after another, each once the one before serves",
+    about: "restart nodes one at a time with SIGTERM, waiting until each is ready",
     strikes: Strikes::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: true,
@@ -48,7 +47,7 @@ impl Injected for Restarting {
     }
 }
 
-/// A rolling restart under way, after which nodes run in some manner.
+/// A rolling restart in progress.
 pub struct Rolling(JoinHandle<Result<String, String>>);
 
 impl Rolling {
@@ -57,18 +56,15 @@ impl Rolling {
         Rolling(tokio::spawn(rolling))
     }
 
-    /// Waits until all have had their turn: half an upgrade is none. Returns what was observed of
-    /// each node.
-    ///
-    /// # Errors
-    /// Why it went no further.
+    /// Waits until every node has restarted, so that an upgrade is never cut short. Returns the
+    /// evidence, or the error that stopped the rollout.
     pub async fn end(self) -> Result<String, String> {
         let rolled = self.0.await;
         rolled.unwrap_or_else(|error| Err(error.to_string()))
     }
 }
 
-/// A node that is down is left to the fault that keeps it so.
+/// Skips nodes that are down: the fault that stopped them will restart them.
 async fn roll(
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
@@ -85,17 +81,17 @@ async fn roll(
         let now = testbed.commands(node)?;
         observed.push(match (changed(&before, &now), manner) {
             ([], Manner::Usual) => ended,
-            ([], _) => return Err(format!("{node} runs as it ran before")),
-            (new, _) => format!("{ended}, then it ran with {}", new.join(" ")),
+            ([], _) => return Err(format!("the command line of {node} did not change")),
+            (new, _) => format!("{ended}, then restarted with {}", new.join(" ")),
         });
     }
     match observed.is_empty() {
-        true => Err("every node was down already".to_owned()),
+        true => Err("all selected nodes were already down".to_owned()),
         false => Ok(observed.join(", ")),
     }
 }
 
-/// What words stand between those at both ends that are as before.
+/// Returns `now` without the prefix and suffix that it shares with `before`.
 fn changed<'a>(before: &[String], now: &'a [String]) -> &'a [String] {
     let same = |(a, b): &(&String, &String)| a == b;
     let begin = before.iter().zip(now).take_while(same).count();
@@ -108,11 +104,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_changed_of_a_command_is_told() {
+    fn finds_the_changed_part_of_a_command() {
         let words = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let told = |now: &str| changed(&words("etcd --beat 100"), &words(now)).join(" ");
-        assert_eq!(told("/new/etcd --beat 100"), "/new/etcd");
-        assert_eq!(told("etcd --beat 100 --beat 900"), "--beat 900");
-        assert_eq!(told("etcd --beat 100"), "");
+        let diff = |now: &str| changed(&words("etcd --beat 100"), &words(now)).join(" ");
+        assert_eq!(diff("/new/etcd --beat 100"), "/new/etcd");
+        assert_eq!(diff("etcd --beat 100 --beat 900"), "--beat 900");
+        assert_eq!(diff("etcd --beat 100"), "");
     }
 }

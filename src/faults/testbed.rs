@@ -1,4 +1,4 @@
-//! What faults are done to.
+//! The interface through which faults act on a cluster.
 
 use std::fmt;
 use std::io;
@@ -17,23 +17,20 @@ use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::trouble::Trouble;
 
-/// A cluster as faults see it: nodes that can be stopped, and links that can be made bad.
+/// A real or simulated cluster that faults can be injected into.
 pub trait Testbed: Send + Sync {
     fn nodes(&self) -> usize;
 
-    /// Who leads now.
+    /// The current leader.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>>;
 
-    /// How often to ask nodes whether they lead; `None` where they cannot tell.
+    /// How often to poll [`Self::leads`]; `None` if the target does not report leaders.
     fn tells_leaders_every(&self) -> Option<Duration>;
 
-    /// Whether a node takes itself for the leader. One that does not answer does not.
+    /// Whether the node considers itself the leader. `false` if it does not respond.
     fn leads(&self, node: NodeId) -> BoxFuture<'_, bool>;
 
-    /// Does what those who run the cluster would when a fault of a family begins or ends.
-    ///
-    /// # Errors
-    /// What failed.
+    /// Runs the target's hooks, which model how operators react when a fault starts or ends.
     fn hooks<'a>(
         &'a self,
         moment: Moment,
@@ -41,174 +38,110 @@ pub trait Testbed: Send + Sync {
         struck: &'a [NodeId],
     ) -> BoxFuture<'a, Result<(), String>>;
 
-    /// Whether clients of a node speak to no other: then none can be answered while it is stopped.
+    /// Whether each client talks only to its own node, and so gets no response while it is stopped.
     fn clients_keep_to_their_node(&self) -> bool;
 
-    /// SIGKILL to all of a node. Returns what was observed; `None` if the node was down.
-    ///
-    /// # Errors
-    /// A process could not be killed.
+    /// Sends SIGKILL to the node's processes. Returns the evidence, or `None` if the node was down.
     fn kill(&self, node: NodeId) -> Result<Option<String>, String>;
 
-    /// SIGTERM to all of a node, and SIGKILL to what does not end of it. Returns what was observed;
-    /// `None` if the node was down.
-    ///
-    /// # Errors
-    /// A process could not be ended.
+    /// Sends SIGTERM to the node's processes, then SIGKILL to any that keep running. Returns the
+    /// evidence, or `None` if the node was down.
     fn stop(&self, node: NodeId) -> Result<Option<String>, String>;
 
-    /// How long a cluster may take to serve, and a node that was started.
+    /// How long the cluster or a restarted node may take to become ready.
     fn recovery_deadline(&self) -> Duration;
 
-    /// Waits until a node that was started serves.
-    ///
-    /// # Errors
-    /// It does not within the recovery deadline: why.
+    /// Waits until a started node is ready. Fails after the recovery deadline.
     fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
 
-    /// Where the files are that outlive a kill of the node.
-    ///
-    /// # Errors
-    /// It has no files, and why.
+    /// The node's data directory. Fails if the node has no real files.
     fn data(&self, node: NodeId) -> Result<PathBuf, String>;
 
-    /// Removes all there is on the disk of a node that is down. Returns what that was.
-    ///
-    /// # Errors
-    /// Something could not be removed.
+    /// Wipes the disk of a node that is down. Returns how much was deleted.
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String>;
 
-    /// SIGKILL to all of a node, and its disk forgets what was not synced, or of some of it only a
-    /// part, drawn from `tear`. `None` if the node was down.
-    ///
-    /// # Errors
-    /// The node has no disk of its own, or a process could not be killed.
+    /// Kills the node and discards its unsynced writes. With a `tear` seed, a random part of them
+    /// survives. Returns `None` if the node was down. Requires a virtual disk.
     fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String>;
 
-    /// Makes a node's disk sick, or well. Returns how many calls to files met trouble so far.
-    ///
-    /// # Errors
-    /// The node has no disk of its own, and why.
+    /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
+    /// Requires a virtual disk.
     fn trouble_disk(&self, node: NodeId, trouble: Option<Trouble>) -> Result<u64, String>;
 
-    /// Starts what does not run of a node, on the disk it left.
-    ///
-    /// # Errors
-    /// What could not be started, and why.
+    /// Starts any of the node's processes that are not running, on the existing disk.
     fn start(&self, node: NodeId) -> Result<(), String>;
 
-    /// The same in another manner, in which the node is started from now on.
-    ///
-    /// # Errors
-    /// What could not be started, and why.
+    /// Like [`Self::start`], but uses `manner` for this and all later starts.
     fn start_as(&self, node: NodeId, manner: Manner) -> Result<(), String>;
 
-    /// Has the others take a node that is down out of the cluster, and in again as a member that
-    /// has nothing yet. Returns what they say of it.
-    ///
-    /// # Errors
-    /// They do not, or the target does not say how.
+    /// Asks the other nodes to remove a stopped node and re-add it as an empty member. Returns
+    /// their response. Fails if they refuse or the target does not support replacement.
     fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>>;
 
-    /// The words of all commands a node runs, as its processes show them.
-    ///
-    /// # Errors
-    /// A process cannot be looked at.
+    /// The concatenated command lines of the node's running processes.
     fn commands(&self, node: NodeId) -> Result<Vec<String>, String>;
 
-    /// SIGSTOP to all of a node. Returns what was observed; `None` if the node is down or paused.
-    ///
-    /// # Errors
-    /// A process could not be paused.
+    /// Sends SIGSTOP to the node's processes. Returns `None` if the node is down or already paused.
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String>;
 
-    /// Whether a node is in that pause still: not killed since, nor resumed.
+    /// Whether `pause` is still in effect: the node has not been killed or resumed since.
     fn is_paused(&self, node: NodeId, pause: &Pause) -> bool;
 
-    /// SIGCONT, if the node is in that pause still. Returns whether it was.
-    ///
-    /// # Errors
-    /// A process could not be resumed.
+    /// Sends SIGCONT if `pause` is still in effect, and returns whether it was.
     fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String>;
 
-    /// The CPU time that the living processes of a node have had; zero if it is down.
-    ///
-    /// # Errors
-    /// A process cannot be looked at.
+    /// Total CPU time of the node's running processes; zero if the node is down.
     fn cpu_time(&self, node: NodeId) -> Result<Duration, String>;
 
-    /// Stops a node for a moment, or lets it go on; nothing changes of one that is paused or down.
-    ///
-    /// # Errors
-    /// A process could not be stopped, or not go on.
+    /// Stops (`back`) or resumes a node for CPU throttling. Does nothing if it is paused or down.
     fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String>;
 
-    /// Refuses all processes of a node more memory than they have, or no longer. Returns how many
-    /// bytes that is.
-    ///
-    /// # Errors
-    /// A process could not be limited.
+    /// Caps the node's memory at current usage, or removes the cap. Returns the usage in bytes.
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String>;
 
-    /// Puts these links under conditions, beside those they are under already.
-    ///
-    /// # Errors
-    /// This network cannot do that, and why.
+    /// Adds conditions to the links. Fails if the network does not support them.
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String>;
 
     fn lift(&self, imposed: Imposed);
 
-    /// Whether nothing passes a link.
+    /// Whether the link blocks all packets.
     fn is_cut(&self, link: Link) -> bool;
 
-    /// What a link carried and lost since the start of the run.
+    /// The link's packet counters since the start of the run.
     fn counters(&self, link: Link) -> LinkCounters;
 
-    /// Sets a node's wall clock by the host's, and wrong by so much.
-    ///
-    /// # Errors
-    /// The node has no clock of its own, and why.
+    /// Sets the node's wall clock to the host's time plus `skew`. Requires a fake clock.
     fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String>;
 
-    /// By how many nanoseconds the wall clock of each node is ahead of the host's. Empty where
-    /// nodes have none of their own.
+    /// Each node's offset from the host's clock in nanoseconds; empty without fake clocks.
     fn clocks_ahead(&self) -> Vec<i64>;
 
-    /// Has a process of the node read its wall clock.
-    ///
-    /// # Errors
-    /// It could not.
+    /// Reads the wall clock from a process on the node.
     fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String>;
 
-    /// Lifts whatever is in place, known to the plan or not: after this nothing is cut, stopped or
-    /// down. Safe to call at any time.
-    ///
-    /// # Errors
-    /// What could not be lifted, and why.
+    /// Heals every fault, planned or not, so that no link is cut and no node is paused or down.
+    /// Safe to call at any time.
     fn heal_all(&self) -> Result<(), String>;
 
-    /// Sends a packet over each link, which only counters will tell of.
-    ///
-    /// # Errors
-    /// It could not be sent.
+    /// Sends a probe packet over each link. The result shows only in the link's counters.
     fn probe(&self, links: &[Link]) -> io::Result<()>;
 }
 
 /// How a node is started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Manner {
-    /// As the target says.
+    /// With the target's normal command.
     #[default]
     Usual,
-    /// With the programs to upgrade to.
+    /// With the `--upgrade-to` binaries.
     Upgraded,
-    /// With the arguments that the target has for a node somebody set up otherwise.
+    /// With the target's arguments for configuration drift.
     Drifted,
-    /// As a new member of a cluster that is there.
+    /// As a new member of an existing cluster.
     Joining,
 }
 
-/// A moment in the life of a fault.
+/// The start or end of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Moment {
@@ -216,7 +149,7 @@ pub enum Moment {
     End,
 }
 
-/// What was on a disk.
+/// The amount of data on a disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Contents {
     pub files: u64,
@@ -232,31 +165,31 @@ impl AddAssign for Contents {
 
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} files of {} bytes", self.files, self.bytes)
+        write!(f, "{} files ({} bytes)", self.files, self.bytes)
     }
 }
 
-/// What came of a power cut.
+/// The result of a power cut.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PowerCut {
     pub observed: String,
-    /// Something had not been synced.
+    /// Unsynced data was lost.
     pub forgot: bool,
 }
 
 /// A wall clock as seen from inside a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClockSeen {
-    /// How much more it read than the host's.
+    /// How far the clock was ahead of the host's.
     pub offset_ns: i64,
-    /// Processes of the node that go by it.
+    /// The number of the node's processes that use the clock.
     pub processes: usize,
 }
 
-/// A node that was seen stopped.
+/// Evidence that a node was paused.
 #[derive(Debug, Clone, Copy)]
 pub struct Pause {
-    /// The life of the node that was paused.
+    /// Identifies which start of the node was paused.
     pub incarnation: u64,
     pub processes: usize,
     pub threads: usize,

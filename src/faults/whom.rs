@@ -1,4 +1,4 @@
-//! Whom a fault strikes.
+//! Selects the nodes or links that a fault targets.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,20 +9,20 @@ use super::testbed::Testbed;
 use crate::link::{Link, between, largest_side, one_way};
 use crate::node::{NodeId, names};
 
-/// Nodes, or links between them. Of nodes a fault of links strikes the links to the rest.
+/// Selects nodes or links. Given nodes, a link fault targets their links to the other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Whom {
     Nodes(Vec<NodeId>),
-    /// Whoever leads when the fault begins.
+    /// The leader at the time the fault starts.
     Leader,
     /// All but the leader.
     Followers,
-    /// Every node on the larger side of the partition in place, once it serves without the rest.
+    /// The larger side of the active partition, once it has a leader.
     MajoritySide,
-    /// Links beyond the neighbours of a ring: each node keeps a majority, no two the same.
+    /// Links between distant nodes on a ring. Each node still reaches a different majority.
     MajorityRing(Vec<NodeId>),
-    /// Links between two sides, which then hear each other only through `bridge`.
+    /// Links between two sides, which stay connected only through `bridge`.
     Bridge {
         bridge: NodeId,
         sides: [Vec<NodeId>; 2],
@@ -36,18 +36,18 @@ pub enum Whom {
     Links(Vec<Link>),
 }
 
-/// Those a fault strikes, when it begins.
+/// The nodes and links selected when a fault starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Struck {
     pub nodes: Vec<NodeId>,
     pub links: Vec<Link>,
-    /// Whom, in words: by name, and by the role that made them be struck.
+    /// The selection as shown in messages.
     pub nodes_in_words: String,
     pub links_in_words: String,
 }
 
 impl Whom {
-    /// The nodes it names.
+    /// The explicitly named nodes; empty for roles.
     pub fn named(&self) -> Vec<NodeId> {
         match self {
             Whom::Nodes(nodes) | Whom::MajorityRing(nodes) => nodes.clone(),
@@ -61,8 +61,8 @@ impl Whom {
         }
     }
 
-    /// The same by other names, without nodes that have none; `None` if that leaves nobody to
-    /// strike.
+    /// Renames the nodes, dropping any that `name` maps to `None`. Returns `None` if the result
+    /// would select nothing.
     pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<Whom> {
         let some = |nodes: &[NodeId]| {
             let nodes: Vec<NodeId> = nodes.iter().filter_map(|node| name(*node)).collect();
@@ -96,12 +96,12 @@ impl Whom {
         })
     }
 
-    /// Whether only the cluster can tell whom it means.
+    /// Whether this selects by role, which can only be resolved at run time.
     pub fn is_role(&self) -> bool {
         matches!(self, Whom::Leader | Whom::Followers | Whom::MajoritySide)
     }
 
-    /// How many nodes of a cluster it means, where only the cluster can tell which.
+    /// The number of nodes a role selects in a cluster of `nodes`; zero if this is not a role.
     pub fn by_role(&self, nodes: usize) -> usize {
         match self {
             Whom::Leader => 1,
@@ -111,7 +111,7 @@ impl Whom {
         }
     }
 
-    /// The links struck in a cluster of `nodes`; none of those that only the cluster can tell.
+    /// The targeted links in a cluster of `nodes`; empty for roles.
     pub fn links(&self, nodes: usize) -> Vec<Link> {
         match self {
             Whom::Nodes(struck) => border(struck, nodes),
@@ -123,10 +123,7 @@ impl Whom {
         }
     }
 
-    /// Finds out whom it means now.
-    ///
-    /// # Errors
-    /// The cluster cannot tell, as when nobody leads.
+    /// Resolves the selection against the running cluster. Fails if no node has the role.
     pub async fn resolve(&self, testbed: &dyn Testbed) -> Result<Struck, String> {
         let all = testbed.nodes();
         let who = match self {
@@ -159,7 +156,7 @@ impl Whom {
         })
     }
 
-    /// The links it strikes, in words.
+    /// Describes the targeted links.
     pub fn as_links(&self) -> String {
         match self {
             Whom::Nodes(_) | Whom::Leader | Whom::Followers | Whom::MajoritySide => {
@@ -172,13 +169,13 @@ impl Whom {
 
 async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
     let leader = testbed.leader().await;
-    leader.ok_or_else(|| "nobody leads".to_owned())
+    leader.ok_or_else(|| "there is no leader".to_owned())
 }
 
-/// The nodes that cuts keep from hearing a majority, themselves included.
+/// The nodes that partitions cut off from a majority.
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
     let nodes = testbed.nodes();
-    let majority = largest_side(nodes, |a, b| hear_each_other(testbed, a, b));
+    let majority = largest_side(nodes, |a, b| connected(testbed, a, b));
     let majority = majority.map(|side| match side.len() > nodes / 2 {
         true => side,
         false => Vec::new(),
@@ -191,17 +188,17 @@ pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
         .collect()
 }
 
-fn hear_each_other(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
+fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
     one_way(&[a, b], &[a, b]).all(|link| !testbed.is_cut(link))
 }
 
-/// How long the larger side of a partition is left to serve before it is struck.
+/// How long the larger side of a partition serves alone before a fault hits it.
 const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 
-/// The larger side of a partition, when it has served for a while without the rest: before that,
-/// losing it is no different from losing the whole cluster.
+/// Returns the larger side of a partition after letting it serve alone for a while. Losing that
+/// side any earlier would be no different from losing the whole cluster.
 async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
-    let side = largest_side(testbed.nodes(), |a, b| hear_each_other(testbed, a, b));
+    let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b));
     let side = side.ok_or_else(|| "no partition divides the nodes".to_owned())?;
     if !side.contains(&leader(testbed).await?) {
         return Err("the larger side of the partition has no leader yet".to_owned());
@@ -231,7 +228,7 @@ impl fmt::Display for Whom {
     }
 }
 
-/// The links between some nodes and the rest; those between all if there is no rest.
+/// The links between `struck` and the other nodes, or all links if there are no other nodes.
 fn border(struck: &[NodeId], nodes: usize) -> Vec<Link> {
     let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
         NodeId::all(nodes).partition(|node| struck.contains(node));
@@ -241,7 +238,7 @@ fn border(struck: &[NodeId], nodes: usize) -> Vec<Link> {
     between(&inside, &outside)
 }
 
-/// Neighbours a node keeps on each side of the ring so that, with itself, it hears a majority.
+/// How many neighbours a node needs on each side of the ring to form a majority with them.
 fn ring_reach(nodes: usize) -> usize {
     (nodes / 2).div_ceil(2)
 }
@@ -266,7 +263,7 @@ mod tests {
         indices.iter().map(|&i| NodeId(i)).collect()
     }
 
-    fn hears(links: &[Link], nodes: usize, from: usize) -> Vec<usize> {
+    fn reaches(links: &[Link], nodes: usize, from: usize) -> Vec<usize> {
         let cut = |to| {
             links.contains(&Link {
                 from: NodeId(from),
@@ -277,44 +274,44 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_of_links_strikes_those_to_the_rest() {
+    fn selecting_nodes_targets_their_links_to_the_rest() {
         let links = Whom::Nodes(nodes(&[0, 2])).links(5);
         assert_eq!(links.len(), 12);
-        assert_eq!(hears(&links, 5, 0), [2]);
-        assert_eq!(hears(&links, 5, 4), [1, 3]);
+        assert_eq!(reaches(&links, 5, 0), [2]);
+        assert_eq!(reaches(&links, 5, 4), [1, 3]);
         assert_eq!(Whom::Nodes(nodes(&[0, 1, 2])).links(3).len(), 6);
     }
 
     #[test]
-    fn a_bridge_hears_both_sides() {
+    fn a_bridge_reaches_both_sides() {
         let links = Whom::Bridge {
             bridge: NodeId(2),
             sides: [nodes(&[0, 1]), nodes(&[3, 4])],
         }
         .links(5);
-        assert_eq!(hears(&links, 5, 2), [0, 1, 3, 4]);
-        assert_eq!(hears(&links, 5, 0), [1, 2]);
+        assert_eq!(reaches(&links, 5, 2), [0, 1, 3, 4]);
+        assert_eq!(reaches(&links, 5, 0), [1, 2]);
     }
 
     #[test]
-    fn one_way_leaves_the_way_back() {
+    fn one_way_keeps_the_reverse_direction() {
         let links = Whom::OneWay {
             from: nodes(&[0]),
             to: nodes(&[1, 2]),
         }
         .links(3);
-        assert_eq!(hears(&links, 3, 0), Vec::<usize>::new());
-        assert_eq!(hears(&links, 3, 1), [0, 2]);
+        assert_eq!(reaches(&links, 3, 0), Vec::<usize>::new());
+        assert_eq!(reaches(&links, 3, 1), [0, 2]);
     }
 
     #[test]
-    fn ring_members_hear_different_majorities() {
+    fn ring_members_reach_different_majorities() {
         for n in 4..=9 {
             let links = Whom::MajorityRing(NodeId::all(n).collect()).links(n);
             let heard: BTreeSet<Vec<usize>> = (0..n)
                 .map(|i| {
-                    let mut heard = hears(&links, n, i);
-                    assert!(heard.len() + 1 > n / 2, "n={n}: {i} hears only {heard:?}");
+                    let mut heard = reaches(&links, n, i);
+                    assert!(heard.len() + 1 > n / 2, "n={n}: {i} reaches only {heard:?}");
                     heard.push(i);
                     heard.sort();
                     heard

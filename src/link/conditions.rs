@@ -1,19 +1,19 @@
-//! What becomes of the packets of a link, as plain data.
+//! Link conditions such as delay and loss, independent of any fabric.
 
 use serde::{Deserialize, Serialize};
 
 use super::units::Share;
 
-/// The conditions on a directed link. By default packets just arrive. Written as
+/// The conditions on a directed link. The default is a perfect link. Written as
 /// `delay=20ms±5ms,loss=1%` (see [`super::text`]).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Conditions {
-    /// Nothing arrives.
+    /// Drops all packets.
     pub cut: bool,
-    /// Packets are kept, and all delivered in their order once this is lifted.
+    /// Holds all packets and delivers them in order when the hold ends.
     pub hold: bool,
-    /// Packets stay in their order, whatever the jitter.
+    /// Jitter never reorders packets.
     pub delay: Option<Delay>,
     pub loss: Option<Loss>,
     /// Packets that arrive twice.
@@ -22,12 +22,11 @@ pub struct Conditions {
     pub reorder: Option<Share>,
     /// Packets with a flipped bit, which the receiver's checksum finds: the application sees loss.
     pub corrupt: Option<Share>,
-    /// Packets with a flipped bit of their payload and a checksum made to fit: the application
-    /// sees it.
+    /// Packets with a flipped payload bit and a fixed checksum: the application sees bad data.
     pub tamper: Option<Share>,
-    /// Bits a second that pass; what comes faster waits in a queue, and is lost when that is full.
+    /// The bandwidth limit. Excess packets are queued, and dropped if the queue is full.
     pub rate_bits_per_s: Option<u64>,
-    /// IP packets larger than this vanish without a word (an MTU black hole, RFC 2923).
+    /// Larger IP packets are silently dropped (an MTU black hole, RFC 2923).
     pub mtu_bytes: Option<u16>,
     /// TCP segments that become resets of their connection.
     pub reset: Option<Share>,
@@ -36,12 +35,12 @@ pub struct Conditions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Delay {
     pub mean_us: u32,
-    /// How far delays lie from their mean: at most for uniform ones, the deviation of others.
+    /// The maximum deviation for uniform delays, and the standard deviation otherwise.
     pub jitter_us: u32,
     pub distribution: Distribution,
 }
 
-/// How delays spread about their mean, those with the heavier tail last.
+/// The distribution of delays, ordered from the lightest tail to the heaviest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Distribution {
     #[default]
@@ -54,20 +53,20 @@ pub enum Distribution {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Loss {
     pub share: Share,
-    /// Packets lost in a row, on average; 1 where each is lost or not on its own.
+    /// The mean number of packets per loss burst; 1 for independent losses.
     pub burst: u16,
 }
 
-/// What a run sends fits through a link of this rate, so that a faster one is no different.
+/// Runs never saturate this rate, so a higher limit would make no difference.
 const FAST_BITS_PER_S: u64 = 1_000_000_000;
 
 impl Conditions {
-    /// Whether packets just arrive.
+    /// Whether the link is perfect.
     pub fn are_none(&self) -> bool {
         *self == Conditions::default()
     }
 
-    /// Nothing arrives: the condition partitions are made of.
+    /// A link that drops all packets, as in a partition.
     pub fn cut() -> Conditions {
         Conditions {
             cut: true,
@@ -75,7 +74,7 @@ impl Conditions {
         }
     }
 
-    /// Half of each delay and of each share of packets, and twice the rate.
+    /// Halves delays and probabilities, and doubles the rate.
     #[must_use]
     pub fn milder(&self) -> Conditions {
         Conditions {
@@ -99,8 +98,8 @@ impl Conditions {
         }
     }
 
-    /// Both in place at once, as if packets had to pass one link after the other: delays add,
-    /// shares are those of packets met by either, and of rates and sizes the smaller one counts.
+    /// Combines conditions like two links in series: delays add up, probabilities combine
+    /// independently, and the smaller rate and MTU apply.
     #[must_use]
     pub fn and(&self, other: &Conditions) -> Conditions {
         Conditions {
@@ -127,7 +126,7 @@ fn both<T>(a: Option<T>, b: Option<T>, merge: impl FnOnce(T, T) -> T) -> Option<
 }
 
 impl Delay {
-    /// Of less than a millisecond nothing would be seen.
+    /// Halves the delay, but never below 1 ms, which would have no visible effect.
     fn half(self) -> Delay {
         match self.mean_us < 2000 {
             true => self,
@@ -139,7 +138,7 @@ impl Delay {
         }
     }
 
-    /// Jitter adds too, and keeps the heavier tail.
+    /// Adds means and jitters, and keeps the distribution with the heavier tail.
     fn and(self, other: Delay) -> Delay {
         Delay {
             mean_us: self.mean_us.saturating_add(other.mean_us),
@@ -150,7 +149,7 @@ impl Delay {
 }
 
 impl Loss {
-    /// The longer bursts count.
+    /// Keeps the longer burst length.
     fn and(self, other: Loss) -> Loss {
         Loss {
             share: self.share.or(other.share),
@@ -168,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_get_milder_until_nothing_would_be_seen_of_them() {
+    fn milder_weakens_conditions_down_to_a_floor() {
         let milder = |text: &str| parsed(text).milder().to_string();
         assert_eq!(
             milder("delay=20ms±5ms,loss=50%x3"),
@@ -181,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_in_place_at_once_merge() {
+    fn overlapping_conditions_merge() {
         let both = |a: &str, b: &str| {
             let (a, b) = (parsed(a), parsed(b));
             assert_eq!(a.and(&b), b.and(&a));

@@ -1,15 +1,15 @@
-//! What became of the packets of a link: the evidence of faults.
+//! Per-link packet counters, which provide the evidence for link faults.
 
 use std::iter::Sum;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::{Deserialize, Serialize};
 
-/// Writes each counter once for both the plain numbers and the live ones.
+/// Defines the snapshot struct and the atomic struct from one list of counters.
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// What went over a link since the fabric was built. The evidence of a fault is the
-        /// difference between two of these.
+        /// A snapshot of a link's counters since the fabric was built. The difference between two
+        /// snapshots is a fault's evidence.
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
         pub struct LinkCounters {
             $($(#[$doc])* pub $name: u64,)*
@@ -30,7 +30,7 @@ macro_rules! counters {
         }
 
         impl LinkCounters {
-            /// What was counted after an earlier reading.
+            /// The increase since an earlier snapshot.
             #[must_use]
             pub fn since(&self, earlier: &LinkCounters) -> LinkCounters {
                 LinkCounters {
@@ -50,43 +50,42 @@ macro_rules! counters {
 }
 
 counters! {
-    /// IP packets sent onto the link, whatever became of them.
+    /// IP packets sent on the link, including dropped packets.
     packets,
     /// Their bytes, IP headers included.
     bytes,
     /// Packets dropped because the link was cut.
     cut_packets,
-    /// Packets dropped by chance.
+    /// Packets dropped by random loss.
     lost_packets,
-    /// Packets that arrived later than sent because of a delay or a rate.
+    /// Packets slowed down by a delay or rate limit.
     delayed_packets,
-    /// What these waited, all together.
+    /// The total wait of the delayed packets.
     delayed_us,
-    /// Packets that kept the link busy for as long as its rate makes them take, so that any behind
-    /// them had to wait; where nobody measures how long those did.
+    /// Packets throttled by a rate limit on the kernel fabric, which does not measure their wait.
     busy_packets,
     /// Packets that arrived twice.
     duplicated_packets,
     /// Packets that arrived after the one sent next.
     reordered_packets,
-    /// Packets with a bit flipped for the receiver's checksum to find.
+    /// Packets with a flipped bit and an invalid checksum.
     corrupted_packets,
-    /// Packets with a bit flipped that no checksum tells of.
+    /// Packets with a flipped bit and a valid checksum.
     tampered_packets,
     /// Segments that became resets.
     reset_packets,
-    /// Packets that were kept until the link was no longer held.
+    /// Packets held until the link was healed.
     held_packets,
-    /// Packets dropped for being larger than the link let through.
+    /// Packets dropped for exceeding the MTU.
     too_big_packets,
-    /// Packets dropped because too much was waiting: for the rate, for its delay, or held.
+    /// Packets dropped because the queue for a rate limit, delay or hold was full.
     queue_full_packets,
     /// Packets the receiving interface had no room for: congestion, not a fault.
     overrun_packets,
 }
 
 impl LinkCounters {
-    /// How long delayed packets waited on average; 0 where none was delayed.
+    /// The mean wait of the delayed packets; 0 if there were none.
     pub fn mean_delay_us(&self) -> u64 {
         self.delayed_us
             .checked_div(self.delayed_packets)
@@ -94,7 +93,7 @@ impl LinkCounters {
     }
 }
 
-/// One more.
+/// Increments a counter.
 pub fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }

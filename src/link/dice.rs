@@ -1,7 +1,7 @@
-//! What chance has in store for the packets of a link.
+//! Deterministic random decisions for a link's packets.
 //!
-//! Packet `i` of a link has the block `i` of the link's stream to itself. So the same seed treats
-//! the same packets alike, whichever conditions the packets before them met.
+//! Packet `i` uses block `i` of the link's random stream. A seed therefore gives each packet the
+//! same random values, regardless of the conditions that applied to earlier packets.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
@@ -11,17 +11,17 @@ use super::conditions::{Delay, Distribution, Loss};
 use super::units::Share;
 use crate::plan::seed::Seed;
 
-/// Words of 32 bits in a block of ChaCha.
+/// 32-bit words per ChaCha block.
 const BLOCK_WORDS: u128 = 16;
 
 #[derive(Debug)]
 pub struct Dice {
     stream: ChaCha8Rng,
-    /// Whether the packet before was lost.
+    /// Whether the previous packet was lost.
     losing: bool,
 }
 
-/// The rolls of one packet, one for each question.
+/// A packet's random values, one per decision.
 #[derive(Debug, Clone, Copy)]
 pub struct Rolls {
     pub loss: Roll,
@@ -35,12 +35,12 @@ pub struct Rolls {
     pub delay: [Roll; 2],
 }
 
-/// Uniform over all its values.
+/// A uniformly distributed random value.
 #[derive(Debug, Clone, Copy)]
 pub struct Roll(pub u32);
 
 impl Roll {
-    /// Below `end`, which must not be 0.
+    /// Scales to `0..end`. `end` must not be 0.
     pub fn below(self, end: usize) -> usize {
         ((u128::from(self.0) * end as u128) >> u32::BITS) as usize
     }
@@ -49,7 +49,7 @@ impl Roll {
         share.is_some_and(|share| self.unit() < share.fraction())
     }
 
-    /// At least 0 and below 1.
+    /// Scales to `[0, 1)`.
     fn unit(self) -> f64 {
         f64::from(self.0) / 2_f64.powi(32)
     }
@@ -79,11 +79,11 @@ impl Dice {
         }
     }
 
-    /// Whether the next packet is lost, by the chain of Gilbert (*Capacity of a Burst-Noise
-    /// Channel*, 1960): packets are lost while its state is bad.
+    /// Decides whether the next packet is lost, using Gilbert's two-state model (*Capacity of a
+    /// Burst-Noise Channel*, 1960). Packets are lost in the bad state.
     ///
-    /// Even packets lost on their own come in rows, of `1 / (1 - share)` on average. A burst is at
-    /// least that, and then both chances below are the share itself.
+    /// Even independent losses form bursts with a mean length of `1 / (1 - share)`. Shorter burst
+    /// settings are raised to that length, at which the loss probability is `share` in both states.
     pub fn loses(&mut self, loss: Loss, roll: Roll) -> bool {
         let share = loss.share.fraction();
         let passed = 1.0 - share;
@@ -100,19 +100,19 @@ impl Dice {
     }
 }
 
-/// The shape of Pareto delays: heavy, and yet with a deviation.
+/// Gives Pareto delays a heavy tail but a finite variance.
 const PARETO_SHAPE: f64 = 3.0;
-/// Nothing waits longer than the mean and this many deviations.
+/// Delays are capped at this many standard deviations above the mean.
 const DEVIATIONS_MAX: f64 = 10.0;
 
 impl Delay {
     /// The delay of one packet, in nanoseconds.
     pub fn draw_ns(&self, [a, b]: [Roll; 2]) -> u64 {
-        // Above 0 and at most 1, so that it has a logarithm.
+        // Keep `a` in (0, 1], so that its logarithm is finite.
         let (a, b) = (1.0 - a.unit(), b.unit());
         let deviations = match self.distribution {
             Distribution::Uniform => 2.0 * a - 1.0,
-            // Box and Muller.
+            // The Box-Muller transform.
             Distribution::Normal => (-2.0 * a.ln()).sqrt() * (std::f64::consts::TAU * b).cos(),
             Distribution::Pareto => {
                 let mean = PARETO_SHAPE / (PARETO_SHAPE - 1.0);
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn loses_the_share_in_bursts_of_the_length() {
+    fn loss_has_the_requested_rate_and_burst_length() {
         for (text, share, burst) in [
             ("loss=10%", 0.1, 1.0 / 0.9),
             ("loss=10%x5", 0.1, 5.0),

@@ -1,4 +1,4 @@
-//! Who asked for which conditions on which links, and what that makes for each link.
+//! Tracks the conditions that faults impose, and merges them per link.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,11 @@ use super::Link;
 use super::conditions::Conditions;
 use crate::node::NodeId;
 
-/// Conditions imposed on some links, to be lifted by this.
+/// A handle for removing imposed conditions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Imposed(u64);
 
-/// The conditions in place between the nodes of a cluster. Those imposed at the same time on the
-/// same link merge.
+/// The active conditions on a cluster's links. Overlapping conditions on a link are merged.
 #[derive(Debug)]
 pub struct Impositions {
     nodes: usize,
@@ -34,7 +33,7 @@ impl Impositions {
         }
     }
 
-    /// The caller names nodes of the cluster; others are a bug there, and panic.
+    /// Panics if a link names a node outside the cluster.
     pub fn impose(&mut self, links: &[Link], conditions: &Conditions) -> Imposed {
         let mut links = links.to_vec();
         links.sort_unstable();
@@ -46,19 +45,19 @@ impl Impositions {
         imposed
     }
 
-    /// What was lifted before, be it by [`Impositions::lift_all`], stays so.
+    /// Removes the conditions. Does nothing if they were already removed.
     pub fn lift(&mut self, imposed: Imposed) {
         self.imposed.remove(&imposed);
         self.merge();
     }
 
-    /// Leaves what holds always.
+    /// Removes all conditions except the baseline.
     pub fn lift_all(&mut self) {
         self.imposed.clear();
         self.merge();
     }
 
-    /// What holds on every link for good, in place of what did so before.
+    /// Replaces the baseline conditions, which apply to every link.
     pub fn always(&mut self, conditions: &Conditions) {
         self.always = *conditions;
         self.merge();
@@ -132,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_holds_always_outlives_healing() {
+    fn baseline_survives_healing() {
         let mut links = Impositions::new(2);
         let wan: Conditions = "delay=20ms".parse().unwrap();
         links.always(&wan);

@@ -1,15 +1,15 @@
-//! Networks people know, as conditions of each direction of a link.
+//! Presets for common networks. The conditions apply to each direction of a link.
 
 use super::conditions::Conditions;
 use crate::names::same;
 
-/// The name of no conditions at all.
+/// The name of the preset without conditions.
 pub(super) const NONE: &str = "none";
 
 pub struct Preset {
     pub name: &'static str,
     pub text: &'static str,
-    /// Where the values come from.
+    /// The rationale for the values.
     pub why: &'static str,
 }
 
@@ -17,7 +17,7 @@ pub const PRESETS: [Preset; 5] = [
     Preset {
         name: NONE,
         text: "",
-        why: "packets just arrive",
+        why: "no added delay or loss",
     },
     Preset {
         name: "lan",
@@ -27,17 +27,17 @@ pub const PRESETS: [Preset; 5] = [
     Preset {
         name: "wan",
         text: "delay=20ms±2ms~pareto,loss=0.01%",
-        why: "cities of one continent are some 40 ms apart, there and back",
+        why: "a round trip between cities on one continent takes about 40 ms",
     },
     Preset {
         name: "cross-region",
         text: "delay=75ms±5ms~pareto,loss=0.1%",
-        why: "from California to Europe and back takes 150 ms",
+        why: "a round trip between California and Europe takes 150 ms",
     },
     Preset {
         name: "flaky-wifi",
         text: "delay=5ms±5ms~pareto,loss=3%x4,duplicate=0.1%",
-        why: "a busy channel makes the radio wait and repeat, and fades lose several in a row",
+        why: "a busy channel causes delays and retransmissions, and fading causes burst loss",
     },
 ];
 

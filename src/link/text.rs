@@ -1,7 +1,6 @@
-//! Conditions as text: components and presets joined by commas, as `wan,loss=1%`.
+//! Parses and prints conditions as comma-separated components and presets, such as `wan,loss=1%`.
 //!
-//! Presets may be combined, as if a packet had to pass all of them. A component that is named
-//! replaces what presets say about it.
+//! Several presets combine like links in series. An explicit component overrides the presets.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,13 +10,13 @@ use super::presets::{self, PRESETS};
 use super::units::{Share, parse_rate, parse_us, show_rate, show_us};
 use crate::names::{self, same};
 
-/// Longer ones are a cut, or a `hold`, as far as anyone can tell.
+/// A longer delay would be indistinguishable from `cut` or `hold`.
 const DELAY_US_MAX: u32 = 60_000_000;
 
-/// The sizes that make sense: what every host must take (RFC 791) to just below what links carry.
+/// From the IPv4 minimum (RFC 791) to just below the links' own MTU.
 const MTU_BYTES: std::ops::Range<u16> = 68..1500;
 
-/// A kind of condition: its name, an example, and what it makes of the text after `=`.
+/// A kind of condition: its name, its expected syntax, and a parser for the text after `=`.
 struct Component {
     name: &'static str,
     expected: &'static str,
@@ -36,7 +35,7 @@ const fn component(
     }
 }
 
-/// Components without a value have an empty one.
+/// A component written without `=` is parsed with an empty value.
 const COMPONENTS: [Component; 11] = [
     component("cut", "no value", |to, text| {
         to.cut = text.is_empty();
@@ -48,13 +47,13 @@ const COMPONENTS: [Component; 11] = [
     }),
     component(
         "delay",
-        "up to 60s with a jitter no larger, as delay=20ms, delay=20ms±5ms or \
-         delay=20ms±5ms~normal (~pareto)",
+        "up to 60s, with jitter no larger than the delay, such as delay=20ms, delay=20ms±5ms or \
+         delay=20ms±5ms~normal (or ~pareto)",
         |to, text| set(&mut to.delay, delay(text)),
     ),
     component(
         "loss",
-        "a share of packets, as loss=1%, or on average 5 in a row, as loss=1%x5",
+        "a percentage such as loss=1%, or loss=1%x5 for bursts that average 5 packets",
         |to, text| set(&mut to.loss, loss(text)),
     ),
     component("duplicate", SHARE, |to, text| {
@@ -69,11 +68,15 @@ const COMPONENTS: [Component; 11] = [
     component("tamper", SHARE, |to, text| {
         set(&mut to.tamper, text.parse().ok())
     }),
-    component("rate", "bits a second, as rate=10mbit", |to, text| {
-        let rate = parse_rate(text).filter(|bits| *bits > 0);
-        set(&mut to.rate_bits_per_s, rate)
-    }),
-    component("mtu", "68 to 1499 bytes, as mtu=576", |to, text| {
+    component(
+        "rate",
+        "bits per second, such as rate=10mbit",
+        |to, text| {
+            let rate = parse_rate(text).filter(|bits| *bits > 0);
+            set(&mut to.rate_bits_per_s, rate)
+        },
+    ),
+    component("mtu", "68 to 1499 bytes, such as mtu=576", |to, text| {
         let bytes = text.parse().ok().filter(|bytes| MTU_BYTES.contains(bytes));
         set(&mut to.mtu_bytes, bytes)
     }),
@@ -82,7 +85,7 @@ const COMPONENTS: [Component; 11] = [
     }),
 ];
 
-const SHARE: &str = "a share of packets from 0.0001% to 100%, as 1%";
+const SHARE: &str = "a percentage from 0.0001% to 100%";
 
 fn set<T>(field: &mut Option<T>, value: Option<T>) -> Option<()> {
     *field = value;
@@ -154,14 +157,14 @@ impl FromStr for Conditions {
                 .ok_or_else(|| unknown(item))?;
             if named.iter().any(|(other, _)| other.name == component.name) {
                 let name = component.name;
-                return Err(format!("{name} is there twice in {text:?}"));
+                return Err(format!("{name} appears twice in {text:?}"));
             }
             named.push((component, value));
         }
         for (component, value) in named {
             (component.set)(&mut conditions, value).ok_or_else(|| {
                 let Component { name, expected, .. } = component;
-                format!("{value:?} does not fit {name}: expected {expected}")
+                format!("invalid value {value:?} for {name}: expected {expected}")
             })?;
         }
         Ok(conditions)
@@ -172,14 +175,14 @@ fn unknown(item: &str) -> String {
     let components: Vec<_> = COMPONENTS.iter().map(|known| known.name).collect();
     let presets: Vec<_> = PRESETS.iter().map(|known| known.name).collect();
     format!(
-        "{item:?} is no condition of a link: expected {}, or a preset: {}",
+        "{item:?} is not a link condition: expected {}, or a preset: {}",
         components.join(", "),
         presets.join(", ")
     )
 }
 
 impl Conditions {
-    /// The components there are, by their names, each with its value.
+    /// The name and value of each component that is set.
     pub fn components(&self) -> Vec<(&'static str, String)> {
         let share = |share: Option<Share>| share.map(|share| share.to_string());
         let all = [

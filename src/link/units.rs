@@ -1,5 +1,4 @@
-//! Shares, durations and rates as people write them, without floating point: `1.5%` is 15 000
-//! millionths.
+//! Parses and prints percentages, durations and rates exactly: `1.5%` is 15,000 parts per million.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,7 +12,7 @@ pub struct Share {
 }
 
 impl Share {
-    /// The share of packets met by either of two shares that know nothing of each other.
+    /// The probability of at least one of two independent events.
     #[must_use]
     pub fn or(self, other: Share) -> Share {
         let [a, b] = [self.ppm, other.ppm].map(|ppm| u64::from(ppm.min(MILLION)));
@@ -24,7 +23,7 @@ impl Share {
         }
     }
 
-    /// Half of it, unless it is a percent or less: of fewer packets most faults would meet none.
+    /// Halves a share above 1%. With a smaller share, most faults would hit no packets.
     #[must_use]
     pub fn half(self) -> Share {
         match self.ppm <= MILLION / 100 {
@@ -52,7 +51,9 @@ impl FromStr for Share {
             .and_then(|ppm| u32::try_from(ppm).ok());
         match ppm {
             Some(ppm @ 1..=MILLION) => Ok(Share { ppm }),
-            _ => Err(format!("{text:?} is no share: expected 0.0001% to 100%")),
+            _ => Err(format!(
+                "invalid percentage {text:?}: expected 0.0001% to 100%"
+            )),
         }
     }
 }
@@ -63,11 +64,11 @@ impl fmt::Display for Share {
     }
 }
 
-/// A unit's name and the decimals after which its smallest part is reached.
+/// A unit's name and its size in base units, as a power of ten.
 type Unit = (&'static str, usize);
 
-/// Larger ones first, since `ms` ends with `s` and 1000 of one are written as 1 of the next.
-/// The sign for a millionth is one of two letters that look the same.
+/// `s` must come last, because it is a suffix of the other units. Both the micro sign and the Greek
+/// letter mu are accepted.
 const DURATIONS: [Unit; 5] = [
     ("ms", 3),
     ("us", 0),
@@ -90,7 +91,7 @@ pub(super) fn show_us(us: u64) -> String {
     }
 }
 
-/// Bits a second written as `10mbit`, the way of tc(8): a kilobit is 1000 bits.
+/// Parses bits per second, such as `10mbit`. As in tc(8), a kilobit is 1000 bits.
 pub(super) fn parse_rate(text: &str) -> Option<u64> {
     let rate = text.trim_end();
     with_unit(rate.strip_suffix("/s").unwrap_or(rate), &RATES)
@@ -102,7 +103,7 @@ pub(super) fn show_rate(bits: u64) -> String {
     format!("{}{unit}", unscaled(bits, *decimals))
 }
 
-/// Units may be in upper case, and a blank before them.
+/// Units are case-insensitive and may follow a space.
 fn with_unit(text: &str, units: &[Unit]) -> Option<u64> {
     let text = text.trim().to_lowercase();
     let (number, decimals) = units
@@ -111,8 +112,8 @@ fn with_unit(text: &str, units: &[Unit]) -> Option<u64> {
     scaled(number.trim_end(), decimals)
 }
 
-/// A decimal number in units of its `decimals`th decimal: `1.5` with 3 is 1500. `None` for what is
-/// no such number, or finer, or too large.
+/// Parses a decimal and multiplies it by 10^`decimals`: `1.5` with 3 gives 1500. `None` if the text
+/// is malformed, too precise or too large.
 fn scaled(text: &str, decimals: usize) -> Option<u64> {
     let (whole, part) = text.split_once('.').unwrap_or((text, "0"));
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -123,7 +124,7 @@ fn scaled(text: &str, decimals: usize) -> Option<u64> {
     format!("{whole}{part_digits:0<decimals$}").parse().ok()
 }
 
-/// The other way round, without zeros that say nothing.
+/// The inverse of [`scaled`]. Omits trailing zeros.
 fn unscaled(value: u64, decimals: usize) -> String {
     let scale = 10_u64.pow(decimals as u32);
     let (whole, part) = (value / scale, value % scale);
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_number() {
+    fn rejects_invalid_numbers() {
         for text in [
             "", "%", "1", "-1%", "+1%", "1.%", ".5%", "0%", "100.1%", "0.00001%",
         ] {

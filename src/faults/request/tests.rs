@@ -1,4 +1,4 @@
-//! What requests accept, and what faults they draw.
+//! Tests of request parsing and fault generation.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ fn requests_print_as_they_parse() {
 }
 
 #[test]
-fn whom_may_be_said_in_words() {
+fn on_is_equivalent_to_a_colon() {
     let request = |text: &str| text.parse::<Request>();
     assert_eq!(request("kill on leader"), request("kill:leader"));
     assert!(request("kill:leader on n1").unwrap_err().contains("twice"));
@@ -64,7 +64,7 @@ fn a_family_goes_through_all_its_variants() {
         .iter()
         .map(|f| f.on.links(5).len().to_string())
         .collect();
-    // Two or one of five cut off, a leader nobody knows yet, a ring, a bridge, one way.
+    // The variants are halves, one, leader (no links until resolved), ring, bridge and one-way.
     assert!(struck.len() >= 4, "{struck:?}");
     let whole = faults("partition", 5, 6);
     assert_eq!(
@@ -102,7 +102,7 @@ fn every_partition_cuts_something_and_fits_the_cluster() {
 }
 
 #[test]
-fn victims_are_as_many_as_named() {
+fn choices_select_the_expected_number_of_nodes() {
     for (request, count) in [("one", 1), ("minority", 2), ("majority", 3), ("all", 5)] {
         for fault in faults(&format!("kill:{request}"), 5, 10) {
             assert_eq!(fault.nodes().len(), count);
@@ -111,7 +111,7 @@ fn victims_are_as_many_as_named() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused() {
+fn rejects_requests_that_need_more_nodes() {
     let ring: Request = "partition:majority-ring".parse().unwrap();
     let error = ring.faults(members(3), rng()).err().unwrap();
     assert!(error.contains("at least 4 nodes"), "{error}");
@@ -119,7 +119,7 @@ fn what_does_not_fit_is_refused() {
     assert!(grudge.faults(members(5), rng()).is_err());
 }
 
-/// A fault drawn in a cluster of five, if there is one that can happen beside others.
+/// Generates a fault for five nodes that is compatible with the active faults, if there is one.
 fn beside(in_place: &InPlace, request: &str) -> Option<Fault> {
     let request: Request = request.parse().unwrap();
     let mut next = request.faults(members(5), rng()).unwrap();
@@ -127,7 +127,7 @@ fn beside(in_place: &InPlace, request: &str) -> Option<Fault> {
 }
 
 #[test]
-fn what_cannot_happen_beside_others_waits() {
+fn conflicting_faults_are_deferred() {
     let mut in_place = InPlace::nothing(5);
     in_place.put(beside(&in_place, "kill:minority").unwrap(), 1000);
     let possible = [
@@ -140,7 +140,7 @@ fn what_cannot_happen_beside_others_waits() {
         assert!(beside(&in_place, request).is_some(), "{request}");
     }
     assert_eq!(beside(&in_place, "pause:all"), None);
-    // Of a family only those variants wait that must.
+    // The family's other variants remain available.
     assert!(beside(&in_place, "pause").is_some());
     in_place.put(beside(&in_place, "pause:one").unwrap(), 1000);
     for request in ["pause:leader", "partition:leader"] {
@@ -149,7 +149,7 @@ fn what_cannot_happen_beside_others_waits() {
 }
 
 #[test]
-fn the_larger_side_is_there_while_a_partition_is() {
+fn majority_side_requires_a_partition() {
     let mut in_place = InPlace::nothing(5);
     assert_eq!(beside(&in_place, "kill:majority-side"), None);
     in_place.put(beside(&in_place, "partition:leader").unwrap(), 1000);

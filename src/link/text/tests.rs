@@ -1,4 +1,4 @@
-//! What is written is read back, and what is wrong is told.
+//! Tests of round trips and parse errors.
 
 use proptest::option::of;
 use proptest::prelude::*;
@@ -15,7 +15,7 @@ fn delay_of_any_kind() -> impl Strategy<Value = Delay> {
     (jitter, 0..DISTRIBUTIONS.len()).prop_map(|((mean_us, jitter_us), kind)| Delay {
         mean_us,
         jitter_us,
-        // Without jitter there is nothing to distribute.
+        // Without jitter, the distribution is not printed.
         distribution: DISTRIBUTIONS[if jitter_us == 0 { 0 } else { kind }].1,
     })
 }
@@ -53,7 +53,7 @@ fn conditions() -> impl Strategy<Value = Conditions> {
 
 proptest! {
     #[test]
-    fn reads_what_it_writes(conditions in conditions()) {
+    fn round_trips(conditions in conditions()) {
         let text = conditions.to_string();
         prop_assert_eq!(text.parse(), Ok(conditions), "{}", text);
         let json = serde_json::to_string(&conditions).unwrap();
@@ -67,7 +67,7 @@ proptest! {
 }
 
 #[test]
-fn reads_what_people_write() {
+fn accepts_alternative_spellings() {
     for (text, canonical) in [
         ("none", "none"),
         ("cut", "cut"),
@@ -99,14 +99,14 @@ fn says_what_was_expected() {
     for (text, part) in [
         ("", "expected cut, hold, delay,"),
         ("dely=20ms", "or a preset: none, lan, wan,"),
-        ("delay=20", "\"20\" does not fit delay: expected up to 60s"),
+        ("delay=20", "\"20\" for delay: expected up to 60s"),
         ("delay=61s", "up to 60s"),
-        ("delay=5ms±6ms", "a jitter no larger"),
+        ("delay=5ms±6ms", "jitter no larger"),
         ("delay=5ms±1ms~gamma", "~pareto"),
         ("loss=0.1", "as loss=1%"),
-        ("loss=1%x0", "5 in a row"),
-        ("loss=1%,loss=2%", "loss is there twice"),
-        ("cut=yes", "\"yes\" does not fit cut: expected no value"),
+        ("loss=1%x0", "average 5 packets"),
+        ("loss=1%,loss=2%", "loss appears twice"),
+        ("cut=yes", "\"yes\" for cut: expected no value"),
         ("mtu=1500", "68 to 1499 bytes"),
         ("rate=0bit", "as rate=10mbit"),
     ] {
