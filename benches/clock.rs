@@ -1,5 +1,5 @@
-//! What a clock of its own costs a node: a reading beside one of the host's clock, the execution of
-//! a program, and how soon a change is seen.
+//! Measures the overhead of a fake clock: reading the time, starting a program, and the delay until
+//! a process sees a clock change.
 //!
 //! Run with `cargo bench --bench clock`.
 
@@ -31,7 +31,7 @@ mod linux {
     const EXECUTION_ROUNDS: usize = 20;
     const JUMPS: usize = 500;
     const JUMP: Duration = Duration::from_secs(10);
-    /// Between two jumps, so that the program has told of the last.
+    /// Pause between jumps, long enough for the program to report the previous jump.
     const PAUSE: Duration = Duration::from_millis(2);
 
     pub fn main() {
@@ -39,7 +39,7 @@ mod linux {
         match arguments.first().map(String::as_str) {
             Some("read") => return println!("{}", readings()),
             Some("watch") => return watch(),
-            // `cargo bench` says so; `cargo test --benches` does not, and is to stay quick.
+            // Only `cargo bench` passes `--bench`. `cargo test --benches` should stay fast.
             _ if !arguments.iter().any(|argument| argument == "--bench") => {
                 return println!("skipped: run by `cargo bench`");
             }
@@ -52,32 +52,32 @@ mod linux {
             Ok(clock) => clock,
             Err(refused) => return eprintln!("skipped: {refused}"),
         };
-        println!("ns a reading (wall, monotonic), the best of {ROUNDS} rounds:");
-        for (name, clock) in [("host's clock", None), ("its own", Some(&clock))] {
-            println!("{name:>14}: {}", told(clock, "read"));
+        println!("ns per read (wall, monotonic), best of {ROUNDS} rounds:");
+        for (name, clock) in [("host's clock", None), ("fake clock", Some(&clock))] {
+            println!("{name:>14}: {}", first_output_line(clock, "read"));
         }
         let [host, own] = [None, Some(&clock)].map(execution_time);
-        println!("a program is run in {host:?}, with a clock of its own in {own:?}");
+        println!("running a program takes {host:?}, or {own:?} with a fake clock");
         println!("a jump is seen after {} (median, worst)", jumps(&clock));
     }
 
-    fn ourselves<'a>(clock: Option<&'a Clock>, job: &str) -> Spawn<'a> {
+    fn spawn_self<'a>(clock: Option<&'a Clock>, job: &str) -> Spawn<'a> {
         let mut spawn = Spawn::new(std::env::current_exe().expect("a program has a path"));
         spawn.args = vec![job.into()];
         spawn.clock = clock;
         spawn
     }
 
-    fn told(clock: Option<&Clock>, job: &str) -> String {
-        let (_process, _input, output) = ourselves(clock, job).start_piped().unwrap();
+    fn first_output_line(clock: Option<&Clock>, job: &str) -> String {
+        let (_process, _input, output) = spawn_self(clock, job).start_piped().unwrap();
         let mut line = String::new();
         let mut output = BufReader::new(File::from(output));
         output.read_line(&mut line).unwrap();
         line.trim().to_owned()
     }
 
-    /// The costs of a reading of the wall clock and of the monotonic one. The best round is the one
-    /// that nothing but the clock has slowed.
+    /// Times reads of the wall clock and the monotonic clock. Reports the best round, which has the
+    /// least noise.
     fn readings() -> String {
         let cost = |read: fn()| {
             let rounds = (0..ROUNDS).map(|_| {
@@ -93,7 +93,7 @@ mod linux {
         format!("{wall:.1}, {monotonic:.1}")
     }
 
-    /// What it takes a shell to run a program that does nothing, in the best of some rounds.
+    /// The time a shell takes to run `/bin/true`, best of several rounds.
     fn execution_time(clock: Option<&Clock>) -> Duration {
         let script = format!("for i in $(seq {EXECUTIONS}); do /bin/true; done");
         let rounds = (0..EXECUTION_ROUNDS).map(|_| {
@@ -114,7 +114,7 @@ mod linux {
         clock_gettime(ClockId::CLOCK_MONOTONIC).unwrap().into()
     }
 
-    /// Tells the monotonic time of every jump it sees, in nanoseconds.
+    /// Prints the monotonic time of each observed jump, in nanoseconds.
     fn watch() {
         let mut last = SystemTime::now();
         println!("{}", monotonic().as_nanos());
@@ -131,7 +131,7 @@ mod linux {
     }
 
     fn jumps(clock: &Clock) -> String {
-        let (_process, _input, output) = ourselves(Some(clock), "watch").start_piped().unwrap();
+        let (_process, _input, output) = spawn_self(Some(clock), "watch").start_piped().unwrap();
         let mut lines = BufReader::new(File::from(output)).lines();
         let mut seen = || {
             let line = lines.next().unwrap().unwrap();

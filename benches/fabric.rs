@@ -1,8 +1,8 @@
-//! What the fabric costs, and how exact its conditions are.
+//! Measures the fabric's overhead and the accuracy of its link conditions.
 //!
-//! Round trips and throughput between two nodes on each backend stand beside the same over plain
-//! loopback in the same run: absolute numbers are the machine's, the ratios are the fabric's. Then
-//! comes what is asked of links beside what was measured. Run with `cargo bench --bench fabric`.
+//! Latency and throughput on each backend are compared with plain loopback in the same run.
+//! Absolute numbers depend on the machine; the ratios show the overhead. Requested link conditions
+//! are then compared with measurements. Run with `cargo bench --bench fabric`.
 
 #[cfg(target_os = "linux")]
 fn main() {
@@ -11,7 +11,7 @@ fn main() {
 
 #[cfg(not(target_os = "linux"))]
 fn main() {
-    eprintln!("skipped: the fabric is made of Linux namespaces");
+    eprintln!("skipped: the fabric requires Linux namespaces");
 }
 
 #[cfg(target_os = "linux")]
@@ -34,20 +34,21 @@ mod linux {
     const STREAM: Duration = Duration::from_secs(2);
     const CHUNK_BYTES: usize = 128 << 10;
     const BUILDS: usize = 20;
-    /// The kernel takes namespaces down in the background, under locks that building needs too.
+    /// The kernel destroys namespaces in the background, holding locks that would slow the next
+    /// build.
     const CLEAN_UP: Duration = Duration::from_millis(100);
     const PARTITIONS: usize = 1_000;
     const DATAGRAMS: usize = 50;
-    /// The largest datagram that is one packet.
+    /// The largest datagram that fits in one packet.
     const FULL_BYTES: usize = 1472;
-    /// After this no datagram is on its way any more.
+    /// After this much silence, no datagram is still in flight.
     const SILENCE: Duration = Duration::from_millis(500);
     const LINK: Link = Link {
         from: NodeId(0),
         to: NodeId(1),
     };
 
-    /// One way to connect: the median round trip, and what it carries.
+    /// Median latency and throughput of one backend.
     struct Measured {
         round_trip: Duration,
         gbit_per_s: f64,
@@ -55,7 +56,7 @@ mod linux {
     }
 
     pub fn main() {
-        // `cargo bench` says so; `cargo test --benches` does not, and is to stay quick.
+        // Only `cargo bench` passes `--bench`. `cargo test --benches` should stay fast.
         if !std::env::args().any(|arg| arg == "--bench") {
             println!("skipped: run by `cargo bench`");
             return;
@@ -82,7 +83,7 @@ mod linux {
             }
             for conditions in ["none", "loss=1%"] {
                 println!(
-                    "{backend:>14}: forwarding takes {:?} of CPU a packet under {conditions}",
+                    "{backend:>14}: forwarding takes {:?} of CPU per packet under {conditions}",
                     cpu_per_packet(backend, conditions)
                 );
             }
@@ -168,7 +169,7 @@ mod linux {
         }
     }
 
-    /// The median of round trips of one byte.
+    /// The median round-trip time of one byte.
     fn round_trip((mut client, mut server): (TcpStream, TcpStream)) -> Duration {
         std::thread::scope(|scope| {
             scope.spawn(move || {
@@ -212,13 +213,13 @@ mod linux {
         })
     }
 
-    /// Datagrams that arrived, and from the first to the last one.
+    /// The number of datagrams received, and the time from the first to the last.
     struct Flood {
         arrived: usize,
         took: Duration,
     }
 
-    /// Sends as many datagrams as go out.
+    /// Sends datagrams as fast as possible.
     fn flood((sender, receiver): &Datagrams, datagram: &[u8]) -> Flood {
         std::thread::scope(|scope| {
             let reader = scope.spawn(|| {
@@ -235,7 +236,7 @@ mod linux {
             });
             let start = Instant::now();
             while start.elapsed() < STREAM {
-                // Refused where a queue is full, as it is meant to be.
+                // Sends are expected to fail when a queue is full.
                 let _ = sender.send(datagram);
             }
             reader.join().unwrap()
@@ -256,7 +257,7 @@ mod linux {
         median(&mut times)
     }
 
-    /// What the forwarding thread costs, however busy the machine is.
+    /// CPU time of the forwarding thread per packet, which does not depend on machine load.
     fn cpu_per_packet(backend: Backend, conditions: &str) -> Duration {
         let fabric = Fabric::build_on(2, SEED, Choice::wanted(backend)).unwrap();
         fabric
@@ -266,7 +267,7 @@ mod linux {
         forwarding_cpu() / fabric.counters(LINK).packets as u32
     }
 
-    /// Since the fabric was built.
+    /// CPU time of the forwarding thread since the fabric was built.
     fn forwarding_cpu() -> Duration {
         let tasks = std::fs::read_dir("/proc/self/task").unwrap();
         let read = |task: &Path, name: &str| std::fs::read_to_string(task.join(name)).unwrap();
@@ -277,7 +278,7 @@ mod linux {
         Duration::from_nanos(times.split(' ').next().unwrap().parse().unwrap())
     }
 
-    /// Five nodes in two groups that do not hear each other.
+    /// Times injecting and healing a partition of five nodes into two groups.
     fn partition_times(backend: Backend) {
         let fabric = Fabric::build_on(5, SEED, Choice::wanted(backend)).unwrap();
         let (few, many) = ([0, 1], [2, 3, 4]);
@@ -298,7 +299,7 @@ mod linux {
         });
         let (mut cut, mut healed): (Vec<_>, Vec<_>) = times.unzip();
         println!(
-            "{backend:>14}: partition of 5 nodes in place in {:?}, healed in {:?} (medians), {:?} \
+            "{backend:>14}: partition of 5 nodes injected in {:?}, healed in {:?} (medians), {:?} \
              and {:?} at most",
             median(&mut cut),
             median(&mut healed),
@@ -307,7 +308,7 @@ mod linux {
         );
     }
 
-    /// What is asked of a link beside what was measured.
+    /// Compares requested link conditions with measurements.
     fn accuracy(backend: Backend) {
         let fabric = Fabric::build_on(2, SEED, Choice::wanted(backend)).unwrap();
         let sockets = datagram_sockets(&fabric);
@@ -317,9 +318,9 @@ mod linux {
             let imposed = fabric.impose(&[LINK], &text.parse().unwrap()).unwrap();
             let before = fabric.counters(LINK);
             flood(&sockets, &[0; 64]);
-            let met = fabric.counters(LINK).since(&before);
-            let percent = 100.0 * met.lost_packets as f64 / met.packets as f64;
-            println!("{text}: {percent:.2}% of {} packets", met.packets);
+            let delta = fabric.counters(LINK).since(&before);
+            let percent = 100.0 * delta.lost_packets as f64 / delta.packets as f64;
+            println!("{text}: {percent:.2}% of {} packets", delta.packets);
             fabric.lift(imposed);
         }
         for text in ["delay=2ms", "delay=10ms", "delay=50ms", "delay=100ms"] {
@@ -329,8 +330,8 @@ mod linux {
             let imposed = fabric.impose(&[LINK], &text.parse().unwrap()).unwrap();
             let before = fabric.counters(LINK);
             let took = one_way(&sockets);
-            let met = fabric.counters(LINK).since(&before);
-            let forwarded = Duration::from_micros(met.mean_delay_us());
+            let delta = fabric.counters(LINK).since(&before);
+            let forwarded = Duration::from_micros(delta.mean_delay_us());
             println!("{text}: one way {took:?} (median), forwarded after {forwarded:?} (mean)");
             fabric.lift(imposed);
         }
@@ -338,10 +339,10 @@ mod linux {
             let imposed = fabric.impose(&[LINK], &text.parse().unwrap()).unwrap();
             let before = fabric.counters(LINK);
             let took = flood(&sockets, &[0; FULL_BYTES]).took;
-            // A busy receiver loses some, which the link has let through all the same.
-            let met = fabric.counters(LINK).since(&before);
-            let passed = met.delayed_packets + met.busy_packets;
-            // With the headers of IP and UDP.
+            // Use the link's counters, because a busy receiver drops some delivered packets.
+            let delta = fabric.counters(LINK).since(&before);
+            let passed = delta.delayed_packets + delta.busy_packets;
+            // Include the IP and UDP headers.
             let bits = (passed as usize * (FULL_BYTES + 28) * 8) as f64;
             println!("{text}: {:.3} Mbit/s", bits / took.as_secs_f64() / 1e6);
             fabric.lift(imposed);

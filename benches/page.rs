@@ -1,4 +1,4 @@
-//! What the page of a run costs beside the analysis of its history: `cargo bench --bench page`.
+//! Compares the cost of the report page with the cost of the analysis: `cargo bench --bench page`.
 
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
@@ -18,12 +18,12 @@ const CALLS: u64 = 1_000_000;
 const KEYS: u64 = 2000;
 const CLIENTS: u64 = 20;
 const NODES: u64 = 5;
-/// Between two calls of all clients, and the time one takes at the least.
+/// The interval between invocations across all clients, and the minimum operation latency.
 const EVERY_NS: u64 = 50_000;
 const TAKES_NS: u64 = 300_000;
 
 fn main() {
-    // `cargo bench` says so; `cargo test --benches` does not, and is to stay quick.
+    // Only `cargo bench` passes `--bench`. `cargo test --benches` should stay fast.
     if !std::env::args().any(|argument| argument == "--bench") {
         return println!("skipped: run by `cargo bench`");
     }
@@ -40,7 +40,7 @@ fn main() {
 
     let page = dir.path().join("report.html");
     let [mut plain, mut surveyed, mut written] = [Duration::MAX; 3];
-    // In turns, and the best of each: others use the machine too.
+    // Interleave the measurements and keep the best of each, to reduce noise from other processes.
     for _ in 0..ROUNDS {
         let begun = Instant::now();
         analyse(open(), "", &request).expect("a history");
@@ -79,7 +79,7 @@ fn request() -> Request {
             format: Format::from_name("json-lines"),
             ..ReadOptions::default()
         },
-        // As runs of registers do.
+        // Register runs measure staleness too.
         staleness: true,
         is_drawn: false,
         on_violation: Box::new(|| ()),
@@ -104,8 +104,8 @@ fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
     html::write(page, &story, details).expect("a page is written");
 }
 
-/// A history of registers as a run writes it: clients take turns, each call is over before the
-/// client's next.
+/// Writes a register history in the format of a run. Clients take turns, and each client has at
+/// most one open operation.
 fn record(path: &Path) -> std::io::Result<()> {
     let mut file = BufWriter::new(File::create(path)?);
     let mut values = vec![Value::Nil; KEYS as usize];
@@ -132,7 +132,7 @@ fn record(path: &Path) -> std::io::Result<()> {
         }
         Ok(())
     };
-    // A call ends as the one after the next five begins.
+    // Each operation completes just before the sixth operation after it starts.
     const OPEN: u64 = TAKES_NS / EVERY_NS;
     for n in 0..CALLS + OPEN {
         let time = n * EVERY_NS;

@@ -1,5 +1,5 @@
-//! What the runner alone can drive: generated calls through workers, timeouts and the recorder to
-//! a client that answers at once, against the same client called in a bare loop.
+//! Measures the runner's maximum throughput. Operations pass through the workers, timeouts and
+//! recorder to a client that responds immediately. The baseline calls that client in a bare loop.
 //!
 //!     cargo bench --bench runner
 
@@ -21,7 +21,7 @@ use faultbench::runner::{self, Parts, Scene};
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
 
-/// Calls that are due at once: the runner is never ahead of its plan.
+/// High enough that the runner never waits for an operation to become due.
 const RATE_PER_S: u32 = 1_000_000;
 const LOAD: Duration = Duration::from_secs(2);
 
@@ -88,7 +88,7 @@ fn main() {
     let plan = plan();
     let drawn = plan.ops.len() as f64 / start.elapsed().as_secs_f64();
     println!(
-        "plan: {} calls drawn, {:.0}k/s",
+        "plan: {} calls generated, {:.0}k/s",
         plan.ops.len(),
         drawn / 1e3
     );
@@ -120,7 +120,8 @@ fn main() {
     let bytes = std::fs::metadata(&path).expect("a history").len();
     let rate = facts.issued as f64 / facts.load.as_secs_f64();
     println!(
-        "runner, two threads, recording: {:.0}k calls/s ({} events, {:.0} MB/s), {:.2} of the bare loop",
+        "runner, two threads, recording: {:.0}k calls/s ({} events, {:.0} MB/s), {:.2} of the \
+         bare loop",
         rate / 1e3,
         events,
         bytes as f64 / 1e6 / facts.load.as_secs_f64(),

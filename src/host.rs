@@ -1,8 +1,9 @@
-//! The Linux machinery under a run: the only place in the crate with `unsafe`.
+//! Linux support for running real clusters. This is the only module in the crate with `unsafe`.
 //!
-//! `sandbox` is the process structure that lets nothing outlive a run, `fabric` the network between
-//! nodes, `process` a node's process, `clock` its wall clock, `disk` its disk, `abilities` what of
-//! this the host permits, `machine` what it is.
+//! - `sandbox` ensures that no process outlives a run.
+//! - `fabric` is the network between nodes.
+//! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
+//! - `abilities` detects which of these the host supports, and `machine` describes the host.
 
 pub mod abilities;
 mod bpf;

@@ -1,7 +1,7 @@
-//! What this host can do for a run, found out by trying, without changing the host.
+//! Detects which features the host supports, without changing the host.
 //!
-//! What would change the asking process (entering namespaces, mounting) is tried in a forked child
-//! that ends right after; the rest is read from files.
+//! Checks that would alter the calling process, such as entering namespaces or mounting, run in a
+//! short-lived child. The other checks read files.
 
 mod read;
 mod trial;
@@ -13,24 +13,24 @@ use serde::{Deserialize, Serialize};
 use crate::host::fabric::{Backend, Choice};
 use crate::host::sandbox::{SandboxError, require_single_thread};
 
-/// One thing a host may be able to do.
+/// A feature that a host may support.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ability {
-    /// A short, stable name, as `user-namespaces`.
+    /// A short, stable name, such as `user-namespaces`.
     pub name: String,
     pub state: State,
-    /// What a run needs it for.
+    /// The purpose of the feature.
     pub about: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "can")]
 pub enum State {
-    /// It can; `detail` may say how much (a version, a number), and is empty otherwise.
+    /// Supported. `detail` is a version or quantity, or empty.
     Yes {
         detail: String,
     },
-    /// It can, with a restriction worth knowing.
+    /// Supported with a restriction.
     Partial {
         why: String,
         way_round: String,
@@ -53,10 +53,10 @@ impl State {
     }
 }
 
-/// All that was found out about a host.
+/// The results of probing a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Abilities {
-    /// In the order to show them: what a run cannot do without comes first.
+    /// In display order, with required features first.
     pub abilities: Vec<Ability>,
     /// The fabric's backend a run would use, and why.
     pub fabric: Choice,
@@ -81,20 +81,14 @@ impl Abilities {
     }
 }
 
-/// What keeps a run from having namespaces; `None` if nothing does.
-///
-/// # Errors
-/// As [`probe`].
+/// The reason a run cannot use namespaces, if any. Fails if the process is multi-threaded.
 pub fn missing_for_namespaces() -> Result<Option<String>, SandboxError> {
     require_single_thread()?;
     Ok(trial::isolation().err())
 }
 
-/// Finds out what the host can do; a few tens of milliseconds. `store` is where runs are to be
-/// stored, or will be once it is created.
-///
-/// # Errors
-/// The process has several threads, so children forked from it could not try anything.
+/// Probes the host, which takes tens of milliseconds. `store` is the directory for runs and need
+/// not exist yet. Fails if the process is multi-threaded, because forking would be unsafe.
 pub fn probe(store: &Path) -> Result<Abilities, SandboxError> {
     require_single_thread()?;
     let mut abilities = trial::all();
@@ -106,7 +100,7 @@ pub fn probe(store: &Path) -> Result<Abilities, SandboxError> {
     if !found.has_namespaces() {
         found.fabric = Choice {
             backend: Backend::Loopback,
-            why: "this host refuses namespaces".to_owned(),
+            why: "this host does not allow namespaces".to_owned(),
         };
     }
     Ok(found)

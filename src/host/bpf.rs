@@ -1,9 +1,9 @@
-//! Instructions of the kernel's classic packet filters (`Documentation/networking/filter.rst`),
-//! which decide on system calls (`seccomp(2)`) and on what a socket hears (`socket(7)`).
+//! Classic BPF instructions (`Documentation/networking/filter.rst`), used to filter system calls
+//! (`seccomp(2)`) and packets (`socket(7)`).
 
 use libc::sock_filter;
 
-/// Loads a word of what is looked at, by its offset.
+/// Loads the input word at `offset`.
 pub(super) const fn load(offset: u32) -> sock_filter {
     statement(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset)
 }

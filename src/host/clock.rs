@@ -1,22 +1,20 @@
-//! A wall clock of its own for a node: everything its processes see of the time of day is moved and
-//! runs faster or slower at will, while the host's clock is never touched. It works on any program
-//! and needs no privileges.
+//! Fake wall clocks. Each node's time of day can be offset, sped up or slowed down without touching
+//! the host's clock. This works on unmodified programs and needs no privileges.
 //!
-//! Programs ask for the time through code the kernel puts into every process, the vDSO, and learn
-//! from a note on their stack where it is (`vdso(7)`). Each program of the node is told another
-//! place when it is executed: our copy, which reads the true clock and moves it as a page of memory
-//! shared with us says. Changing the clock is one write to that page.
+//! Programs read the time through the vDSO, whose address they find in the auxiliary vector
+//! (`vdso(7)`). On each exec, we point that entry at our copy of the vDSO. The copy reads the real
+//! clock and applies the skew stored in a shared memory page, so changing the clock takes one write
+//! to that page.
 //!
-//! Programs that ask the kernel itself, or wait for a time of day, are answered by a handler of
-//! SIGSYS in the same copy. `image` and `shim` are that copy, `filter` decides which calls go to
-//! the handler, `watch` and `execution` reach every program the node executes.
+//! A SIGSYS handler in the copy handles system calls that read the time or wait for a wall clock
+//! deadline. `image` and `shim` build the copy, `filter` selects the calls to trap, and `watch` and
+//! `execution` intercept every exec.
 //!
-//! What stays the host's: the times of files, the processor's time stamp counter, CLOCK_MONOTONIC
-//! and all that is measured by it; deadlines of io_uring and of POSIX message queues, what
-//! `adjtimex(2)` tells, and all that 32-bit programs see. A wait that has begun is not moved by a
-//! later change.
+//! These are not faked: file timestamps, the CPU's time stamp counter, CLOCK_MONOTONIC, deadlines
+//! of io_uring and POSIX message queues, `adjtimex(2)`, and 32-bit programs. A clock change does
+//! not affect waits that have already started.
 //!
-//! Programs are told that the kernel lacks `clone3(2)` and do without, as on older ones.
+//! `clone3(2)` fails with ENOSYS, so programs fall back to `clone(2)` as on older kernels.
 
 mod page;
 
@@ -58,40 +56,36 @@ use super::refused::Refused;
 use crate::skew::{RATE_MAX, Skew};
 use page::{Line, Page};
 
-/// 1990 and 2200: a clock set beyond stops there, since programs and the kernel's own arithmetic
-/// end not much further.
+/// Clocks are clamped to the years 1990 to 2200. Time arithmetic in programs and the kernel breaks
+/// not far outside that range.
 const NODE_S_MIN: i64 = 631_152_000;
 const NODE_S_MAX: i64 = 7_258_118_400;
 const NS_PER_S: i64 = 1_000_000_000;
 
-/// What the clocks of a run have in common: the copy of the vDSO their nodes get.
+/// Holds the vDSO copy shared by all clocks of a run.
 #[derive(Debug)]
 pub struct Keeper {
     image: Arc<Image>,
 }
 
 impl Keeper {
-    /// # Errors
-    /// No clock can be faked on this architecture or kernel.
+    /// Fails if this architecture or kernel does not support fake clocks.
     pub fn new() -> Result<Arc<Keeper>, Refused> {
         let image = Arc::new(Image::of_host()?);
         Ok(Arc::new(Keeper { image }))
     }
 }
 
-/// A node's wall clock, for processes to be started with. It reads what the host's does until it is
-/// changed.
+/// A node's fake wall clock. It matches the host's clock until it is changed.
 #[derive(Debug)]
 pub struct Clock {
     keeper: Arc<Keeper>,
     page: Arc<Page>,
-    /// What the page says.
+    /// The value last written to the page.
     line: Mutex<Line>,
 }
 
 impl Clock {
-    /// # Errors
-    /// There is no memory to share with the node.
     pub fn new(keeper: &Arc<Keeper>) -> Result<Clock, Refused> {
         Ok(Clock {
             keeper: Arc::clone(keeper),
@@ -100,28 +94,28 @@ impl Clock {
         })
     }
 
-    /// Sets the clock by the host's. Every process sees it the next time it looks.
+    /// Sets the clock to the host's time plus `skew`. Processes see the change on their next read.
     pub fn set(&self, skew: Skew) {
         self.change(|host_ns, _| {
             let node_ns = host_ns.saturating_add(skew.offset_ns);
-            possible(host_ns, node_ns, skew.rate)
+            clamped(host_ns, node_ns, skew.rate)
         });
     }
 
-    /// Sets the clock forward, or back, from what it reads now.
+    /// Moves the clock forward or back from its current time.
     pub fn jump(&self, by_ns: i64) {
         self.change(|host_ns, line| {
             let node_ns = line.at(host_ns).saturating_add(by_ns);
-            possible(host_ns, node_ns, line.rate)
+            clamped(host_ns, node_ns, line.rate)
         });
     }
 
-    /// Lets the clock read what the host's does.
+    /// Resets the clock to the host's time.
     pub fn reset(&self) {
         self.change(|_, _| Line::HOST);
     }
 
-    /// How much more the clock reads now than the host's.
+    /// How far the clock is currently ahead of the host's.
     pub fn offset_ns(&self) -> i64 {
         let line = self.line.lock().unwrap_or_else(PoisonError::into_inner);
         let host_ns = host_ns();
@@ -134,13 +128,13 @@ impl Clock {
         self.page.write(&line);
     }
 
-    /// Prepares for a process that is to go by this clock, and whose connections may be diverted:
-    /// one listener answers for both.
+    /// Prepares to start a process with this clock. The same seccomp listener also handles
+    /// `diversion`.
     pub(super) fn watch(&self, diversion: Option<Diversion>) -> Result<Watch, Refused> {
         Watch::begin(&self.page, &self.keeper.image, diversion)
     }
 
-    /// Whether a process goes by this clock: it has the page in its memory.
+    /// Whether a process uses this clock, that is, has the clock's page mapped.
     pub(super) fn is_of(&self, pid: i32) -> bool {
         let maps = std::fs::read_to_string(format!("/proc/{pid}/maps")).unwrap_or_default();
         let inode = self.page.inode().to_string();
@@ -151,8 +145,8 @@ impl Clock {
     }
 }
 
-/// The nearest a clock can come to what is wanted.
-fn possible(host_ns: i64, node_ns: i64, rate: f64) -> Line {
+/// Clamps the time and rate to the supported range.
+fn clamped(host_ns: i64, node_ns: i64, rate: f64) -> Line {
     Line {
         host_ns,
         node_ns: node_ns.clamp(NODE_S_MIN * NS_PER_S, NODE_S_MAX * NS_PER_S),
@@ -169,8 +163,7 @@ fn host_ns() -> i64 {
     since.map_or(0, |since| since.as_nanos() as i64)
 }
 
-/// How much more the wall clock of this process reads than the monotonic one, which is the same for
-/// all processes whatever their wall clocks do.
+/// This process's wall clock minus the monotonic clock, which all processes share.
 pub fn lead_ns() -> i64 {
     let monotonic =
         clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(0, |time| time.num_nanoseconds());
@@ -182,11 +175,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_stops_at_what_programs_can_bear() {
-        let line = possible(5, i64::MAX, f64::INFINITY);
+    fn time_and_rate_are_clamped() {
+        let line = clamped(5, i64::MAX, f64::INFINITY);
         assert_eq!(line.node_ns, NODE_S_MAX * NS_PER_S);
         assert_eq!(line.rate, RATE_MAX);
-        let line = possible(5, i64::MIN, f64::NAN);
+        let line = clamped(5, i64::MIN, f64::NAN);
         assert_eq!(line.node_ns, NODE_S_MIN * NS_PER_S);
         assert_eq!(line.rate, 1.0);
     }

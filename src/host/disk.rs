@@ -1,9 +1,9 @@
-//! A disk of its own for a node: a file system of ours under its data directory that remembers what
-//! was not synced, so that a power cut can forget it.
+//! Virtual disks. A FUSE file system on a node's data directory tracks unsynced changes, so that a
+//! power cut can discard them.
 //!
-//! Files lie in another directory as they are, and every call is passed on to it. `files` is that
-//! file system, `unsynced` its memory, `health` what is wrong with it,
-//! `names` how it finds a file again.
+//! Every operation passes through to ordinary files in a backing directory. `files` implements the
+//! file system, `unsynced` is the undo log, `health` injects disk faults, and `names` maps inodes
+//! to paths.
 
 mod files;
 mod health;
@@ -27,13 +27,12 @@ pub use health::Health;
 pub use unsynced::Forgotten;
 use unsynced::Unsynced;
 
-/// The device a file system in user space is served through.
 const DEVICE: &str = "/dev/fuse";
 
-/// A disk, mounted on the directory its node takes for its own.
+/// A virtual disk mounted on a node's data directory.
 pub struct Disk {
     mountpoint: PathBuf,
-    /// Where the files are.
+    /// The host directory that holds the files.
     backing: PathBuf,
     unsynced: Arc<Mutex<Unsynced>>,
     health: Arc<Health>,
@@ -41,22 +40,19 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Mounts a disk on `mountpoint`, an empty directory. Its files are kept in `backing`, which is
-    /// made if need be, on a file system of the host. With `strict_names` a file's name outlives a
-    /// power cut only if its directory was synced.
-    ///
-    /// # Errors
-    /// The host refuses the device or the mount.
+    /// Mounts a disk on the empty directory `mountpoint`. Files are stored in `backing`, which is
+    /// created if needed. With `strict_names`, a directory entry survives a power cut only if its
+    /// directory was synced. Fails if the host does not allow FUSE mounts.
     pub fn mount(mountpoint: &Path, backing: &Path, strict_names: bool) -> Result<Disk, Refused> {
-        let meaning = "a node cannot have a disk that forgets";
+        let meaning = "cannot create a virtual disk for a node";
         if std::env::var_os(mark::RUN).is_some() {
             let refused = io::Error::from_raw_os_error(libc::EPERM);
             return Err(Refused {
-                way_round: "run it where the host permits namespaces".to_owned(),
+                way_round: "run on a host that allows namespaces".to_owned(),
                 ..Refused::io(
                     "mount",
                     &refused,
-                    "without namespaces it would show on the host",
+                    "without namespaces the mount would be visible on the host",
                 )
             });
         }
@@ -105,15 +101,12 @@ impl Disk {
         self.session.lock().expect("no holder of this lock panics")
     }
 
-    /// Whether it is there: a node started without it would find an empty directory.
+    /// A node started while its disk is unmounted would find an empty directory.
     pub fn is_mounted(&self) -> bool {
         self.session().is_some()
     }
 
-    /// Has all that is on it last, as what was written long ago.
-    ///
-    /// # Errors
-    /// The kernel could not write what it holds.
+    /// Makes the disk's entire contents durable.
     pub fn sync_all(&self) -> io::Result<()> {
         syncfs(&File::open(&self.mountpoint)?)?;
         let mut unsynced = self.unsynced.lock().expect("no holder of this lock panics");
@@ -121,14 +114,13 @@ impl Disk {
         Ok(())
     }
 
-    /// Forgets whatever was not synced, or a part of it drawn from `tear`, and comes back with the
-    /// rest. Nothing of the node may run.
+    /// Discards unsynced changes and remounts the disk. With a `tear` seed, a random part of them
+    /// survives. The node must be down.
     ///
-    /// # Errors
-    /// Somebody still uses the disk: then it comes back as it was. Or what was synced could not be
-    /// restored: then it stays away, since what is left is no state the node was ever in.
+    /// If the disk is still in use, this fails and leaves it mounted and unchanged. If restoring
+    /// the synced data fails, the disk stays unmounted, because its contents are inconsistent.
     pub fn cut_power(&self, tear: Option<u64>) -> io::Result<Forgotten> {
-        // What the kernel still holds is written now, and is not synced either.
+        // Unmounting flushes the page cache. Those writes also count as unsynced.
         let session = self.session().take();
         let unmounted = session.map_or(Ok(()), BackgroundSession::umount_and_join);
         if let Err(error) = unmounted {

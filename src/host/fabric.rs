@@ -1,14 +1,14 @@
-//! The network between nodes: a switch in user space that judges every packet.
+//! The network between nodes: a user-space switch that applies link conditions to every packet.
 //!
-//! Each node has an anonymous network namespace with one interface; the clients share a further
-//! one, the hub. What an interface sends, the forwarding thread reads, judges on the directed link
-//! from its source to its destination, and writes to the destination's interface, at once or when
-//! the link's conditions let it. Changed conditions are in effect for the next packet read.
+//! Each node has an anonymous network namespace with one interface. The clients share another
+//! namespace, the hub. A forwarding thread reads each packet, applies the conditions of its
+//! directed link, and writes it to the destination interface when it is due. A change of conditions
+//! applies to the next packet read.
 //!
-//! Node `n(i+1)` is 10.77.0.(i+1), the hub 10.77.0.254, all in one /24; nothing leads out of it.
+//! Node `n1` is 10.77.0.1, `n2` is 10.77.0.2, and the hub is 10.77.0.254. No route leaves this /24.
 //!
-//! For runs that want more throughput than a thread has, `kernel` leaves the packets to the kernel.
-//! Where the host refuses namespaces, `loopback` does what can be done without.
+//! There are two alternatives to the switch. `kernel` forwards packets in the kernel for higher
+//! throughput. `loopback` supports a subset of faults on hosts without namespaces.
 
 mod backend;
 mod capture;
@@ -56,13 +56,13 @@ use loopback::Loopback;
 use netns::Namespace;
 use wire::Wiring;
 
-/// Nodes a fabric can have at most: what one thread switches and one /24 addresses, with room.
+/// The maximum number of nodes, well within the capacity of one forwarding thread and one /24.
 pub const FABRIC_NODES_MAX: usize = 64;
 
 /// The fabric's interface in each namespace.
 pub const INTERFACE: &str = "fb0";
 
-/// Where probes go: the port of the discard service (RFC 863), which nothing listens on.
+/// Probes go to the discard port (RFC 863), where nothing listens.
 const DISCARD_PORT: u16 = 9;
 
 /// The hub's last octet.
@@ -70,14 +70,14 @@ const HUB_OCTET: u8 = 254;
 
 #[derive(Debug, thiserror::Error)]
 pub enum FabricError {
-    #[error("a fabric has 1 to {FABRIC_NODES_MAX} nodes, not {nodes}")]
+    #[error("a fabric supports 1 to {FABRIC_NODES_MAX} nodes, not {nodes}")]
     Nodes { nodes: usize },
     #[error("cannot build the network between nodes: {0}")]
     Refused(#[from] Refused),
 }
 
-/// The network of a run. Dropping it stops the forwarding and lets the namespaces go, as soon as
-/// no process and no socket is in them any more. There is nothing else to clean up.
+/// The network of a run. Dropping it stops forwarding. The kernel frees each namespace once its
+/// processes and sockets are gone, so no other cleanup is needed.
 pub struct Fabric {
     carrier: Carrier,
     links: Arc<Links>,
@@ -85,10 +85,10 @@ pub struct Fabric {
     choice: Choice,
 }
 
-/// How what nodes send gets to the others.
+/// The state of the backend in use.
 enum Carrier {
     Switch {
-        /// Of each node, and the hub's last.
+        /// One per node, then the hub's.
         namespaces: Vec<Namespace>,
         forwarder: Option<JoinHandle<()>>,
     },
@@ -97,36 +97,31 @@ enum Carrier {
 }
 
 impl Fabric {
-    /// Builds the network on the backend this host can run: where TUN is refused after all, on
-    /// packet sockets. The seed decides which packets chance picks: the same ones of every link for
-    /// the same seed.
+    /// Builds the network on TUN devices, falling back to packet sockets. `seed` determines which
+    /// packets of each link random faults hit.
     ///
-    /// # Errors
-    /// The number of nodes is out of range, or the host refused a step (typically outside of the
-    /// sandbox and without privileges).
+    /// Fails if `nodes` is out of range or the host denies a step, as it typically does for an
+    /// unprivileged caller outside the sandbox.
     pub fn build(nodes: usize, seed: u64) -> Result<Fabric, FabricError> {
         let choice = Choice::of_host();
         match Fabric::build_on(nodes, seed, choice.clone()) {
             Err(FabricError::Refused(refused)) if choice.backend == Backend::Tun => {
                 let backend = Backend::PacketSocket;
-                let why = format!("TUN was refused: {refused}");
+                let why = format!("TUN is unavailable: {refused}");
                 Fabric::build_on(nodes, seed, Choice { backend, why })
             }
             built => built,
         }
     }
 
-    /// Builds the network on a backend chosen before.
-    ///
-    /// # Errors
-    /// As [`Fabric::build`].
+    /// Like [`Fabric::build`], but with the given backend.
     pub fn build_on(nodes: usize, seed: u64, choice: Choice) -> Result<Fabric, FabricError> {
         if nodes == 0 || nodes > FABRIC_NODES_MAX {
             return Err(FabricError::Nodes { nodes });
         }
         let links = Arc::new(Links::new(nodes));
         let control = Arc::new(Control::new(nodes)?);
-        let (shared, told) = (Arc::clone(&links), Arc::clone(&control));
+        let (shared, shared_control) = (Arc::clone(&links), Arc::clone(&control));
         let switch = |wiring: Wiring| -> Result<Carrier, Refused> {
             let switch = Switch::new(wiring.wires, Arc::clone(&links), Arc::clone(&control), seed)?;
             Ok(Carrier::Switch {
@@ -137,8 +132,10 @@ impl Fabric {
         let carrier = match choice.backend {
             Backend::Tun => switch(wire_in_thread(|| tun::wire(nodes))?)?,
             Backend::PacketSocket => switch(wire_in_thread(|| packet_socket::wire(nodes))?)?,
-            Backend::Kernel => Carrier::Kernel(wire_in_thread(|| Kernel::new(&links, told))?),
-            Backend::Loopback => Carrier::Loopback(Loopback::new(shared, told, seed)?),
+            Backend::Kernel => {
+                Carrier::Kernel(wire_in_thread(|| Kernel::new(&links, shared_control))?)
+            }
+            Backend::Loopback => Carrier::Loopback(Loopback::new(shared, shared_control, seed)?),
         };
         Ok(Fabric {
             carrier,
@@ -148,7 +145,7 @@ impl Fabric {
         })
     }
 
-    /// Which backend carries the packets, and why that one.
+    /// The backend in use and the reason it was chosen.
     pub fn backend(&self) -> &Choice {
         &self.choice
     }
@@ -172,12 +169,10 @@ impl Fabric {
         }
     }
 
-    /// Puts conditions in place on links, for every packet judged from now on: those already sent
-    /// but not yet forwarded included. They merge with what else is in place there. What a node
-    /// sends to itself goes through its own loopback and is out of reach.
+    /// Adds conditions to links, merging them with existing conditions. They also apply to packets
+    /// already sent but not yet forwarded. A node's traffic to itself is never affected.
     ///
-    /// # Errors
-    /// Links of this fabric cannot have them, or the host refused it. Then nothing is changed.
+    /// Fails without changing anything if the backend or the host does not support the conditions.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         self.choice.backend.can_have(conditions)?;
         let imposed = self
@@ -188,28 +183,22 @@ impl Fabric {
         })
     }
 
-    /// Does nothing where it was lifted already.
+    /// Removes imposed conditions. Idempotent.
     pub fn lift(&self, imposed: Imposed) {
         self.control.change(|impositions| impositions.lift(imposed));
-        // Healing tries again.
+        // `heal_all` retries after a failure.
         if let Err(error) = self.apply() {
-            tracing::warn!("a link is not as it should be: {error}");
+            tracing::warn!("cannot heal a link: {error}");
         }
     }
 
-    /// Lifts all that was imposed.
-    ///
-    /// # Errors
-    /// The host refused it.
+    /// Removes all imposed conditions.
     pub fn heal_all(&self) -> Result<(), String> {
         self.control.change(Impositions::lift_all);
         self.apply()
     }
 
-    /// The conditions of every link between nodes, which healing leaves in place.
-    ///
-    /// # Errors
-    /// As [`Fabric::impose`].
+    /// Sets baseline conditions on every link between nodes. Healing does not remove them.
     pub fn always(&self, conditions: &Conditions) -> Result<(), String> {
         self.choice.backend.can_have(conditions)?;
         self.control
@@ -217,7 +206,7 @@ impl Fabric {
         self.apply()
     }
 
-    /// Has what is imposed hold where no thread of ours looks at it for each packet.
+    /// Pushes the current conditions to backends that do not look them up for each packet.
     fn apply(&self) -> Result<(), String> {
         match &self.carrier {
             Carrier::Switch { .. } => Ok(()),
@@ -229,7 +218,7 @@ impl Fabric {
         }
     }
 
-    /// What is in place on a link.
+    /// The link's merged conditions.
     pub fn conditions(&self, link: Link) -> Conditions {
         *self.control.impositions().of(link)
     }
@@ -238,13 +227,13 @@ impl Fabric {
         self.conditions(link).cut
     }
 
-    /// What the link carried and lost since the fabric was built: the evidence of a fault is the
-    /// difference between two of these. The kernel fabric counts only under conditions.
+    /// The link's counters since the fabric was built. The difference between two readings is a
+    /// fault's evidence. The kernel fabric counts only while a link has conditions.
     pub fn counters(&self, link: Link) -> LinkCounters {
         self.counters_between(Port::Node(link.from), Port::Node(link.to))
     }
 
-    /// As [`Fabric::counters`], for the links to and from the hub too.
+    /// Like [`Fabric::counters`], but also covers links to and from the hub.
     pub fn counters_between(&self, from: Port, to: Port) -> LinkCounters {
         match (&self.carrier, from, to) {
             (Carrier::Kernel(kernel), Port::Node(from), Port::Node(to)) => {
@@ -256,12 +245,8 @@ impl Fabric {
         self.links.between(from, to).read()
     }
 
-    /// A TCP socket of the node's, not connected and non-blocking: what it connects to sees the
-    /// node as its peer, and cuts of the node's links cut it off. It is to be connected to what
-    /// [`Fabric::route`] says.
-    ///
-    /// # Errors
-    /// The namespace could not be entered, or no socket be made.
+    /// Creates an unconnected, non-blocking TCP socket on a node. Its traffic comes from that node
+    /// and is subject to the node's link faults. Connect it to the result of [`Fabric::route`].
     pub fn tcp_socket(&self, node: NodeId) -> io::Result<TcpStream> {
         self.in_namespace(node, || {
             let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
@@ -270,21 +255,19 @@ impl Fabric {
         })
     }
 
-    /// Where a connection of the node's to this address goes first.
-    ///
-    /// # Errors
-    /// Nobody listens there.
+    /// The address that a socket on `node` must connect to in order to reach `to`. On the loopback
+    /// fabric, fails if nothing listens at `to`.
     pub fn route(&self, node: NodeId, to: SocketAddr) -> io::Result<SocketAddr> {
         match (&self.carrier, to) {
             (Carrier::Loopback(loopback), SocketAddr::V4(to)) => {
-                let led = loopback.network.lead(node, to, true);
+                let led = loopback.network.redirect(node, to, true);
                 led.map(SocketAddr::V4)
             }
             _ => Ok(to),
         }
     }
 
-    /// Entering a namespace moves the thread, so it is one that ends here.
+    /// Runs `work` on a temporary thread, because entering a namespace affects the calling thread.
     fn in_namespace<T: Send>(
         &self,
         node: NodeId,
@@ -304,10 +287,7 @@ impl Fabric {
         })
     }
 
-    /// Sends a packet over each link, from the node it starts at: a cut link drops and counts it.
-    ///
-    /// # Errors
-    /// A namespace could not be entered, or a datagram not be sent.
+    /// Sends a probe packet over each link. A cut link drops and counts it.
     pub fn probe(&self, links: &[Link]) -> io::Result<()> {
         links.iter().try_for_each(|link| self.send_probe(*link))
     }
@@ -323,19 +303,17 @@ impl Fabric {
         })
     }
 
-    /// Writes what nodes and clients send and receive from now on to a pcapng file, up to
-    /// [`CAPTURE_BYTES_MAX`], in place of a capture begun before.
-    ///
-    /// # Errors
-    /// The file could not be made, or this fabric sees no packets.
+    /// Starts capturing all node and client traffic to a pcapng file of up to
+    /// [`CAPTURE_BYTES_MAX`], replacing any running capture. Fails on the kernel and loopback
+    /// fabrics.
     pub fn capture(&self, path: &Path) -> io::Result<()> {
         let unseen = match self.carrier {
             Carrier::Switch { .. } => None,
-            Carrier::Kernel(_) => Some("the kernel fabric leaves packets to the kernel"),
+            Carrier::Kernel(_) => Some("the kernel fabric forwards traffic in the kernel"),
             Carrier::Loopback(_) => Some("the loopback fabric carries streams"),
         };
         if let Some(why) = unseen {
-            let why = format!("{why} and sees none; `--fabric user` does");
+            let why = format!("{why} and cannot capture packets; use `--fabric user`");
             return Err(io::Error::new(io::ErrorKind::Unsupported, why));
         }
         let capture = Capture::create(path, &self.links.ports())?;
@@ -343,13 +321,13 @@ impl Fabric {
         Ok(())
     }
 
-    /// Frames that belonged to no link, where a thread of ours sees them.
+    /// Counts of frames that belonged to no link. Only the user-space switch counts these.
     pub fn strays(&self) -> StrayCounters {
         self.links.strays()
     }
 
-    /// The network namespace of a node, for starting its processes in; `None` if it has none. As in
-    /// all methods, a node the fabric has not is a bug of the caller's and panics.
+    /// The network namespace to start a node's processes in, if any. Like the other methods, this
+    /// panics if `node` is out of range.
     pub fn namespace(&self, node: NodeId) -> Option<BorrowedFd<'_>> {
         let namespace = self.namespace_of(Port::Node(node));
         namespace.map(|namespace| namespace.fd.as_fd())
@@ -369,8 +347,7 @@ impl Fabric {
         }
     }
 
-    /// What leads the connections of a node's processes through its links, for starting them with;
-    /// `None` if its namespace does.
+    /// The diversion to start a node's processes with. Only the loopback fabric needs one.
     pub fn diversion(&self, node: NodeId) -> Option<Diversion> {
         match &self.carrier {
             Carrier::Switch { .. } | Carrier::Kernel(_) => None,
@@ -378,11 +355,8 @@ impl Fabric {
         }
     }
 
-    /// Moves the calling thread into the clients' namespace, if there is one: what it dials from
-    /// then on goes through the fabric. Per thread, so a runtime's `on_thread_start` is the place.
-    ///
-    /// # Errors
-    /// As setns(2).
+    /// Moves the calling thread into the clients' namespace, if any, so that its new connections
+    /// use the fabric. Call this from a runtime's `on_thread_start`.
     pub fn enter_hub(&self) -> io::Result<()> {
         self.namespace_of(Port::Hub)
             .map_or(Ok(()), Namespace::enter)
@@ -400,13 +374,13 @@ impl Drop for Fabric {
     }
 }
 
-/// Wiring moves its thread from namespace to namespace, so it gets one of its own.
+/// Runs `wire` on a temporary thread, because it switches namespaces.
 fn wire_in_thread<T: Send>(wire: impl FnOnce() -> Result<T, Refused> + Send) -> Result<T, Refused> {
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("fabric-wiring".to_owned());
-        let thread = builder
-            .spawn_scoped(scope, wire)
-            .map_err(|error| Refused::io("clone", &error, "no thread to wire the fabric"))?;
+        let thread = builder.spawn_scoped(scope, wire).map_err(|error| {
+            Refused::io("clone", &error, "cannot start the fabric setup thread")
+        })?;
         match thread.join() {
             Ok(wiring) => wiring,
             Err(panic) => std::panic::resume_unwind(panic),

@@ -1,7 +1,7 @@
-//! System calls of a process tree that are held until we answer them (`seccomp_unotify(2)`): those
-//! its filter picks, which every process of the tree inherits.
+//! Intercepts system calls of a process tree with `seccomp_unotify(2)`. An inherited filter selects
+//! the calls, which then block until we respond.
 //!
-//! The kernel allows a process one such listener, so whoever needs one shares it.
+//! The kernel allows one listener per process, so fake clocks and connection diversion share it.
 
 use std::io::{self, IoSliceMut};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
@@ -18,24 +18,24 @@ use crate::host::refused::Refused;
 #[derive(Debug)]
 pub(super) struct Listener(OwnedFd);
 
-/// A system call that waits for its answer.
+/// An intercepted system call that is waiting for our response.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Call {
     id: u64,
-    /// The thread that makes it.
+    /// The calling thread's id.
     pub thread: i32,
     pub number: i32,
     pub arguments: [u64; 6],
 }
 
-/// What the first process of a tree does between fork and exec.
+/// Installs the filter in a tree's root process, between fork and exec.
 pub(super) struct Installer {
     pub program: Vec<sock_filter>,
     /// The child's end of a [`channel`].
     pub parent: RawFd,
 }
 
-/// Where a child hands its listener over: our end and the child's.
+/// Creates the socket pair over which a child sends us its listener: (our end, the child's end).
 pub(super) fn channel(meaning: &str) -> Result<(OwnedFd, OwnedFd), Refused> {
     let flags = SockFlag::SOCK_CLOEXEC;
     socketpair(AddressFamily::Unix, SockType::Stream, None, flags)
@@ -43,13 +43,13 @@ pub(super) fn channel(meaning: &str) -> Result<(OwnedFd, OwnedFd), Refused> {
 }
 
 impl Installer {
-    /// Puts the filter on the calling thread and hands its listener to the parent. System calls
-    /// only.
+    /// Installs the filter on the calling thread and sends its listener to the parent. This is
+    /// async-signal-safe.
     pub(super) fn install(&self) -> io::Result<()> {
         let listener = filter(&self.program);
-        // SAFETY: all that is pointed to lives until the call returns, and the control data has
-        // room for a header and one descriptor.
-        let told = unsafe {
+        // SAFETY: all pointers stay valid until the call returns, and the control buffer has room
+        // for a header and one descriptor.
+        let sent = unsafe {
             let mut errno = listener.err().unwrap_or(Errno::UnknownErrno) as i32;
             let mut word = libc::iovec {
                 iov_base: (&raw mut errno).cast(),
@@ -72,7 +72,7 @@ impl Installer {
             }
             libc::sendmsg(self.parent, &raw const message, 0)
         };
-        Errno::result(told)?;
+        Errno::result(sent)?;
         listener?;
         Ok(())
     }
@@ -85,22 +85,22 @@ fn filter(program: &[sock_filter]) -> Result<RawFd, Errno> {
         filter: program.as_ptr().cast_mut(),
     };
     let listening = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
-    // Without SPEC_ALLOW older kernels slow down all that the process computes.
+    // Without SPEC_ALLOW, older kernels enable Spectre mitigations that slow the process down.
     let common = listening | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
-    // SAFETY: the kernel copies the program, which is borrowed here; the other calls take numbers.
+    // SAFETY: the kernel copies the borrowed program. The other calls take only integers.
     unsafe {
         let seccomp = |flags: libc::c_ulong| {
             let mode = libc::SECCOMP_SET_MODE_FILTER;
             let result = libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program);
             Errno::result(result).map(|number| number as i32)
         };
-        // Since Linux 5.19 signals can be kept from interrupting what we are about to answer.
+        // Since Linux 5.19, this flag stops signals from interrupting a call that we have received.
         let any = || match seccomp(common | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV) {
             Err(Errno::EINVAL) => seccomp(common),
             result => result,
         };
         match any() {
-            // A plain user may only filter what can never gain privileges.
+            // An unprivileged process must set no_new_privs before it installs a filter.
             Err(Errno::EACCES) => {
                 libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
                 any()
@@ -111,8 +111,8 @@ fn filter(program: &[sock_filter]) -> Result<RawFd, Errno> {
 }
 
 impl Listener {
-    /// Takes the listener over from the child that installs the filter; `None` if it ended before.
-    /// `meaning` says what cannot be done without.
+    /// Receives the listener from the child; `None` if the child exited first. `meaning` describes
+    /// a failure in the error message.
     pub(super) fn of_child(channel: OwnedFd, meaning: &str) -> Option<Result<Listener, Refused>> {
         let mut errno = [0; size_of::<i32>()];
         let mut control = nix::cmsg_space!(RawFd);
@@ -120,20 +120,19 @@ impl Listener {
         let flags = MsgFlags::MSG_CMSG_CLOEXEC;
         let received =
             recvmsg::<UnixAddr>(channel.as_raw_fd(), &mut words, Some(&mut control), flags).ok()?;
-        let told = received.bytes > 0;
+        let sent = received.bytes > 0;
         let rights = received.cmsgs().ok()?.find_map(|message| match message {
             ControlMessageOwned::ScmRights(fds) => fds.first().copied(),
             _ => None,
         });
         if let Some(fd) = rights {
-            // SAFETY: the kernel made this descriptor for us as it delivered the message.
+            // SAFETY: `recvmsg` just created this descriptor, so we own it.
             return Some(Ok(Listener(unsafe { OwnedFd::from_raw_fd(fd) })));
         }
-        told.then(|| {
+        sent.then(|| {
             Err(Refused {
-                way_round: "no way round is known where another listener of system calls (a \
-                            container's) is in place or seccomp is forbidden: run outside of that \
-                            container, or as root on Linux 5.9 or later"
+                way_round: "a container may forbid seccomp or have its own seccomp listener: run \
+                            outside the container, or as root on Linux 5.9 or later"
                     .to_owned(),
                 ..Refused::new(
                     "seccomp(SECCOMP_SET_MODE_FILTER)",
@@ -146,9 +145,9 @@ impl Listener {
 
     /// Waits for the next call; `None` once no process of the tree is left.
     pub(super) fn next(&self) -> Option<Call> {
-        /// Newer kernels may have more to tell than we know of.
+        /// Leaves room for fields added by newer kernels.
         #[repr(C)]
-        struct Roomy {
+        struct Padded {
             known: seccomp_notif,
             _more: [u64; 32],
         }
@@ -162,9 +161,9 @@ impl Listener {
             if !fds[0].revents()?.contains(PollFlags::POLLIN) {
                 return None;
             }
-            // SAFETY: the structure is plain integers, for which zero is valid and asked for.
-            let mut call: Roomy = unsafe { std::mem::zeroed() };
-            // A call may be gone again, with its process or interrupted by a signal.
+            // SAFETY: the structure holds only integers, so zero is valid. The ioctl requires zero.
+            let mut call: Padded = unsafe { std::mem::zeroed() };
+            // This fails if the caller has died or was interrupted by a signal.
             if self
                 .control(libc::SECCOMP_IOCTL_NOTIF_RECV, &mut call)
                 .is_ok()
@@ -179,33 +178,33 @@ impl Listener {
         }
     }
 
-    /// Lets the kernel carry the call out.
+    /// Lets the kernel run the call.
     pub(super) fn let_pass(&self, call: Call) -> Result<(), Errno> {
         self.answer(call, 0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32)
     }
 
-    /// Lets the call fail.
+    /// Fails the call with `errno`.
     pub(super) fn refuse(&self, call: Call, errno: Errno) -> Result<(), Errno> {
         self.answer(call, 0, -(errno as i32), 0)
     }
 
-    /// Whether the call still waits: else its thread's id may be another's by now.
+    /// Whether the call is still pending. If not, its thread id may have been reused.
     pub(super) fn is_waiting(&self, call: Call) -> bool {
         let mut id = call.id;
         self.control(libc::SECCOMP_IOCTL_NOTIF_ID_VALID, &mut id)
             .is_ok()
     }
 
-    /// Gives the caller a descriptor, whose number the call returns.
+    /// Duplicates `fd` into the caller and returns the new descriptor as the call's result.
     pub(super) fn give(&self, call: Call, fd: BorrowedFd<'_>) -> Result<(), Errno> {
-        let mut gift = seccomp_notif_addfd {
+        let mut request = seccomp_notif_addfd {
             id: call.id,
             flags: 0,
             srcfd: fd.as_raw_fd() as u32,
             newfd: 0,
             newfd_flags: libc::O_CLOEXEC as u32,
         };
-        let number = self.control(libc::SECCOMP_IOCTL_NOTIF_ADDFD, &mut gift)?;
+        let number = self.control(libc::SECCOMP_IOCTL_NOTIF_ADDFD, &mut request)?;
         self.answer(call, i64::from(number), 0, 0)
     }
 

@@ -1,8 +1,8 @@
-//! What machine this is, for those who compare runs.
+//! Describes the machine, so that users can compare runs.
 
 use nix::sys::utsname::uname;
 
-/// `Linux 6.1.0 x86_64, 4 cores, 15.6 GiB`; what cannot be read is left out.
+/// For example `Linux 6.1.0 x86_64, 4 cores, 15.6 GiB`. Omits values that cannot be read.
 pub fn describe() -> String {
     let kernel = uname().ok().map(|name| {
         let part = |part: &std::ffi::OsStr| part.to_string_lossy().into_owned();
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_read_from_the_kernels_table() {
+    fn parses_meminfo() {
         assert_eq!(
             memory_kib("MemTotal:       16384 kB\nMemFree: 1 kB\n"),
             Some(16384)

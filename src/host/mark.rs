@@ -1,6 +1,5 @@
-//! How processes are told from others without namespaces: by a word in the environment they were
-//! started with, which each hands on to those it starts. One that starts others with an environment
-//! of its own making is missed.
+//! Identifies our processes on hosts without namespaces, using an environment variable that
+//! children inherit. A child started with a fresh environment is missed.
 
 use std::fs;
 use std::path::Path;
@@ -11,39 +10,38 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-/// The mark of all processes of a run, and of those of one node.
+/// The variables that mark the processes of a run and of a single node.
 pub const RUN: &str = "FAULTBENCH_RUN";
 pub const NODE: &str = "FAULTBENCH_NODE_PROCESS";
 
-/// How long killed processes may take to be gone.
+/// How long killed processes may take to exit.
 const GONE_WITHIN: Duration = Duration::from_secs(5);
-/// Between two looks at /proc.
-const LOOK_INTERVAL: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// A variable of the environment with a value nobody else has.
+/// An environment variable with a unique value.
 #[derive(Debug, Clone)]
 pub struct Mark {
     pub name: &'static str,
     pub value: String,
 }
 
-/// Whether a process is a child of this one that has not ended.
+/// Whether the process is a live child of this process.
 fn is_living_child(process: &Path) -> bool {
     let lives = field(process, 0).is_some_and(|state| !matches!(&*state, "Z" | "X"));
     lives && field(process, 1) == Some(std::process::id().to_string())
 }
 
-/// Whether a process is in the session that the process `leader` began. Programs that write what
-/// they do over their command line write over their environment too, and so over a mark.
+/// Whether the process is in the session of `leader`. This finds programs that set their process
+/// title, which overwrites their environment and the mark.
 pub fn is_in_session(process: &Path, leader: i32) -> bool {
     field(process, 3) == Some(leader.to_string())
 }
 
-/// A field of `proc_pid_stat(5)`, counted from the state: then come parent, group and session.
+/// A field of `proc_pid_stat(5)`: 0 is the state, then parent, process group and session.
 fn field(process: &Path, place: usize) -> Option<String> {
     let stat = fs::read(process.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
-    // The name before may contain anything.
+    // The process name before these fields may contain any character.
     let (_, fields) = stat.rsplit_once(')')?;
     fields
         .split_ascii_whitespace()
@@ -62,8 +60,8 @@ impl Mark {
         }
     }
 
-    /// Whether the process with this directory in /proc has it. One that may not be looked at is
-    /// another user's.
+    /// Whether the process at this /proc path has the mark. An unreadable process belongs to
+    /// another user.
     pub fn is_on(&self, process: &Path) -> bool {
         let wanted = format!("{}={}", self.name, self.value);
         let environment = fs::read(process.join("environ")).unwrap_or_default();
@@ -71,17 +69,16 @@ impl Mark {
         words.any(|word| word == wanted.as_bytes())
     }
 
-    /// Kills all that have it, until none is left or the time is over, and all children of this
-    /// process, orphans it took in among them: one that has not yet executed its program has the
-    /// environment of who started it.
+    /// Kills all marked processes, repeating until none is left or the timeout expires. Also kills
+    /// our children and adopted orphans, because /proc shows their mark only after an exec.
     pub fn kill_all(&self) {
         let start = Instant::now();
         while self.kill_once() && start.elapsed() < GONE_WITHIN {
-            std::thread::sleep(LOOK_INTERVAL);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// Whether there was any.
+    /// Returns whether any process was found.
     fn kill_once(&self) -> bool {
         let mut any = false;
         for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {

@@ -1,7 +1,7 @@
-//! The program's memory, and what is said when there is no more.
+//! The global allocator and its out-of-memory handling.
 //!
-//! Rust ends a program without memory by SIGABRT, with a trace that helps nobody. This says what
-//! happened and ends as every other failure of the harness does.
+//! By default, Rust aborts with an unhelpful backtrace when an allocation fails. We print advice
+//! instead and use the exit code for harness errors.
 
 use std::alloc::{GlobalAlloc, Layout};
 
@@ -9,28 +9,27 @@ use mimalloc::MiMalloc;
 
 use crate::verdict::Exit;
 
-const OUT_OF_MEMORY: &[u8] = b"faultbench: out of memory: this machine, or the limit set for this \
-    process, has no more. Give it more, or take a shorter history, a lower --rate or a shorter \
-    --time-limit\n";
+const OUT_OF_MEMORY: &[u8] = b"faultbench: out of memory: free some memory or raise this \
+    process's memory limit, or use a shorter history, a lower --rate or a shorter --time-limit\n";
 
-/// Histories are columns of many megabytes, which this allocator lets grow in large pages.
+/// Wraps mimalloc, which uses large pages for the multi-megabyte columns of a history.
 pub struct Memory;
 
-// SAFETY: everything is passed on to an allocator that keeps the contract; null is never returned.
+// SAFETY: every method delegates to mimalloc, which upholds the contract. Null is never returned.
 unsafe impl GlobalAlloc for Memory {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the caller keeps the contract of this very method.
-        there(unsafe { MiMalloc.alloc(layout) })
+        // SAFETY: the caller upholds the same method's contract.
+        exit_if_null(unsafe { MiMalloc.alloc(layout) })
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: as above.
-        there(unsafe { MiMalloc.alloc_zeroed(layout) })
+        exit_if_null(unsafe { MiMalloc.alloc_zeroed(layout) })
     }
 
     unsafe fn realloc(&self, memory: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: as above.
-        there(unsafe { MiMalloc.realloc(memory, layout, size) })
+        exit_if_null(unsafe { MiMalloc.realloc(memory, layout, size) })
     }
 
     unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
@@ -40,17 +39,17 @@ unsafe impl GlobalAlloc for Memory {
 }
 
 #[inline]
-fn there(memory: *mut u8) -> *mut u8 {
+fn exit_if_null(memory: *mut u8) -> *mut u8 {
     match memory.is_null() {
         true => give_up(),
         false => memory,
     }
 }
 
-/// Nothing here may ask for memory.
+/// Must not allocate.
 #[cold]
 fn give_up() -> ! {
-    // SAFETY: the bytes are a constant's; where nobody reads them, the exit code still tells.
+    // SAFETY: the buffer is a constant. If the write fails, the exit code still reports the error.
     unsafe {
         libc::write(
             libc::STDERR_FILENO,

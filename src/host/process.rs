@@ -1,8 +1,7 @@
-//! A node's process: started in the node's network namespace and in a session of its own, killed,
-//! paused and resumed with the effect observed rather than assumed.
+//! Starts, kills, pauses and resumes a node's process, verifying each signal's effect in /proc. The
+//! process runs in the node's network namespace and in its own session.
 //!
-//! All processes it started, directly or not, share its fate, whatever sessions and groups they are
-//! in.
+//! Signals go to all its descendants, even in other sessions or process groups.
 
 mod resources;
 mod tree;
@@ -28,12 +27,11 @@ use super::refused::Refused;
 use tree::{Member, Tree};
 pub use user::User;
 
-/// How long a signal may take to show. Threads in an uninterruptible wait of the kernel (disk)
-/// take it only afterwards.
+/// How long a signal may take to have an effect. Threads in uninterruptible sleep, such as disk
+/// I/O, handle it only when they wake.
 const SIGNAL_EFFECT_MAX: Duration = Duration::from_secs(5);
 
-/// Between two looks at /proc.
-const LOOK_INTERVAL: Duration = Duration::from_micros(500);
+const POLL_INTERVAL: Duration = Duration::from_micros(500);
 
 /// A process to start. Its stdin is empty unless piped; its environment is the caller's, with `env`
 /// on top.
@@ -49,11 +47,11 @@ pub struct Spawn<'a> {
     /// Files to append stdout and stderr to (they may be the same); discarded if `None`.
     pub stdout: Option<PathBuf>,
     pub stderr: Option<PathBuf>,
-    /// The wall clock the process and all it starts go by; the host's if `None`.
+    /// The wall clock of the process and its descendants; the host's if `None`.
     pub clock: Option<&'a Clock>,
-    /// What leads its connections through its node's links, where that is no matter of namespaces.
+    /// Redirects the process's connections on the loopback fabric.
     pub diversion: Option<Diversion>,
-    /// Who the process takes itself for; the caller if `None`.
+    /// The user the process sees itself running as; the caller if `None`.
     pub user: Option<User>,
 }
 
@@ -65,9 +63,9 @@ pub enum ProcessError {
     Start { program: PathBuf, error: io::Error },
     #[error(transparent)]
     Refused(#[from] Refused),
-    #[error("process {pid} has ended already ({status})")]
+    #[error("process {pid} has already exited ({status})")]
     Ended { pid: i32, status: ExitStatus },
-    #[error("process {pid} was sent {signal} {waited_ms} ms ago, but it shows no effect: {seen}")]
+    #[error("process {pid} was sent {signal} {waited_ms} ms ago, with no effect: {seen}")]
     NoEffect {
         pid: i32,
         signal: &'static str,
@@ -94,10 +92,7 @@ impl<'a> Spawn<'a> {
         }
     }
 
-    /// Starts the process: it has been executed when this returns.
-    ///
-    /// # Errors
-    /// A log file cannot be opened, or the program not be executed in its namespace and directory.
+    /// Starts the process and returns after its exec has succeeded.
     pub fn start(&self) -> Result<Process, ProcessError> {
         let mut command = Command::new(&self.program);
         command
@@ -106,10 +101,7 @@ impl<'a> Spawn<'a> {
         self.execute(command)
     }
 
-    /// The same with pipes to its stdin and from its stdout, in that order.
-    ///
-    /// # Errors
-    /// As [`Spawn::start`].
+    /// Like [`Spawn::start`], but also returns pipes to its stdin and from its stdout.
     pub fn start_piped(&self) -> Result<(Process, OwnedFd, OwnedFd), ProcessError> {
         let mut command = Command::new(&self.program);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -155,7 +147,7 @@ impl<'a> Spawn<'a> {
         });
         if let Some(watch) = watch {
             let has_ended = |process: &Process| process.has_ended().unwrap_or(true);
-            // Why the clock was refused says more than the execution that failed with it.
+            // Report a clock error first, because it explains why the exec failed.
             watch.first_program(|| started.as_ref().is_ok_and(has_ended))?;
         }
         if let Some(diverted) = diverted {
@@ -168,10 +160,7 @@ impl<'a> Spawn<'a> {
     }
 }
 
-/// Starts a program that does nothing by a clock, to find out whether the host lets it.
-///
-/// # Errors
-/// It does not, and why.
+/// Checks that the host supports fake clocks by running `true` with `clock`.
 pub fn try_clock(clock: &Clock) -> Result<(), ProcessError> {
     let program = Spawn {
         clock: Some(clock),
@@ -193,8 +182,7 @@ fn log(path: Option<&Path>) -> Result<Stdio, ProcessError> {
 
 /// Runs in the child before exec: system calls only.
 fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
-    // SAFETY: none of these calls touches memory of ours; a bad descriptor is an error, not
-    // undefined.
+    // SAFETY: these calls do not access our memory. A bad descriptor only causes an error.
     unsafe {
         if let Some(fd) = network {
             Errno::result(libc::setns(fd, libc::CLONE_NEWNET))?;
@@ -203,7 +191,7 @@ fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
             Errno::result(libc::setns(fd, libc::CLONE_NEWUTS))?;
         }
         Errno::result(libc::setsid())?;
-        // Ignored signals stay ignored over exec, and a node is to be as if started by hand.
+        // Ignored signals stay ignored across exec, so restore the defaults.
         for signal in 1..=libc::SIGSYS {
             if signal != libc::SIGKILL && signal != libc::SIGSTOP {
                 libc::signal(signal, libc::SIG_DFL);
@@ -213,8 +201,8 @@ fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
     }
 }
 
-/// Marks all descriptors but stdin, stdout and stderr as closed on exec. Not closed at once: one of
-/// them tells the parent that exec failed.
+/// Sets close-on-exec on all descriptors except stdin, stdout and stderr. They cannot be closed
+/// yet, because one of them reports a failed exec to the parent.
 unsafe fn close_inherited() -> io::Result<()> {
     let first = 3;
     // SAFETY: see `prepare`; a limit is plain integers.
@@ -233,39 +221,39 @@ unsafe fn close_inherited() -> io::Result<()> {
     Ok(())
 }
 
-/// A started process with all it started. Dropping it kills them.
+/// A process and its descendants. Dropping this kills them all.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
     tree: Tree,
-    /// Once it has ended and been reaped.
+    /// Set once the process has been reaped.
     status: Option<ExitStatus>,
 }
 
 /// Evidence of a kill.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Killed {
-    /// The wait status the process ended with: by SIGKILL, unless it had ended before.
+    /// The exit status: SIGKILL, unless the process had already exited.
     pub status: ExitStatus,
-    /// It had ended by itself before.
+    /// The process had already exited.
     pub ended_before: bool,
-    /// Processes that were killed, those it had started included.
+    /// The number of processes killed, including descendants.
     pub processes: usize,
-    /// From the signal until nothing was left of them.
+    /// Time from the signal until all processes were gone.
     pub took: Duration,
 }
 
-/// Evidence of a pause or its end: the signal's effect as seen in /proc.
+/// Evidence of a pause or resume, as seen in /proc.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Observed {
     /// Processes seen in the new state, and their threads.
     pub processes: usize,
     pub threads: usize,
-    /// From the signal until all were seen in it.
+    /// Time from the signal until all threads were in the new state.
     pub took: Duration,
 }
 
-/// Evidence of a clock: of how many processes it is.
+/// Evidence of a fake clock: how many of the processes use it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clocked {
     pub clocked: usize,
@@ -278,10 +266,7 @@ impl Process {
         self.child.id() as i32
     }
 
-    /// The words of its command, the program first, as the kernel has them.
-    ///
-    /// # Errors
-    /// The process cannot be looked at.
+    /// The command line from /proc, starting with the program.
     pub fn command(&self) -> Result<Vec<String>, ProcessError> {
         let path = format!("/proc/{}/cmdline", self.pid());
         let line = std::fs::read(path).map_err(|error| self.system(error))?;
@@ -293,10 +278,7 @@ impl Process {
             .collect())
     }
 
-    /// How the process ended, if it has; what is left of those it started is killed then.
-    ///
-    /// # Errors
-    /// The process cannot be waited for.
+    /// If the process has exited, kills its remaining descendants and returns its exit status.
     pub fn try_exit_status(&mut self) -> Result<Option<ExitStatus>, ProcessError> {
         if self.status.is_none() && self.has_ended()? {
             self.kill()?;
@@ -304,16 +286,13 @@ impl Process {
         Ok(self.status)
     }
 
-    /// Kills the process and all it started with SIGKILL, and waits until nothing is left of them.
-    ///
-    /// # Errors
-    /// One still lives after 5 s, or the process cannot be waited for.
+    /// Kills the process and its descendants with SIGKILL. Fails unless all are gone within 5 s.
     pub fn kill(&mut self) -> Result<Killed, ProcessError> {
         let start = Instant::now();
         let mut killed = BTreeSet::new();
         let ended_before = self.status.is_some() || self.has_ended()?;
         if !ended_before {
-            // Whatever /proc tells of the others, the process itself is our child.
+            // The root is our child, so we can kill it without relying on /proc.
             self.child.kill().map_err(|error| self.system(error))?;
             killed.insert(self.pid());
         }
@@ -330,37 +309,29 @@ impl Process {
         })
     }
 
-    /// Asks the process and all it started to end, with SIGTERM.
-    ///
-    /// # Errors
-    /// One cannot be looked at or signalled.
+    /// Sends SIGTERM to the process and its descendants.
     pub fn ask_to_end(&self) -> Result<(), ProcessError> {
-        for member in self.look()? {
+        for member in self.scan()? {
             let signalled = member.signal(Signal::SIGTERM);
             signalled.map_err(|error| self.system(error))?;
         }
         Ok(())
     }
 
-    /// Stops the process and all it started with SIGSTOP, returning once every thread is seen
-    /// stopped.
-    ///
-    /// # Errors
-    /// The process has ended, or a thread still runs after 5 s.
+    /// Sends SIGSTOP to the process and its descendants, and waits up to 5 s for every thread to
+    /// stop. Fails if the process has exited.
     pub fn pause(&mut self) -> Result<Observed, ProcessError> {
         self.signal_and_observe(Signal::SIGSTOP, Member::is_stopped)
     }
 
-    /// Lets them all go on with SIGCONT, returning once no thread is seen stopped.
-    ///
-    /// # Errors
-    /// The process has ended, or a thread is still stopped after 5 s.
+    /// Sends SIGCONT and waits up to 5 s for all threads to resume. Fails if the process has
+    /// exited.
     pub fn resume(&mut self) -> Result<Observed, ProcessError> {
         self.signal_and_observe(Signal::SIGCONT, Member::is_resumed)
     }
 
-    /// Signals until a whole look shows the effect on processes that all had the signal before it
-    /// began: such a process has started no other that the look could have missed.
+    /// Scans and signals until a scan finds only processes that were signalled earlier and show the
+    /// effect. None of them can have forked a child that the scan missed.
     fn signal_and_observe(
         &mut self,
         signal: Signal,
@@ -375,7 +346,7 @@ impl Process {
                     status,
                 });
             }
-            let members = self.look()?;
+            let members = self.scan()?;
             let mut done = !members.is_empty();
             for member in &members {
                 if signalled.insert(member.pid) || !shows(member) {
@@ -394,11 +365,8 @@ impl Process {
         }
     }
 
-    /// Whether the process has ended, leaving it unreaped so that its id stays its own. Raw, since
-    /// nix cannot express death by a real-time signal.
-    ///
-    /// # Errors
-    /// The process cannot be waited for.
+    /// Whether the process has exited. Does not reap it, so that its pid is not reused. Calls libc
+    /// directly, because nix cannot represent death by a real-time signal.
     pub fn has_ended(&self) -> Result<bool, ProcessError> {
         let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
         // SAFETY: a siginfo_t is plain integers and pointers, for which zero is valid; waitid(2)
@@ -406,7 +374,7 @@ impl Process {
         let (result, ended) = unsafe {
             let mut info: libc::siginfo_t = std::mem::zeroed();
             let result = libc::waitid(libc::P_PID, self.child.id(), &raw mut info, flags);
-            // A child that is being given its clock is told of too, as trapped.
+            // waitid also reports ptrace stops while the clock is being installed.
             let ends = [libc::CLD_EXITED, libc::CLD_KILLED, libc::CLD_DUMPED];
             (result, ends.contains(&info.si_code))
         };
@@ -415,14 +383,14 @@ impl Process {
             .map_err(|errno| self.system(errno.into()))
     }
 
-    /// Kills until a whole look finds nothing of what the process started, and reaps it.
+    /// Kills descendants until a scan finds none, then reaps the process.
     fn reap(
         &mut self,
         start: Instant,
         killed: &mut BTreeSet<i32>,
     ) -> Result<ExitStatus, ProcessError> {
         loop {
-            let members = self.look()?;
+            let members = self.scan()?;
             for member in &members {
                 let signalled = member.signal(Signal::SIGKILL);
                 signalled.map_err(|error| self.system(error))?;
@@ -438,12 +406,9 @@ impl Process {
         }
     }
 
-    /// How many of its processes go by a clock, as their memory shows.
-    ///
-    /// # Errors
-    /// The processes cannot be looked at.
+    /// Counts the processes that have the clock's page mapped.
     pub fn clocked(&self, clock: &Clock) -> Result<Clocked, ProcessError> {
-        let members = self.look()?;
+        let members = self.scan()?;
         let by_it = members.iter().filter(|member| clock.is_of(member.pid));
         Ok(Clocked {
             clocked: by_it.count(),
@@ -451,13 +416,13 @@ impl Process {
         })
     }
 
-    fn look(&self) -> Result<Vec<Member>, ProcessError> {
+    fn scan(&self) -> Result<Vec<Member>, ProcessError> {
         self.tree
-            .look(self.pid())
+            .scan(self.pid())
             .map_err(|error| self.system(error))
     }
 
-    /// Sleeps until the next look, or says what was seen when the time is over.
+    /// Sleeps until the next scan. On timeout, fails with the observed process states.
     fn check_time(
         &self,
         signal: Signal,
@@ -474,7 +439,7 @@ impl Process {
                 seen: seen.join(", "),
             });
         }
-        std::thread::sleep(LOOK_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL);
         Ok(())
     }
 
@@ -488,7 +453,6 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A drop is no place for evidence.
         let _ = self.kill();
     }
 }

@@ -1,46 +1,44 @@
-//! A system call the host refused: which one, its errno, what that means, the way round.
+//! Errors for failed system calls, with their consequence and a workaround.
 
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
 
-/// A refused system call. It crosses process boundaries (from the sandbox's init, from probes), so
-/// it is plain data.
+/// A failed system call. Serializable, because init and host checks send it between processes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{call} failed with {}: {meaning}; {way_round}", Errno::from_raw(*.errno))]
 pub struct Refused {
-    /// The call and its telling argument, as `unshare(CLONE_NEWPID)`.
+    /// The call and its main argument, such as `unshare(CLONE_NEWPID)`.
     pub call: String,
-    /// The raw errno.
     pub errno: i32,
-    /// What could not be done because of it.
+    /// The consequence of the failure.
     pub meaning: String,
-    /// What the user can do about it.
+    /// A workaround for the user.
     pub way_round: String,
 }
 
 impl Refused {
-    /// For calls that only fail when something is wrong with the host in general.
+    /// Creates an error with a generic workaround for `errno`.
     pub fn new(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
             call: call.to_owned(),
             errno: errno as i32,
             meaning: meaning.to_owned(),
-            way_round: general_way_round(errno).to_owned(),
+            way_round: general_workaround(errno).to_owned(),
         }
     }
 
     /// For calls that need a namespace or a capability in one.
     pub fn namespaces(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
-            way_round: namespaces_way_round(errno, sysctl),
+            way_round: namespace_workaround(errno, sysctl),
             ..Refused::new(call, errno, meaning)
         }
     }
 
-    /// For calls that hold another process by `ptrace(2)`.
+    /// For `ptrace(2)` calls.
     pub fn tracing(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
-            way_round: tracing_way_round(sysctl("kernel.yama.ptrace_scope")),
+            way_round: ptrace_workaround(sysctl("kernel.yama.ptrace_scope")),
             ..Refused::new(call, errno, meaning)
         }
     }
@@ -51,46 +49,45 @@ impl Refused {
     }
 }
 
-fn general_way_round(errno: Errno) -> &'static str {
+fn general_workaround(errno: Errno) -> &'static str {
     match errno {
-        Errno::EMFILE | Errno::ENFILE => "raise the limit of open files (ulimit -n)",
-        Errno::EAGAIN => "raise the limit of processes (ulimit -u, or the container's pids limit)",
-        Errno::EMSGSIZE => "raise the limit of socket buffers (net.core.wmem_max), or run as root",
+        Errno::EMFILE | Errno::ENFILE => "raise the open file limit (ulimit -n)",
+        Errno::EAGAIN => "raise the process limit (ulimit -u, or the container's pids limit)",
+        Errno::EMSGSIZE => "raise the socket buffer limit (net.core.wmem_max), or run as root",
         Errno::ENOMEM => "free memory or raise the container's memory limit",
         Errno::EPERM | Errno::EACCES => {
-            "run as root, or where unprivileged user namespaces are permitted"
+            "run as root, or on a host that allows unprivileged user namespaces"
         }
         Errno::ENODEV | Errno::EOPNOTSUPP | Errno::EAFNOSUPPORT => {
             "the kernel lacks this feature: load its module or use another kernel"
         }
-        _ => "see `faultbench doctor` for what this host can do",
+        _ => "run `faultbench doctor` to see what this host supports",
     }
 }
 
-/// What keeps processes from tracing their own, by the value of Yama's switch if there is one.
-fn tracing_way_round(scope: Option<i64>) -> String {
+/// The workaround for a ptrace failure, given Yama's `ptrace_scope`.
+fn ptrace_workaround(scope: Option<i64>) -> String {
     match scope {
         Some(2) => "kernel.yama.ptrace_scope is 2 (privileged processes only): `sysctl -w \
                     kernel.yama.ptrace_scope=1`, or run as root"
             .to_owned(),
-        Some(3..) => "kernel.yama.ptrace_scope is 3, which lasts until the next boot: boot with \
-                      less"
+        Some(3..) => "kernel.yama.ptrace_scope is 3 and cannot be changed: reboot with a lower \
+                      value"
             .to_owned(),
-        _ => "in a container run it with `--cap-add SYS_PTRACE`; elsewhere end the debugger or \
-              strace that holds the process"
+        _ => "in a container, add `--cap-add SYS_PTRACE`; otherwise detach any debugger or strace \
+              from the process"
             .to_owned(),
     }
 }
 
-/// The value of a switch under /proc/sys, `None` where the kernel has no such switch.
+/// Reads a sysctl; `None` if the kernel does not have it.
 fn sysctl(name: &str) -> Option<i64> {
     let path = format!("/proc/sys/{}", name.replace('.', "/"));
     std::fs::read_to_string(path).ok()?.trim().parse().ok()
 }
 
-/// What keeps namespaces from a process, as far as the host's switches tell. `sysctl` gives a
-/// switch's value.
-fn namespaces_way_round(errno: Errno, sysctl: impl Fn(&str) -> Option<i64>) -> String {
+/// The workaround for a namespace failure, based on the settings that `sysctl` reads.
+fn namespace_workaround(errno: Errno, sysctl: impl Fn(&str) -> Option<i64>) -> String {
     let closed = [
         (
             "kernel.apparmor_restrict_unprivileged_userns",
@@ -130,21 +127,21 @@ fn namespaces_way_round(errno: Errno, sysctl: impl Fn(&str) -> Option<i64>) -> S
     }
     match errno {
         Errno::ENOSPC | Errno::EUSERS => {
-            "a limit of namespaces is reached: raise user.max_*_namespaces".to_owned()
+            "a namespace limit was reached: raise user.max_*_namespaces".to_owned()
         }
         Errno::EINVAL | Errno::ENOSYS => {
-            "this kernel is built without such namespaces (CONFIG_USER_NS, CONFIG_PID_NS, \
+            "this kernel was built without the required namespaces (CONFIG_USER_NS, CONFIG_PID_NS, \
              CONFIG_NET_NS)"
                 .to_owned()
         }
         Errno::EPERM | Errno::EACCES => {
-            "in a container its seccomp profile or masked /proc forbids this: run it with \
-              `--privileged`, or `--cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt \
-              seccomp=unconfined --security-opt apparmor=unconfined --security-opt \
-              systempaths=unconfined`; elsewhere run as root"
+            "a container's seccomp profile or masked /proc can forbid this: start the container \
+             with `--privileged`, or `--cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt \
+             seccomp=unconfined --security-opt apparmor=unconfined --security-opt \
+             systempaths=unconfined`; outside a container, run as root"
                 .to_owned()
         }
-        _ => general_way_round(errno).to_owned(),
+        _ => general_workaround(errno).to_owned(),
     }
 }
 
@@ -153,8 +150,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_the_call_the_errno_and_the_switch() {
-        let way = namespaces_way_round(Errno::EPERM, |name| {
+    fn names_the_call_errno_and_sysctl() {
+        let way = namespace_workaround(Errno::EPERM, |name| {
             (name == "kernel.unprivileged_userns_clone").then_some(0)
         });
         assert!(
@@ -170,15 +167,15 @@ mod tests {
     }
 
     #[test]
-    fn yamas_scopes_are_told_apart() {
-        assert!(tracing_way_round(Some(2)).contains("sysctl -w kernel.yama.ptrace_scope=1"));
-        assert!(tracing_way_round(Some(3)).contains("boot"));
-        assert_eq!(tracing_way_round(Some(1)), tracing_way_round(None));
+    fn workaround_depends_on_ptrace_scope() {
+        assert!(ptrace_workaround(Some(2)).contains("sysctl -w kernel.yama.ptrace_scope=1"));
+        assert!(ptrace_workaround(Some(3)).contains("boot"));
+        assert_eq!(ptrace_workaround(Some(1)), ptrace_workaround(None));
     }
 
     #[test]
-    fn an_open_switch_is_not_blamed() {
-        let way = namespaces_way_round(Errno::EPERM, |name| match name {
+    fn permissive_sysctls_are_not_blamed() {
+        let way = namespace_workaround(Errno::EPERM, |name| match name {
             "kernel.apparmor_restrict_unprivileged_userns" => Some(0),
             "user.max_user_namespaces" => Some(1000),
             _ => None,

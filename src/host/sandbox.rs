@@ -1,4 +1,4 @@
-//! The process structure of a run, made so that nothing of it can outlive it.
+//! The process hierarchy of a run, which ensures that nothing outlives the run.
 //!
 //! ```text
 //! outer        the command the user started; forwards signals, passes the exit status on
@@ -7,12 +7,12 @@
 //!   └ nodes    children of the controller
 //! ```
 //!
-//! When the controller ends, init ends; when init ends, the kernel kills all that is left in the
-//! PID namespace (`pid_namespaces(7)`) and with the last process its mounts and its anonymous
-//! network namespaces go. SIGKILL of any of the three leads there, whatever they were doing.
+//! Init exits when the controller does. The kernel then kills everything left in the PID namespace
+//! (`pid_namespaces(7)`), which releases the run's mounts and network namespaces. Sending SIGKILL
+//! to outer, init or the controller has the same result at any time.
 //!
-//! Where the host refuses namespaces the structure is the same, but a mark in their environment
-//! tells the processes of the run, and whichever of outer and init is left kills them.
+//! On hosts without namespaces, a mark in the environment identifies the run's processes. Outer or
+//! init kills them, whichever survives.
 
 mod init;
 mod outer;
@@ -38,20 +38,20 @@ pub struct Options {
     pub kept_by: KeptBy,
 }
 
-/// What keeps the processes of a run together.
+/// How the processes of a run are tracked for cleanup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum KeptBy {
-    /// A PID namespace, with which all end.
+    /// A PID namespace, which the kernel cleans up.
     #[default]
     Namespaces,
-    /// A mark in their environment: for hosts that refuse namespaces.
+    /// A mark in their environment, for hosts without namespaces.
     Mark,
 }
 
-/// Whether a user namespace of its own gives the run its privileges.
+/// When to create a user namespace to gain the privileges that a run needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum UserNamespace {
-    /// Only where the process is not privileged already (CAP_SYS_ADMIN and CAP_NET_ADMIN).
+    /// Only if the process lacks CAP_SYS_ADMIN or CAP_NET_ADMIN.
     #[default]
     WhenNeeded,
     Always,
@@ -60,30 +60,29 @@ pub enum UserNamespace {
 /// The calling process is now the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entered {
-    /// A user namespace was made: uid 0 here is the user who started the run.
+    /// The run is in a user namespace, where uid 0 is the user who started it.
     pub rootless: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     #[error(
-        "the sandbox must be entered by a single-threaded process, this one has {threads} \
-         threads: enter before starting any"
+        "the sandbox must be entered by a single-threaded process, but this one has {threads} \
+         threads; enter it before starting any threads"
     )]
     Threads { threads: usize },
-    #[error("cannot make the sandbox: {0}")]
+    #[error("cannot create the sandbox: {0}")]
     Refused(#[from] Refused),
-    #[error("cannot make the sandbox: its init process ended before it was ready ({status})")]
+    #[error("cannot create the sandbox: its init process exited before it was ready ({status})")]
     InitDied { status: String },
 }
 
-/// Enters the sandbox. Returns `Ok` only in the controller, a process further down; the calling
-/// process stays behind as the outer one and exits with the controller's exit status, or with 255
-/// and a line on stderr when the controller was killed by a signal.
+/// Enters the sandbox. Returns `Ok` only in the controller, a grandchild of the caller. The caller
+/// becomes the outer process and exits with the controller's status. If a signal kills the
+/// controller, the outer process prints a message and exits with 255.
 ///
-/// # Errors
-/// Returned in the calling process, before a controller exists. It may have entered a user
-/// namespace and can start no more processes: say the error and exit.
+/// Errors are returned in the calling process. It may have changed namespaces and be unable to
+/// start processes, so it should print the error and exit.
 pub fn enter(options: Options) -> Result<Entered, SandboxError> {
     require_single_thread()?;
     let mark = match options.kept_by {
@@ -97,7 +96,7 @@ pub fn enter(options: Options) -> Result<Entered, SandboxError> {
     }
     let pipe = || {
         pipe2(OFlag::O_CLOEXEC)
-            .map_err(|errno| Refused::new("pipe2", errno, "no pipe to the sandbox's init"))
+            .map_err(|errno| Refused::new("pipe2", errno, "cannot create a pipe to init"))
     };
     let (report_reader, report_writer) = pipe()?;
     let (alive_reader, alive_writer) = pipe()?;
@@ -105,7 +104,7 @@ pub fn enter(options: Options) -> Result<Entered, SandboxError> {
     if mark.is_some() {
         adopt_orphans()?;
     }
-    // What is buffered now would be written by both processes; losing it is for stdout's reader.
+    // Flush so that buffered output is not written twice. A failure does not affect the sandbox.
     let _ = std::io::stdout().flush();
     // SAFETY: the process is single-threaded, so the child may run any code.
     match unsafe { fork() } {
@@ -129,7 +128,7 @@ pub fn enter(options: Options) -> Result<Entered, SandboxError> {
         }
         Err(errno) => {
             signals.release();
-            Err(Refused::new("fork", errno, "no process for the sandbox's init").into())
+            Err(Refused::new("fork", errno, "cannot start the sandbox's init").into())
         }
     }
 }
@@ -138,14 +137,14 @@ fn enter_namespaces(rootless: bool) -> Result<(), Refused> {
     if rootless {
         user::enter()?;
     }
-    let meaning = "no PID namespace for the run";
+    let meaning = "cannot create a PID namespace for the run";
     unshare(CloneFlags::CLONE_NEWPID)
         .map_err(|errno| Refused::namespaces("unshare(CLONE_NEWPID)", errno, meaning))
 }
 
-/// Makes this process the parent of whatever loses its own below it.
+/// Makes this process the parent of its orphaned descendants.
 fn adopt_orphans() -> Result<(), Refused> {
-    let meaning = "processes of the run could be lost sight of";
+    let meaning = "cannot track the run's orphaned processes";
     prctl::set_child_subreaper(true)
         .map_err(|errno| Refused::new("prctl(PR_SET_CHILD_SUBREAPER)", errno, meaning))
 }

@@ -1,4 +1,4 @@
-//! What the host is said to be able to do, compared with what it does.
+//! Compares the detected host features with the behaviour of a real run.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::trials::{Outcome, Test, tests};
 pub const TESTS: &[Test] = tests![
     agree_with_a_run => agree_with_a_run(As::Oneself),
     agree_with_a_plain_users_run => agree_with_a_run(As::PlainUser),
-    leave_the_asking_process_alone => harness::succeeds("probe-untouched", As::Oneself),
+    probing_has_no_side_effects => harness::succeeds("probe-untouched", As::Oneself),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[
@@ -54,7 +54,7 @@ fn agree_with_a_run(who: As) -> Outcome {
     Ok(())
 }
 
-/// The process is where it was, and has no child left.
+/// Probing must not change this process's namespaces or leave children behind.
 fn untouched() -> i32 {
     let namespaces = || {
         ["net", "pid_for_children", "mnt", "user"]

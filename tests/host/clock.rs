@@ -1,4 +1,4 @@
-//! Wall clocks of nodes: changed live for every program, while the host's and CLOCK_MONOTONIC stay.
+//! Fake clocks: changes reach every program, but not the host's clock or CLOCK_MONOTONIC.
 
 mod program;
 
@@ -22,15 +22,15 @@ pub use program::SCENARIOS as PROGRAMS;
 
 pub const TESTS: &[Test] = tests![
     is_changed_live => harness::succeeds("clock-live", As::Oneself),
-    of_a_plain_user_is_changed_live => harness::succeeds("clock-live", As::PlainUser),
-    is_that_of_every_program_executed => harness::succeeds("clock-chains", As::Oneself),
-    is_that_of_every_program_a_plain_user_executes =>
+    is_changed_live_without_root => harness::succeeds("clock-live", As::PlainUser),
+    survives_exec => harness::succeeds("clock-chains", As::Oneself),
+    survives_exec_without_root =>
         harness::succeeds("clock-chains", As::PlainUser),
-    is_asked_and_waited_for_in_every_way => harness::succeeds("clock-programs", As::Oneself),
-    stays_when_processes_are_paused_and_killed => harness::succeeds("clock-signals", As::Oneself),
-    is_that_of_python => needs("python3", "clock-python"),
-    is_that_of_redis => needs("redis-server", "clock-redis"),
-    is_that_of_etcd => needs("etcd", "clock-etcd"),
+    covers_time_system_calls_and_deadlines => harness::succeeds("clock-programs", As::Oneself),
+    tolerates_pauses_and_kills => harness::succeeds("clock-signals", As::Oneself),
+    works_with_python => needs("python3", "clock-python"),
+    works_with_redis => needs("redis-server", "clock-redis"),
+    works_with_etcd => needs("etcd", "clock-etcd"),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[
@@ -46,7 +46,7 @@ pub const SCENARIOS: &[Scenario] = &[
 const S: i64 = 1_000_000_000;
 const HOUR: i64 = 3600 * S;
 
-/// A process answers within this, however busy the machine is.
+/// An upper bound on a process's response time, even on a busy machine.
 const LATE: i64 = 5 * S;
 
 fn needs(program: &str, scenario: &str) -> Outcome {
@@ -58,7 +58,7 @@ fn needs(program: &str, scenario: &str) -> Outcome {
     }
 }
 
-/// A clock in a sandbox of its own; ends the process where the host refuses either.
+/// Enters a sandbox and creates a clock. Exits with `EXIT_REFUSED` if the host denies either.
 fn clock() -> Clock {
     harness::enter();
     let keeper = Keeper::new().unwrap_or_else(|refused| {
@@ -75,7 +75,7 @@ fn spawn<'a>(clock: &'a Clock, command: &[&str]) -> Spawn<'a> {
     spawn
 }
 
-/// The result of a start; ends the process where the host forbids to trace others.
+/// Unwraps a spawn result. Exits with `EXIT_REFUSED` if the host forbids ptrace.
 fn started<T>(result: Result<T, ProcessError>) -> T {
     result.unwrap_or_else(|error| match &error {
         ProcessError::Refused(refused) if refused.errno == Errno::EPERM as i32 => {
@@ -87,16 +87,16 @@ fn started<T>(result: Result<T, ProcessError>) -> T {
 }
 
 /// A process that answers every line with the time it sees, in nanoseconds.
-struct Asked {
+struct TimeReporter {
     process: Process,
     input: File,
     output: BufReader<File>,
 }
 
-impl Asked {
-    fn start(clock: &Clock, command: &[&str]) -> Asked {
+impl TimeReporter {
+    fn start(clock: &Clock, command: &[&str]) -> TimeReporter {
         let (process, input, output) = started(spawn(clock, command).start_piped());
-        Asked {
+        TimeReporter {
             process,
             input: input.into(),
             output: BufReader::new(output.into()),
@@ -106,8 +106,8 @@ impl Asked {
     /// Fails unless the process's clock is ahead of the host's by `wanted`.
     fn is_ahead(&mut self, wanted: i64) {
         let before = host_ns();
-        let told = self.ask();
-        assert_ahead(told, before, wanted);
+        let reported = self.ask();
+        assert_ahead(reported, before, wanted);
     }
 
     fn ask(&mut self) -> i64 {
@@ -118,16 +118,16 @@ impl Asked {
     }
 }
 
-fn assert_ahead(told: i64, before: i64, wanted: i64) {
-    let ahead = told - before;
+fn assert_ahead(reported: i64, before: i64, wanted: i64) {
+    let ahead = reported - before;
     // The conversion between the clocks may round down.
     let right = wanted - 1000..wanted + LATE;
     assert!(right.contains(&ahead), "{ahead} ns ahead, not {wanted} ns");
 }
 
-/// But for those that are about to execute a program or to end.
-fn all_go_by(clock: &Clock, process: &Process) {
-    eventually("all processes go by the clock", || {
+/// Polls, because processes briefly lack the clock during exec and exit.
+fn assert_all_use(clock: &Clock, process: &Process) {
+    eventually("all processes use the clock", || {
         let seen = process.clocked(clock).unwrap();
         seen.processes > 0 && seen.clocked == seen.processes
     });
@@ -140,7 +140,7 @@ fn host_ns() -> i64 {
 
 fn live() -> i32 {
     let clock = clock();
-    let mut shell = Asked::start(&clock, &["sh", "-c", "while read _; do date +%s%N; done"]);
+    let mut shell = TimeReporter::start(&clock, &["sh", "-c", "while read _; do date +%s%N; done"]);
     shell.is_ahead(0);
     clock.jump(HOUR);
     shell.is_ahead(HOUR);
@@ -157,20 +157,20 @@ fn live() -> i32 {
     let (host, node) = (host_ns(), shell.ask());
     std::thread::sleep(Duration::from_millis(100));
     let (node, host) = (shell.ask() - node, host_ns() - host);
-    // The node was asked within the time the host measured.
+    // The host's interval contains both of the node's readings.
     assert!(
         (16 * S / 10..=16 * host).contains(&node),
         "{node} in {host}"
     );
     assert!(clock.offset_ns() > -HOUR + 15 * S / 10);
 
-    all_go_by(&clock, &shell.process);
+    assert_all_use(&clock, &shell.process);
     let other = Clock::new(&Keeper::new().unwrap()).unwrap();
     assert_eq!(shell.process.clocked(&other).unwrap().clocked, 0);
     0
 }
 
-/// Whatever starts programs and how: many at once, from threads, in the place of one.
+/// The clock survives every kind of exec: concurrent, nested and from threads.
 fn chains() -> i32 {
     let clock = clock();
     clock.jump(HOUR);
@@ -197,18 +197,24 @@ fn chains() -> i32 {
     ]);
     finishes(&program("clock-program-executes-in-a-thread"));
     finishes(&program("clock-program-executes-from-threads"));
-    let told = fs::read_to_string(&log).unwrap();
-    let times: Vec<i64> = told.lines().filter_map(|line| line.parse().ok()).collect();
-    assert_eq!(times.len(), 8 + 1 + 1 + 32, "{told}");
+    let reported = fs::read_to_string(&log).unwrap();
+    let times: Vec<i64> = reported
+        .lines()
+        .filter_map(|line| line.parse().ok())
+        .collect();
+    assert_eq!(times.len(), 8 + 1 + 1 + 32, "{reported}");
     for time in times {
         assert_ahead(time, before, HOUR);
     }
 
-    // Looked for in all of PATH, and not found.
+    // These execs fail in every directory of PATH.
     for _ in 0..50 {
         let error = spawn(&clock, &["no-such-program"]).start().unwrap_err();
-        let told = error.to_string();
-        assert!(told.starts_with("cannot start no-such-program: "), "{told}");
+        let reported = error.to_string();
+        assert!(
+            reported.starts_with("cannot start no-such-program: "),
+            "{reported}"
+        );
     }
     assert!(children(std::process::id() as i32).is_empty());
     0
@@ -223,7 +229,7 @@ fn wait(process: &mut Process) -> std::process::ExitStatus {
     status.unwrap()
 }
 
-/// This program, to play a scenario as a node's process.
+/// The command that runs a scenario of this test binary.
 fn program(scenario: &str) -> [&str; 3] {
     static OURSELVES: std::sync::OnceLock<String> = std::sync::OnceLock::new();
     let path = || {
@@ -250,17 +256,17 @@ fn programs() -> i32 {
             let mut spawn = spawn(&clock, &program(scenario));
             spawn.stderr = Some(log.clone());
             let status = wait(&mut started(spawn.start()));
-            let told = fs::read_to_string(&log).unwrap();
+            let reported = fs::read_to_string(&log).unwrap();
             assert!(
                 status.success(),
-                "{scenario} {offset_ns} {rate}: {status} {told}"
+                "{scenario} {offset_ns} {rate}: {status} {reported}"
             );
         }
     }
     0
 }
 
-/// Signals meet processes in the midst of being given their clock.
+/// Signals processes while their clock is being installed.
 fn signals() -> i32 {
     let clock = clock();
     let executes = "while :; do date +%s%N; done";
@@ -279,9 +285,9 @@ fn signals() -> i32 {
         }
         assert!(!process.kill().unwrap().ended_before);
     }
-    let told = fs::read_to_string(&log).unwrap();
-    // The last line of each may be cut off by its end.
-    let times = told.lines().filter(|line| line.len() == 19);
+    let reported = fs::read_to_string(&log).unwrap();
+    // A kill may truncate the last line.
+    let times = reported.lines().filter(|line| line.len() == 19);
     let times: Vec<i64> = times.filter_map(|line| line.parse().ok()).collect();
     assert!(!times.is_empty());
     times
@@ -298,13 +304,13 @@ for _ in sys.stdin:
     time.sleep(0.001)
     threading.Event().wait(0.001)
     threading.Lock().acquire() and threading.Semaphore(0).acquire(timeout=0.001)
-    told = []
-    thread = threading.Thread(target=lambda: told.append(time.time_ns()))
+    reported = []
+    thread = threading.Thread(target=lambda: reported.append(time.time_ns()))
     thread.start()
     thread.join(10)
-    print(told[0], flush=True)
+    print(reported[0], flush=True)
 ";
-    let mut python = Asked::start(&clock, &["python3", "-c", answers]);
+    let mut python = TimeReporter::start(&clock, &["python3", "-c", answers]);
     for offset in [0, HOUR, -HOUR] {
         clock.reset();
         clock.jump(offset);
@@ -346,14 +352,14 @@ fn redis() -> i32 {
         clock.jump(offset);
         let before = host_ns() / 1000 * 1000;
         // An array of two strings: seconds and microseconds.
-        let told = ask("TIME\r\n", 5);
-        let [seconds, micros] = [2, 4].map(|line| told[line].parse::<i64>().unwrap());
+        let reported = ask("TIME\r\n", 5);
+        let [seconds, micros] = [2, 4].map(|line| reported[line].parse::<i64>().unwrap());
         assert_ahead(seconds * S + micros * 1000, before, offset);
     }
-    // A fork that writes files and threads that close them, all by the moved clock.
+    // BGSAVE forks and uses background threads, all with the fake clock.
     assert_eq!(ask("BGSAVE\r\n", 1), ["+Background saving started"]);
     eventually("redis has saved", || dir.path().join("dump.rdb").exists());
-    all_go_by(&clock, &server);
+    assert_all_use(&clock, &server);
     assert!(!server.kill().unwrap().ended_before);
     0
 }
@@ -365,7 +371,7 @@ fn etcd() -> i32 {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("log");
     let data = dir.path().join("data").to_str().unwrap().to_owned();
-    let mut date = Asked::start(&clock, &["sh", "-c", "read _; date -u +%Y%m%d"]);
+    let mut date = TimeReporter::start(&clock, &["sh", "-c", "read _; date -u +%Y%m%d"]);
     let day = date.ask().to_string();
     let day = format!("{}-{}-{}", &day[..4], &day[4..6], &day[6..]);
     let mut spawn = spawn(&clock, &["etcd", "--data-dir", &data]);
@@ -373,8 +379,8 @@ fn etcd() -> i32 {
     spawn.stderr = Some(log.clone());
     let mut server = started(spawn.start());
     eventually("etcd logs the node's day", || {
-        let told = fs::read_to_string(&log).unwrap();
-        told.contains(&day)
+        let reported = fs::read_to_string(&log).unwrap();
+        reported.contains(&day)
     });
     server.kill().unwrap();
     0

@@ -1,4 +1,4 @@
-//! A node's disk under real programs, and what a power cut leaves of what they wrote.
+//! Tests virtual disks and power cuts with real programs.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,10 +10,10 @@ use crate::harness::{self, As, Scenario};
 use crate::trials::{Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    forgets_what_was_not_synced => harness::succeeds("power-cut", As::Oneself),
+    power_cut_discards_unsynced_data => harness::succeeds("power-cut", As::Oneself),
     leaves_a_rewritten_file_old_or_new => harness::succeeds("rewritten", As::Oneself),
-    comes_back_whole_if_somebody_uses_it => harness::succeeds("disk-in-use", As::Oneself),
-    serves_what_programs_ask_of_files => harness::succeeds("files", As::Oneself),
+    power_cut_fails_cleanly_while_in_use => harness::succeeds("disk-in-use", As::Oneself),
+    supports_common_file_operations => harness::succeeds("files", As::Oneself),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[
@@ -31,7 +31,7 @@ struct OnDisk {
 }
 
 impl OnDisk {
-    /// Ends the process where the host refuses it.
+    /// Exits with `EXIT_REFUSED` if the host denies the mount.
     fn mount() -> OnDisk {
         harness::enter();
         let dir = tempfile::tempdir().unwrap();
@@ -49,7 +49,7 @@ impl OnDisk {
         }
     }
 
-    /// What a shell script prints that runs there.
+    /// Runs a shell script on the disk and returns its stdout.
     fn run(&self, script: &str) -> String {
         let mut shell = Command::new("/bin/sh");
         let output = shell.args(["-ec", script]).current_dir(&self.data).output();
@@ -71,15 +71,14 @@ fn power_cut() -> i32 {
     let forgotten = on.disk.cut_power(None).unwrap();
     assert_eq!(run("cat *"), "synced");
     assert_eq!((forgotten.files, forgotten.names), (2, 2));
-    // As databases replace a file: all of it lasts once the directory is synced.
+    // Replace a file as databases do. It is durable once the directory is synced.
     run("printf whole >tmp; sync tmp; mv tmp log; sync .");
     assert_eq!(on.disk.cut_power(None).unwrap(), Forgotten::NOTHING);
     assert_eq!(run("cat *"), "whole");
     0
 }
 
-/// As programs save a file: emptied and written again, or written anew and renamed over the old
-/// one.
+/// Saves files in the two common ways: truncate and rewrite, or write and rename.
 fn rewritten() -> i32 {
     let on = OnDisk::mount();
     let mut seen = std::collections::BTreeSet::new();
@@ -122,7 +121,7 @@ fn files() -> i32 {
     );
     run("mv a c; echo more >>c/b/file; truncate -s 3 hard; rm hard; rmdir c/b 2>/dev/null || true");
     assert_eq!(run("cat c/b/file"), "tex");
-    // A file that is removed while it is open is still there for who has it.
+    // An unlinked file stays readable through open descriptors.
     assert_eq!(
         run("echo kept >open; exec 3<open; rm open; cat <&3; ls open 2>&1 | wc -l"),
         "kept\n1\n"

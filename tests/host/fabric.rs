@@ -26,7 +26,7 @@ pub const TESTS: &[Test] = tests![
     carries_and_cuts_in_the_kernel => harness::succeeds("kernel", As::Oneself),
     carries_and_cuts_for_plain_users => harness::succeeds("any", As::PlainUser),
     carries_and_cuts_in_the_kernel_for_plain_users => harness::succeeds("kernel", As::PlainUser),
-    refuses_what_it_cannot_address => harness::succeeds("sizes", As::Oneself),
+    enforces_the_node_limit => harness::succeeds("sizes", As::Oneself),
     leaves_no_descriptor_or_thread => harness::succeeds("drop", As::Oneself),
     processes_are_in_their_nodes => harness::succeeds("process", As::Oneself),
 ];
@@ -48,7 +48,7 @@ const N2_TO_N1: Link = Link { from: N2, to: N1 };
 const PORT: u16 = 7000;
 const SEED: u64 = 7;
 
-/// What a lost packet is waited for, and a delivered one at most.
+/// How long to wait for a packet that should be lost, and for a packet that should arrive.
 const LOST: Duration = Duration::from_millis(100);
 const DELIVERED_MAX: Duration = Duration::from_secs(20);
 
@@ -70,7 +70,7 @@ fn on(backend: Option<Backend>) -> i32 {
     0
 }
 
-/// The kernel counts where it is told to, and it is told so for links with conditions.
+/// The kernel fabric counts packets only on links with conditions.
 fn counts_bad_links_only(fabric: &Fabric) -> bool {
     fabric.backend().backend == Backend::Kernel
 }
@@ -105,7 +105,7 @@ fn datagrams_are_cut_one_way(fabric: &Fabric) {
     let (one, two) = (udp(fabric, N1), udp(fabric, N2));
     let to_one = (fabric.address(N1), PORT);
     let to_two = (fabric.address(N2), PORT);
-    // The largest that fits the MTU: 1500 less the headers of IP and UDP.
+    // The largest payload that fits the MTU: 1500 bytes minus the IP and UDP headers.
     let datagram = [7; 1472];
     one.send_to(&datagram, to_two).unwrap();
     assert!(arrives(&two, DELIVERED_MAX));
@@ -154,7 +154,7 @@ fn streams_survive_a_cut(fabric: &Fabric) {
     let mut echoed = [0; 5];
     client.write_all(b"hello").unwrap();
     server.read_exact(&mut echoed).unwrap();
-    // More than all buffers on the way hold.
+    // More than the socket and fabric buffers can hold.
     let sent: Vec<u8> = (0..8_000_000_u32).map(|i| (i % 251) as u8).collect();
     let received = std::thread::scope(|scope| {
         let reader = scope.spawn(|| {
@@ -201,7 +201,7 @@ fn strays_are_counted(fabric: &Fabric) {
     for address in [[10, 77, 0, 99], [10, 77, 0, 255]] {
         lost.send_to(b"?", (Ipv4Addr::from(address), PORT)).unwrap();
     }
-    // Packets of one port are forwarded in order, so this one comes after them.
+    // A port's packets are forwarded in order, so this packet arrives after the strays are counted.
     let two = udp(fabric, N2);
     lost.send_to(b"!", (fabric.address(N2), PORT)).unwrap();
     assert!(arrives(&two, DELIVERED_MAX));
@@ -217,7 +217,7 @@ fn strays_are_counted(fabric: &Fabric) {
     );
 }
 
-/// Those that have namespaces, as far as this host can.
+/// The namespace-based backends that this host supports.
 fn backends() -> [Backend; 3] {
     let host = Choice::of_host().backend;
     [host, Backend::PacketSocket, Backend::Kernel]
@@ -229,7 +229,7 @@ fn sizes() -> i32 {
         let error = Fabric::build(nodes, SEED).err().unwrap();
         assert_eq!(
             error.to_string(),
-            format!("a fabric has 1 to 64 nodes, not {nodes}")
+            format!("a fabric supports 1 to 64 nodes, not {nodes}")
         );
     }
     for backend in backends() {
@@ -240,7 +240,7 @@ fn sizes() -> i32 {
         ));
         let (first, last) = (N1, NodeId(FABRIC_NODES_MAX - 1));
         let (one, two) = (udp(&fabric, first), udp(&fabric, last));
-        // On each of 4032 links.
+        // This applies to all 4032 links.
         fabric.always(&"mtu=1000".parse().unwrap()).unwrap();
         for datagram in [&[0; 1_000][..], b"!"] {
             one.send_to(datagram, (fabric.address(last), PORT)).unwrap();

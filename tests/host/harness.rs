@@ -1,4 +1,4 @@
-//! Starts this program again for a scenario, and looks at how that ends.
+//! Runs each scenario in a new copy of this test binary and checks its exit status.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -13,16 +13,16 @@ use nix::errno::Errno;
 
 use crate::trials::{Outcome, Skipped, skip};
 
-/// What a started copy of this program does; it fails unless it returns 0.
+/// A named function to run in a child process. It returns 0 on success.
 pub type Scenario = (&'static str, fn() -> i32);
 
-/// The exit status of a scenario that the host refused a sandbox.
+/// A scenario's exit code if the host lacks a required feature. The test is then skipped.
 pub const EXIT_REFUSED: i32 = 77;
 
-/// A user without privileges: nobody.
+/// The uid of `nobody`.
 const PLAIN_UID: u32 = 65_534;
 
-/// Removes what the tests shared: statics are not dropped.
+/// Removes the shared copy of the binary. This must be explicit, because statics are not dropped.
 pub fn clean() {
     if let Some(program) = PROGRAM_FOR_ALL.get() {
         fs::remove_dir_all(program.parent().unwrap()).unwrap();
@@ -37,7 +37,7 @@ pub fn play(name: &str, scenarios: &[&[Scenario]]) -> ExitCode {
     }
 }
 
-/// Enters the sandbox; ends the process where the host refuses it.
+/// Enters the sandbox. Exits with [`EXIT_REFUSED`] if the host denies it.
 pub fn enter() -> Entered {
     enter_with(Options::default())
 }
@@ -52,8 +52,8 @@ pub fn enter_with(options: Options) -> Entered {
     })
 }
 
-/// The fabric; ends the process where the host forbids it or lacks the devices. Other refusals are
-/// bugs in the wiring.
+/// Unwraps a fabric. Exits with [`EXIT_REFUSED`] if the host forbids it or lacks the devices, and
+/// panics on other errors.
 pub fn built(fabric: Result<Fabric, FabricError>) -> Fabric {
     fabric.unwrap_or_else(|error| {
         let FabricError::Refused(refused) = &error else {
@@ -71,7 +71,7 @@ pub fn built(fabric: Result<Fabric, FabricError>) -> Fabric {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum As {
-    /// Whoever runs the tests.
+    /// The user running the tests.
     Oneself,
     /// A user without privileges.
     PlainUser,
@@ -81,7 +81,7 @@ pub fn is_root() -> bool {
     nix::unistd::geteuid().is_root()
 }
 
-/// Skips the test where no scenario can be played as that user: root of a container may lack others.
+/// Skips the test if that user is unavailable, as in a container that maps only root.
 pub fn needs(who: As) -> Outcome {
     let others = || {
         let map = fs::read_to_string("/proc/self/uid_map").unwrap();
@@ -101,7 +101,7 @@ pub fn needs(who: As) -> Outcome {
     Ok(())
 }
 
-/// A command that plays a scenario.
+/// The command that runs a scenario.
 pub fn scenario(name: &str, who: As) -> Command {
     let mut command = match who {
         As::PlainUser if is_root() => {
@@ -115,7 +115,7 @@ pub fn scenario(name: &str, who: As) -> Command {
     command
 }
 
-/// This program where a plain user can execute it, whatever directory it was built in.
+/// A copy of this binary that any user can execute, wherever it was built.
 fn program_for_all() -> &'static Path {
     PROGRAM_FOR_ALL.get_or_init(|| {
         let dir = tempfile::Builder::new()
@@ -134,7 +134,7 @@ fn program_for_all() -> &'static Path {
 /// In a directory of its own, removed by `clean`.
 static PROGRAM_FOR_ALL: OnceLock<PathBuf> = OnceLock::new();
 
-/// Plays a scenario to its end, which must be 0.
+/// Runs a scenario and asserts that it exits with 0.
 pub fn succeeds(name: &str, who: As) -> Outcome {
     let output = output(name, who)?;
     assert!(
@@ -145,14 +145,14 @@ pub fn succeeds(name: &str, who: As) -> Outcome {
     Ok(())
 }
 
-/// Plays a scenario to its end; skips the test where the host refuses it a sandbox.
+/// Runs a scenario. Skips the test if the host lacks a required feature.
 pub fn output(name: &str, who: As) -> Result<Output, Skipped> {
     needs(who)?;
     let output = scenario(name, who).output().unwrap();
     refused(&output).map_or(Ok(output), skip)
 }
 
-/// Why the host refused the scenario its sandbox, if it did.
+/// The scenario's error message, if it exited with [`EXIT_REFUSED`].
 pub fn refused(output: &Output) -> Option<String> {
     (output.status.code() == Some(EXIT_REFUSED))
         .then(|| String::from_utf8_lossy(&output.stderr).trim().to_owned())

@@ -1,4 +1,4 @@
-//! What a run could leave behind: processes, namespaces, mounts, interfaces.
+//! Finds resources that a run could leak: processes, namespaces, mounts and interfaces.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use faultbench::host::fabric::INTERFACE;
 
-/// A living process and whose child it is.
+/// A live process.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Living {
     pub pid: i32,
@@ -55,7 +55,7 @@ pub fn children(pid: i32) -> Vec<i32> {
         .collect()
 }
 
-/// The child of init that is this program too, not an orphan it took in.
+/// Finds the controller among init's children, which also include adopted orphans.
 pub fn controller(init: i32) -> i32 {
     let command = |pid: i32| fs::read(format!("/proc/{pid}/cmdline")).unwrap();
     let is_controller = |pid: &i32| command(*pid) == command(init);
@@ -72,8 +72,8 @@ pub fn descendants(pid: i32) -> Vec<i32> {
     found
 }
 
-/// The namespaces processes are in or hold, as `net:[4026531840]`; those of other users' processes
-/// only if root asks.
+/// The namespaces that the processes are in or hold open, such as `net:[4026531840]`. Only root can
+/// read them for other users' processes.
 pub fn namespaces_of(pids: &[i32]) -> BTreeSet<String> {
     let links = pids.iter().flat_map(|pid| {
         let of = |kind| {
@@ -99,7 +99,8 @@ fn namespace(link: &Path) -> Option<String> {
     })
 }
 
-/// Mounts and interfaces of the host that could be a run's: others come and go meanwhile.
+/// The host's mounts and interfaces that a run could have created. Unrelated ones may change
+/// freely.
 pub fn host_state() -> Vec<String> {
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap();
     let of_proc = mounts.lines().filter(|line| line.contains(" proc "));
@@ -121,7 +122,7 @@ pub fn eventually(what: &str, mut done: impl FnMut() -> bool) {
     while !done() {
         assert!(
             start.elapsed() < Duration::from_secs(20),
-            "not within 20 s: {what}"
+            "timed out after 20 s waiting until {what}"
         );
         std::thread::sleep(Duration::from_millis(5));
     }

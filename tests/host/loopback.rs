@@ -1,4 +1,4 @@
-//! The network without namespaces: real programs, whose connections are led through their links.
+//! Tests that the loopback fabric redirects the connections of real programs.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
@@ -16,25 +16,25 @@ use crate::leftovers::eventually;
 use crate::trials::{Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    leads_programs_through_their_links => harness::succeeds("led", As::Oneself),
-    leads_programs_of_plain_users => harness::succeeds("led", As::PlainUser),
+    redirects_connections => harness::succeeds("redirected", As::Oneself),
+    redirects_connections_without_root => harness::succeeds("redirected", As::PlainUser),
 ];
 
-pub const SCENARIOS: &[Scenario] = &[("led", led), ("dial", dial)];
+pub const SCENARIOS: &[Scenario] = &[("redirected", redirected), ("dial", dial)];
 
 const N1: NodeId = NodeId(0);
 const N2: NodeId = NodeId(1);
 const LINK: Link = Link { from: N1, to: N2 };
 const BACK: Link = Link { from: N2, to: N1 };
 
-/// What the program below dials, and how it ends when it is refused.
+/// The variable with the address for `dial`, and its exit code if the connection is refused.
 const TO: &str = "FAULTBENCH_TEST_TO";
 const EXIT_CONNECTION_REFUSED: i32 = 3;
 
-/// What a connection that does not come is waited for.
+/// How long to wait for a connection that should not arrive.
 const LOST: Duration = Duration::from_millis(100);
 
-/// A program of a node: says a word and waits to hear it again.
+/// A node program that sends a word and expects it to be echoed.
 fn dial() -> i32 {
     let to: SocketAddr = std::env::var(TO).unwrap().parse().unwrap();
     let mut stream = match TcpStream::connect(to) {
@@ -59,7 +59,7 @@ fn dialler(fabric: &Fabric, to: SocketAddr) -> Process {
     program.start().unwrap()
 }
 
-/// How a program ends that is to end by itself.
+/// Waits for the process and returns its exit code.
 fn ends(mut process: Process) -> Option<i32> {
     let mut status = None;
     eventually("the program ends", || {
@@ -83,7 +83,7 @@ fn echo(fabric: &Fabric, server: &TcpListener) {
     stream.write_all(&word).unwrap();
 }
 
-fn led() -> i32 {
+fn redirected() -> i32 {
     harness::enter_with(Options {
         kept_by: KeptBy::Mark,
         ..Options::default()
@@ -93,7 +93,7 @@ fn led() -> i32 {
     let server = TcpListener::bind((fabric.address(N2), 0)).unwrap();
     server.set_nonblocking(true).unwrap();
     let to = server.local_addr().unwrap();
-    // Runtimes that prefer IPv6 write IPv4 addresses so.
+    // Runtimes that prefer IPv6 use IPv4-mapped addresses.
     let mapped = SocketAddr::from((fabric.address(N2).to_ipv6_mapped(), to.port()));
     for to in [to, mapped] {
         let client = dialler(&fabric, to);
@@ -103,7 +103,7 @@ fn led() -> i32 {
     let [there, back] = [LINK, BACK].map(|link| fabric.counters(link));
     assert_eq!((there.bytes, back.bytes), (8, 8), "{there:?} {back:?}");
 
-    // Without an answer there is no connection either, whichever way is cut.
+    // The handshake needs both directions, so cutting either blocks the connection.
     for link in [LINK, BACK] {
         let cut = fabric.impose(&[link], &Conditions::cut()).unwrap();
         let client = dialler(&fabric, to);

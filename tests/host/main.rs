@@ -1,7 +1,7 @@
-//! Tests of the host machinery, in processes of their own.
+//! Integration tests of the `host` module.
 //!
-//! A sandbox can only be entered by a single-threaded process and takes the process with it, so
-//! each test starts this program again with `--scenario NAME`, and looks at it from outside.
+//! Entering a sandbox requires a single-threaded process and cannot be undone. Each test therefore
+//! reruns this binary with `--scenario NAME` and observes it from outside.
 
 #[cfg(target_os = "linux")]
 mod abilities;
@@ -67,5 +67,5 @@ fn main() -> std::process::ExitCode {
 
 #[cfg(not(target_os = "linux"))]
 fn main() {
-    eprintln!("ignored: the host machinery is Linux's");
+    eprintln!("ignored: host tests require Linux");
 }

@@ -1,4 +1,4 @@
-//! Processes of nodes: signals reach all of them, and the effect is seen.
+//! Tests that signals reach all of a node's processes and that their effect is observed.
 
 use std::fs;
 use std::os::fd::AsRawFd;
@@ -19,9 +19,9 @@ pub const TESTS: &[Test] = tests![
     a_daemon_is_paused_and_killed_too => harness::succeeds("daemon", As::Oneself),
     a_daemon_of_a_plain_user_is_paused_and_killed_too => harness::succeeds("daemon", As::PlainUser),
     a_daemon_of_another_user_is_paused_and_killed_too => daemon_of_another_user(),
-    what_starts_processes_all_the_time_can_be_paused => harness::succeeds("restless", As::Oneself),
-    nothing_is_left_of_one_that_ends_by_itself => harness::succeeds("ends-by-itself", As::Oneself),
-    a_dropped_one_is_killed_with_all_it_started => harness::succeeds("dropped", As::Oneself),
+    a_fork_loop_can_be_paused => harness::succeeds("restless", As::Oneself),
+    exit_kills_descendants => harness::succeeds("ends-by-itself", As::Oneself),
+    drop_kills_descendants => harness::succeeds("dropped", As::Oneself),
     errors_name_the_file => harness::succeeds("errors", As::Oneself),
 ];
 
@@ -53,7 +53,7 @@ fn wait_for(process: &mut Process) -> ExitStatus {
     status.unwrap()
 }
 
-/// Processes of the sandbox beside its init and this one.
+/// The number of processes in the sandbox, excluding init and this process.
 fn others() -> usize {
     living().len() - 2
 }
@@ -93,8 +93,8 @@ fn descriptors() -> i32 {
     0
 }
 
-/// Starts a process and, by `daemonise`, another that writes on and on to `ticks`: in a session of
-/// its own, and with no parent that is left.
+/// Starts a process that uses `daemonise` to launch an orphaned daemon in a new session. The daemon
+/// writes to `ticks` continuously.
 fn with_daemon(daemonise: &str, ticks: &Path) -> Process {
     let writes = "while :; do echo; sleep 0.001; done";
     let mut spawn = shell(&format!(
@@ -102,11 +102,11 @@ fn with_daemon(daemonise: &str, ticks: &Path) -> Process {
     ));
     spawn.stdout = Some(ticks.to_owned());
     let process = spawn.start().unwrap();
-    goes_on(ticks);
+    assert_ticking(ticks);
     process
 }
 
-fn goes_on(ticks: &Path) {
+fn assert_ticking(ticks: &Path) {
     let written = || fs::metadata(ticks).unwrap().len();
     let before = written();
     eventually("the daemon writes", || written() > before);
@@ -124,13 +124,13 @@ fn daemon(daemonise: &str) -> i32 {
     std::thread::sleep(Duration::from_millis(50));
     assert_eq!(fs::read(&ticks).unwrap().len(), before.len());
     process.resume().unwrap();
-    goes_on(&ticks);
+    assert_ticking(&ticks);
 
     let killed = process.kill().unwrap();
     assert_eq!(killed.status.signal(), Some(libc::SIGKILL));
     assert!(killed.processes >= 2 && !killed.ended_before, "{killed:?}");
-    // What was killed is listed until its parent has noticed.
-    eventually("nothing of it lives", || others() == 0);
+    // A killed process stays listed until it is reaped.
+    eventually("all its processes are gone", || others() == 0);
     let again = process.kill().unwrap();
     assert_eq!((again.status, again.ended_before), (killed.status, true));
     0
@@ -144,7 +144,8 @@ fn daemon_of_another_user() -> Outcome {
     harness::succeeds("daemon-of-another-user", As::Oneself)
 }
 
-/// A shell waits for each program it starts where no signal reaches it, until that has begun.
+/// A shell is in uninterruptible sleep between vfork and the child's exec. Pausing must handle
+/// that.
 fn restless() -> i32 {
     harness::enter();
     let mut process = shell("while :; do /bin/true; done").start().unwrap();
@@ -182,10 +183,10 @@ fn dropped() -> i32 {
 fn errors() -> i32 {
     harness::enter();
     let error = Spawn::new("/no/such/program").start().unwrap_err();
-    let told = error.to_string();
+    let message = error.to_string();
     assert!(
-        told.starts_with("cannot start /no/such/program: "),
-        "{told}"
+        message.starts_with("cannot start /no/such/program: "),
+        "{message}"
     );
     let mut spawn = shell("true");
     spawn.stdout = Some("/no/such/dir/log".into());

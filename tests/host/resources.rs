@@ -1,4 +1,4 @@
-//! What processes of a node take of the machine, and that they get no more than they may.
+//! Tests CPU time accounting and memory limits.
 
 use std::fs;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use crate::leftovers::eventually;
 use crate::trials::{Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    the_time_of_all_it_started_counts => harness::succeeds("cpu-time", As::Oneself),
-    a_process_gets_no_more_memory_than_it_has_until_it_is_allowed =>
+    cpu_time_includes_descendants => harness::succeeds("cpu-time", As::Oneself),
+    memory_limit_applies_until_it_is_removed =>
         harness::succeeds("memory", As::Oneself),
 ];
 
@@ -40,8 +40,7 @@ fn cpu_time() -> i32 {
 fn memory() -> i32 {
     harness::enter();
     let succeeds = |refuse: &[bool]| {
-        // A shell that is up doubles what it holds, once it may, until there is no more: at the
-        // latest at 64 MiB.
+        // Once `go` exists, the shell doubles a string until it reaches 64 MiB or allocation fails.
         let dir = tempfile::tempdir().unwrap();
         let mut process = shell(&format!(
             "cd {}; a=0123456789abcdef; : >up; while [ ! -e go ]; do :; done; \

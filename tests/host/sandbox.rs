@@ -1,4 +1,4 @@
-//! The sandbox: exit status and signals pass through, and nothing is left whoever is killed.
+//! The sandbox forwards signals and the exit status, and leaks nothing when any process is killed.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,10 +22,10 @@ pub const TESTS: &[Test] = tests![
     exit_status_passes_through,
     signals_reach_the_controller,
     signals_reach_a_run_in_the_background,
-    death_by_signal_is_said,
-    is_closed => harness::succeeds("closed", As::Oneself),
-    is_closed_for_plain_users => harness::succeeds("closed", As::PlainUser),
-    is_closed_in_a_user_namespace => harness::succeeds("closed-user", As::Oneself),
+    death_by_signal_is_reported,
+    is_isolated => harness::succeeds("closed", As::Oneself),
+    is_isolated_without_root => harness::succeeds("closed", As::PlainUser),
+    is_isolated_in_a_user_namespace => harness::succeeds("closed-user", As::Oneself),
     refusals_are_named,
     threads_are_refused => harness::succeeds("threads", As::Oneself),
     killing_the_outer_leaves_nothing => leaves_nothing("cluster", Part::Outer, As::Oneself),
@@ -99,7 +99,7 @@ fn signals_reach_the_controller() -> Outcome {
         Signal::SIGQUIT,
     ] {
         if signal == Signal::SIGHUP && is_ignored(signal) {
-            eprintln!("skipped: {signal} is ignored by who started this, as by nohup");
+            eprintln!("skipped: {signal} was inherited as ignored, probably from nohup");
             continue;
         }
         let (mut outer, _stdout) = start("await-signal", As::Oneself, "ready")?;
@@ -113,7 +113,7 @@ fn signals_reach_the_controller() -> Outcome {
     Ok(())
 }
 
-/// Only the end of the terminal is survived by a run that was started to ignore every signal.
+/// A run that inherits these signals as ignored keeps ignoring only SIGHUP.
 fn signals_reach_a_run_in_the_background() -> Outcome {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT] {
         let played = scenario("await-signal", As::Oneself);
@@ -129,7 +129,7 @@ fn signals_reach_a_run_in_the_background() -> Outcome {
     Ok(())
 }
 
-/// Whether this process was started to ignore the signal, as by nohup; its children do too.
+/// Whether this process ignores the signal, as under nohup. Its children inherit that.
 fn is_ignored(signal: Signal) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -137,18 +137,18 @@ fn is_ignored(signal: Signal) -> bool {
     ignored >> (signal as i32 - 1) & 1 == 1
 }
 
-/// A started scenario; killed with the test that fails.
+/// A running scenario. It is killed on drop, so that a failing test does not leak it.
 struct Outer(Child);
 
 impl Drop for Outer {
     fn drop(&mut self) {
-        // Both fail once it has been waited for.
+        // Both calls fail harmlessly if the child was already reaped.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// Starts a scenario and waits for the line it prints; why it was refused otherwise.
+/// Starts a scenario and waits until it prints `line`. Skips the test if the host cannot run it.
 fn start(name: &str, who: As, line: &str) -> Result<(Outer, BufReader<ChildStdout>), Skipped> {
     harness::needs(who)?;
     started(scenario(name, who), line)
@@ -176,7 +176,7 @@ fn started(mut command: Command, line: &str) -> Result<(Outer, BufReader<ChildSt
     }
 }
 
-fn death_by_signal_is_said() -> Outcome {
+fn death_by_signal_is_reported() -> Outcome {
     let output = harness::output("abort", As::Oneself)?;
     assert_eq!(
         output.status.code(),
@@ -192,7 +192,7 @@ fn death_by_signal_is_said() -> Outcome {
     Ok(())
 }
 
-/// The controller sees only itself and init, in a session of init's, and its mounts are its own.
+/// The controller sees only itself and init, is in init's session, and has private mounts.
 fn closed(options: Options) -> i32 {
     let entered = harness::enter_with(options);
     if options.user_namespace == UserNamespace::Always {
@@ -241,8 +241,8 @@ fn refusals_are_named() -> Outcome {
     Ok(())
 }
 
-/// Enters a sandbox where a limit forbids it. The limit holds in a user namespace of our own, so
-/// the host is not touched.
+/// Tries to enter a sandbox with a namespace limit of zero. The limit is set in a new user
+/// namespace, so the host is unaffected.
 fn without(limit: &str) -> i32 {
     if unshare(CloneFlags::CLONE_NEWUSER).is_err() {
         return 0;
@@ -264,11 +264,11 @@ fn threads() -> i32 {
     0
 }
 
-/// A fabric with processes in its nodes and an orphan, ended only from outside.
+/// Runs a fabric with node processes and orphans until it is killed.
 fn cluster(choice: Choice) -> i32 {
     harness::enter();
     let fabric = harness::built(Fabric::build_on(3, 0, choice));
-    // Every fabric there is with namespaces has these, and each leaves a trace of another kind.
+    // All namespace-based fabrics support these conditions, and each creates different state.
     let conditions = "loss=1%,rate=10mbit".parse().unwrap();
     fabric.always(&conditions).unwrap();
     let _nodes: Vec<_> = NodeId::all(3)
@@ -283,7 +283,7 @@ fn cluster(choice: Choice) -> i32 {
             spawn.start().unwrap()
         })
         .collect();
-    // Init, the controller, and per node a shell with two sleepers; not the shells on the way.
+    // Expect init, the controller, and a shell and two sleepers per node, but no subshells.
     let sleepers = |living: &[Living]| living.iter().filter(|one| one.name == "sleep").count();
     eventually("all processes run", || {
         let living = leftovers::living();
@@ -295,7 +295,7 @@ fn cluster(choice: Choice) -> i32 {
     }
 }
 
-/// Processes of a run that has no namespaces, an orphan among them.
+/// Runs processes, including an orphan, without namespaces.
 fn marked() -> i32 {
     harness::enter_with(Options {
         kept_by: KeptBy::Mark,
@@ -328,7 +328,7 @@ fn marked_leaves_nothing() -> Outcome {
         };
         kill(Pid::from_raw(victim), Signal::SIGKILL).unwrap();
         outer.0.wait().unwrap();
-        // Every process of the run has the pipe, so its end is theirs.
+        // Every process of the run holds the pipe, so EOF means that all have exited.
         stdout.read_to_end(&mut Vec::new()).unwrap();
     }
     Ok(())
@@ -353,8 +353,8 @@ fn leaves_nothing(cluster: &str, part: Part, who: As) -> Outcome {
     let made: BTreeSet<_> = &leftovers::namespaces_of(&run) - &own;
     // Root sees them all: the run's PID and mount namespaces, three nodes, the hub.
     assert!(made.len() >= 6 || !harness::is_root(), "{made:?}");
-    // Nobody else holds them, so they end with the run. Looked at now, since the kernel gives the
-    // number of a namespace that is gone to the next one anybody makes.
+    // No outside process may hold these namespaces, or they would outlive the run. Check before the
+    // kill, because the kernel reuses the numbers of freed namespaces.
     let others = leftovers::living().into_iter().map(|living| living.pid);
     let others: Vec<i32> = others.filter(|pid| !run.contains(pid)).collect();
     let shared: Vec<_> = leftovers::namespaces_of(&others)
@@ -387,13 +387,13 @@ fn leaves_nothing(cluster: &str, part: Part, who: As) -> Outcome {
             .iter()
             .all(|living| !run.contains(&living.pid))
     });
-    // All writers of the pipe are gone, so none hid elsewhere.
+    // EOF proves that no process escaped while holding the pipe.
     stdout.read_to_end(&mut Vec::new()).unwrap();
     assert_eq!(leftovers::host_state(), host_before);
     Ok(())
 }
 
-/// From before the sandbox is made until the nodes run, in steps of a millisecond.
+/// Kills the outer process at each millisecond of startup.
 fn at_any_moment(cluster: &str) -> Outcome {
     let host_before = leftovers::host_state();
     for delay_ms in 0..40 {

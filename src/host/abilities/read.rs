@@ -1,4 +1,4 @@
-//! Abilities and circumstances read from files.
+//! Host checks that only read files and system information.
 
 use std::fs::{self, OpenOptions};
 use std::path::Path;
@@ -15,7 +15,7 @@ const STORE_FREE_BYTES_MIN: u64 = 1 << 30;
 /// Below this many cores the clients, the fabric and the nodes wait for each other.
 const CORES_MIN: usize = 2;
 
-/// The oldest kernel the sandbox and fabric are known to need: PACKET_IGNORE_OUTGOING is of 4.20.
+/// The minimum kernel version. PACKET_IGNORE_OUTGOING was added in 4.20.
 const KERNEL_MIN: (u32, u32) = (4, 20);
 
 pub(super) fn all(store: &Path) -> Vec<Ability> {
@@ -25,15 +25,11 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
         about: about.to_owned(),
     };
     vec![
-        ability("kernel", "the version the host runs", kernel()),
-        ability(
-            "root",
-            "real privileges instead of a user namespace's",
-            root(),
-        ),
+        ability("kernel", "the host's kernel version", kernel()),
+        ability("root", "running without a user namespace", root()),
         ability(
             "cores",
-            "clients, fabric and nodes run at the same time",
+            "running clients, fabric and nodes in parallel",
             cores(),
         ),
         ability(
@@ -44,7 +40,7 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
         ability("fuse-device", "disk faults", device("/dev/fuse")),
         ability(
             "netem",
-            "informational: the fabric does without the kernel's netem",
+            "informational: the fabric does not need netem",
             netem(),
         ),
         ability(
@@ -72,7 +68,7 @@ fn partial(why: impl Into<String>, way_round: &str) -> State {
 fn kernel() -> State {
     match uname() {
         Ok(name) => kernel_state(&name.release().to_string_lossy()),
-        Err(errno) => partial(format!("its version cannot be read: {errno}"), ""),
+        Err(errno) => partial(format!("cannot read the kernel version: {errno}"), ""),
     }
 }
 
@@ -96,8 +92,8 @@ fn root() -> State {
         State::yes()
     } else {
         partial(
-            "run by a plain user: a user namespace is made",
-            "run as root if it is refused",
+            "not running as root, so runs use a user namespace",
+            "run as root if user namespaces are disabled",
         )
     }
 }
@@ -111,7 +107,7 @@ fn cores() -> State {
             format!("{cores} core"),
             "lower the concurrency and rate of runs",
         ),
-        Err(error) => partial(format!("their number cannot be read: {error}"), ""),
+        Err(error) => partial(format!("cannot count the cores: {error}"), ""),
     }
 }
 
@@ -141,7 +137,7 @@ fn netem() -> State {
     }
     no(
         "sch_netem is neither loaded nor among the kernel's modules",
-        "none is needed",
+        "no action needed",
     )
 }
 
@@ -151,7 +147,7 @@ fn store_space(store: &Path) -> State {
     let Some(existing) = absolute.ancestors().find(|dir| dir.exists()) else {
         return no(
             format!("{} cannot be created", store.display()),
-            "name another directory",
+            "choose another directory",
         );
     };
     match statvfs(existing) {
@@ -183,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn little_space_is_said() {
+    fn low_disk_space_is_reported() {
         assert!(matches!(space(STORE_FREE_BYTES_MIN), State::Yes { .. }));
         assert!(matches!(
             space(STORE_FREE_BYTES_MIN - 1),

@@ -1,4 +1,4 @@
-//! Abilities found out by trying them in a forked child.
+//! Host checks that try a feature in a forked child.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -27,10 +27,9 @@ pub(super) const FABRIC_LOOPBACK: &str = "fabric-loopback";
 /// A trial that hangs (a mount waiting for a dead file server) is killed by SIGALRM.
 const TRIAL_S_MAX: u32 = 5;
 
-/// What a trial found: nothing, or why it failed.
-type Found = Result<(), Failure>;
+type TrialResult = Result<(), Failure>;
 
-/// Plain data, to cross the pipe from the trial's process.
+/// A serializable error, sent over a pipe from the trial's process.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Failure {
     why: String,
@@ -88,60 +87,59 @@ impl From<ProcessError> for Failure {
 struct Trial {
     name: &'static str,
     about: &'static str,
-    run: fn() -> Found,
+    run: fn() -> TrialResult,
 }
 
 const TRIALS: [Trial; 10] = [
     Trial {
         name: SANDBOX,
-        about: "a run in which nothing outlives its command",
+        about: "ensuring that no process outlives a run",
         run: || Ok(sandbox::enter(Options::default()).map(drop)?),
     },
     Trial {
         name: FABRIC_TUN,
-        about: "--fabric user over TUN devices, the faster way: every fault of links",
+        about: "--fabric user over TUN devices (faster): all link faults",
         run: || fabric(Backend::Tun).map(drop),
     },
     Trial {
         name: FABRIC_PACKET,
-        about: "--fabric user over packet sockets on veth pairs: every fault of links",
+        about: "--fabric user over packet sockets on veth pairs: all link faults",
         run: || fabric(Backend::PacketSocket).map(drop),
     },
     Trial {
         name: FABRIC_KERNEL,
-        about: "--fabric kernel, the fastest: partition, loss, rate and mtu, but no other fault of \
-                links, and no --pcap",
+        about: "--fabric kernel (fastest): only partition, loss, rate and mtu; no --pcap",
         run: kernel,
     },
     Trial {
         name: FABRIC_LOOPBACK,
-        about: "--fabric loopback, without namespaces: no loss, duplicate, reorder, corrupt and \
-                mtu, and no --pcap",
+        about: "--fabric loopback (needs no namespaces): no loss, duplicate, reorder, corrupt, mtu \
+                or --pcap",
         run: loopback,
     },
     Trial {
         name: "clock",
-        about: "a wall clock of each node's own",
+        about: "clock faults: a fake wall clock per node",
         run: clock,
     },
     Trial {
         name: "user-namespaces",
-        about: "runs by a plain user; root does without",
+        about: "running without root",
         run: || Ok(user::enter()?),
     },
     Trial {
         name: "pid-namespaces",
-        about: "ending all processes of a run at once",
+        about: "killing all processes of a run at once",
         run: || namespace(CloneFlags::CLONE_NEWPID, "unshare(CLONE_NEWPID)"),
     },
     Trial {
         name: "mount-namespaces",
-        about: "a /proc and disks of a run's own",
+        about: "a private /proc and virtual disks per run",
         run: || namespace(CloneFlags::CLONE_NEWNS, "unshare(CLONE_NEWNS)"),
     },
     Trial {
         name: "network-namespaces",
-        about: "a network of each node's own",
+        about: "a separate network per node",
         run: || namespace(CloneFlags::CLONE_NEWNET, "unshare(CLONE_NEWNET)"),
     },
 ];
@@ -158,12 +156,12 @@ pub(super) fn all() -> Vec<Ability> {
     TRIALS.iter().map(ability).collect()
 }
 
-fn namespace(flags: CloneFlags, call: &str) -> Found {
+fn namespace(flags: CloneFlags, call: &str) -> TrialResult {
     if !user::privileged() {
         user::enter()?;
     }
     Ok(unshare(flags)
-        .map_err(|errno| Refused::namespaces(call, errno, "no such namespace can be made"))?)
+        .map_err(|errno| Refused::namespaces(call, errno, "cannot create the namespace"))?)
 }
 
 /// Builds the smallest fabric that has a link.
@@ -174,18 +172,18 @@ fn fabric(backend: Backend) -> Result<Fabric, Failure> {
     Ok(Fabric::build_on(2, 0, Choice::wanted(backend))?)
 }
 
-/// Puts every condition in place there is, for each needs something else of the kernel.
-fn kernel() -> Found {
+/// Imposes every supported condition, because each needs a different kernel feature.
+fn kernel() -> TrialResult {
     let refused = |why| Failure {
         why,
-        way_round: "load the kernel's modules nft_numgen and sch_htb, or use --fabric user".into(),
+        way_round: "load the kernel modules nft_numgen and sch_htb, or use --fabric user".into(),
     };
     let all: Conditions = "cut,loss=1%,mtu=576,rate=1mbit".parse().map_err(refused)?;
     fabric(Backend::Kernel)?.always(&all).map_err(refused)
 }
 
-/// Starts a program that does nothing, with its connections led through us.
-fn loopback() -> Found {
+/// Starts `true` with its connections diverted through the fabric.
+fn loopback() -> TrialResult {
     let fabric = Fabric::build_on(2, 0, Choice::wanted(Backend::Loopback))?;
     let program = Spawn {
         diversion: fabric.diversion(NodeId(0)),
@@ -195,7 +193,7 @@ fn loopback() -> Found {
     Ok(())
 }
 
-/// Tries all that a run with namespaces cannot do without; why it cannot have it.
+/// Tries everything that a run with namespaces requires.
 pub(super) fn isolation() -> Result<(), String> {
     let all = || {
         sandbox::enter(Options::default())?;
@@ -205,8 +203,8 @@ pub(super) fn isolation() -> Result<(), String> {
     in_child(all).map_err(|failure| failure.why)
 }
 
-/// Starts a program that does nothing by a clock of its own.
-fn clock() -> Found {
+/// Starts a no-op program with a fake clock.
+fn clock() -> TrialResult {
     if !user::privileged() {
         user::enter()?;
     }
@@ -214,19 +212,19 @@ fn clock() -> Found {
     Ok(())
 }
 
-/// Runs a trial in a child and reads what it found. The sandbox forks further, so it is the child
-/// or one of its descendants that writes, and the end of the pipe that says all are gone.
-fn in_child(trial: fn() -> Found) -> Found {
-    let broken = |call: &str, errno| Refused::new(call, errno, "nothing can be tried");
+/// Runs a trial in a child and reads its result from a pipe. The sandbox forks again, so a
+/// descendant may write the result. EOF means that all these processes have exited.
+fn in_child(trial: fn() -> TrialResult) -> TrialResult {
+    let broken = |call: &str, errno| Refused::new(call, errno, "cannot run the check");
     let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|errno| broken("pipe2", errno))?;
-    // The child must not write again what is buffered here; losing it is for stdout's reader.
+    // Flush so that the child does not repeat buffered output. A failure does not affect the trial.
     let _ = std::io::stdout().flush();
     // SAFETY: the process is single-threaded (`probe` has made sure), so the child may run any
     // code.
     let child = match unsafe { fork() }.map_err(|errno| broken("fork", errno))? {
         ForkResult::Child => {
             drop(reader);
-            tell(trial, writer)
+            run_and_report(trial, writer)
         }
         ForkResult::Parent { child } => child,
     };
@@ -240,9 +238,9 @@ fn in_child(trial: fn() -> Found) -> Found {
         .unwrap_or_else(|| {
             let why = match status {
                 Ok(WaitStatus::Signaled(_, signal, _)) => {
-                    format!("the trial was killed by {signal}")
+                    format!("the check was killed by {signal}")
                 }
-                other => format!("the trial ended without an answer ({other:?})"),
+                other => format!("the check exited without a result ({other:?})"),
             };
             Err(Failure {
                 why,
@@ -251,14 +249,14 @@ fn in_child(trial: fn() -> Found) -> Found {
         })
 }
 
-fn tell(trial: fn() -> Found, writer: OwnedFd) -> ! {
-    // The sandbox's further processes have no alarm, but they end with this one.
+fn run_and_report(trial: fn() -> TrialResult, writer: OwnedFd) -> ! {
+    // The sandbox's processes do not inherit the alarm, but they exit with this process.
     // SAFETY: alarm(2) has no preconditions.
     unsafe { libc::alarm(TRIAL_S_MAX) };
     let found = trial();
     let text = serde_json::to_vec(&found).unwrap_or_default();
-    // Nobody listening means the asking process is gone.
+    // The write fails only if the parent is gone.
     let _ = File::from(writer).write_all(&text);
-    // SAFETY: _exit(2) has no preconditions; what the parent registered for its exit must not run.
+    // SAFETY: _exit(2) has no preconditions. It skips the parent's exit handlers, as required.
     unsafe { libc::_exit(0) }
 }

@@ -1,4 +1,4 @@
-//! Architectures the shim is not written for: clocks are refused, so none of the rest is reached.
+//! Stubs for unsupported architectures. Creating an `Image` fails, so the rest is unreachable.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ impl Image {
             ..Refused::new(
                 "faking a wall clock",
                 Errno::ENOSYS,
-                "it is written for the x86-64 architecture only",
+                "fake clocks require the x86-64 architecture",
             )
         })
     }

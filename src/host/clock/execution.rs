@@ -1,9 +1,8 @@
-//! Gives a program the clock of its node when it is executed, before its first instruction.
+//! Installs the fake clock in a program on exec, before its first instruction.
 //!
-//! The thread that executes it is held by seccomp; we seize it, let the kernel carry the execution
-//! out, and find the new program stopped. It then maps the shim and the clock's page, takes the
-//! shim's handler for SIGSYS, and is told that its vDSO is where our copy is. Nothing of the
-//! program itself is changed, and nothing stays attached.
+//! While seccomp blocks the calling thread, we attach with ptrace. The exec then proceeds, and the
+//! new program stops. We make it map the shim and the clock page and install the SIGSYS handler.
+//! Finally we point its vDSO entry at our copy and detach. The program's code is not modified.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
@@ -21,25 +20,24 @@ use super::tracee::{Stop, Tracee};
 use crate::host::listener::{Call, Listener};
 use crate::host::refused::Refused;
 
-const MEANING: &str = "a program could not be given its node's clock";
+const MEANING: &str = "cannot install the node's clock in a program";
 
-/// What became of an execution.
+/// The result of an intercepted exec.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Executed {
-    /// The program runs by its node's clock.
+    /// The program uses its node's clock.
     Clocked,
     /// It is a 32-bit program, which is left as it is.
     Foreign,
-    /// The execution failed, or the process ended meanwhile.
+    /// The exec failed or the process exited.
     Nothing,
 }
 
-/// Sees one execution through, or several of a thread that looks for its program in several places.
-/// `has_begun` tells whether any program of the tree has been executed before. The calling thread
-/// must have no children, and end afterwards.
+/// Traces one exec, or several if the thread is searching `PATH`. `has_begun` is set once any
+/// process in the tree has completed an exec. The calling thread must have no children and must
+/// exit afterwards.
 ///
-/// # Errors
-/// The program could not be given its clock: the execution has failed, or the process was killed.
+/// If the clock cannot be installed, denies the exec or kills the process, and returns an error.
 pub(super) fn follow(
     call: Call,
     listener: &Listener,
@@ -48,8 +46,7 @@ pub(super) fn follow(
 ) -> Result<Executed, Refused> {
     let mut tracee = match Tracee::seize(call.thread) {
         Ok(tracee) => tracee,
-        // Another of our threads has not yet let go of it after an execution that failed, and will
-        // see this one through.
+        // Another of our threads is still attached after a failed exec and will trace this one too.
         Err(_) if is_followed(call.thread) => {
             let _ = listener.let_pass(call);
             return Ok(Executed::Nothing);
@@ -63,18 +60,18 @@ pub(super) fn follow(
             };
         }
     };
-    // Should the call be gone, its thread has ended and we have seized another that got its number;
-    // we let go of it by ending.
+    // If the call is gone, its thread has exited and we attached to a thread that reused its id.
+    // Our own exit detaches from that thread.
     if listener.let_pass(call).is_err() || !has_executed(&mut tracee, has_begun)? {
         return Ok(Executed::Nothing);
     }
-    match give_clock(&mut tracee, image) {
+    match install_clock(&mut tracee, image) {
         Ok(executed) => Ok(tracee.release().map_or(Executed::Nothing, |()| executed)),
-        // Killed meanwhile, by whatever.
+        // Something else killed the process.
         Err(_) if tracee.registers().is_err() => Ok(Executed::Nothing),
         Err(refused) => {
-            // It has our filter but cannot answer for it: its first look at the clock would end it.
-            // SAFETY: kill(2) takes numbers; the process is held by us, so the id is still its own.
+            // The process has our filter but no handler, so a trapped call would crash it.
+            // SAFETY: kill(2) takes only integers. We trace the process, so its pid was not reused.
             unsafe { libc::kill(tracee.pid(), libc::SIGKILL) };
             Err(refused)
         }
@@ -85,7 +82,7 @@ fn failed(call: &str, errno: Errno) -> Refused {
     Refused::new(call, errno, MEANING)
 }
 
-/// Whether a thread is traced by one of ours.
+/// Whether one of our threads is tracing `thread`.
 fn is_followed(thread: i32) -> bool {
     let status = fs::read_to_string(format!("/proc/{thread}/status")).unwrap_or_default();
     let tracer = status
@@ -94,18 +91,18 @@ fn is_followed(thread: i32) -> bool {
     tracer.is_some_and(|id| Path::new("/proc/self/task").join(id).exists())
 }
 
-/// Waits until the execution has succeeded, with the thread about to run the new program, or has
-/// failed.
+/// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
+/// before the new program starts.
 ///
-/// Failure is no event of its own, but a thread we interrupt stops in any case. We do not in the
-/// tree's first process before its first program: that is a child somebody in this process may be
-/// waiting for, who would take the stop for its end. It ends soon if no execution succeeds.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
+/// is the tree's root before its first exec. It is our child, and another thread waiting for it
+/// would mistake the stop for an exit. The root exits soon anyway if no exec succeeds.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;
         let can_interrupt = || has_begun.load(Ordering::Acquire);
         if can_interrupt() {
-            // It may have executed already, and have the id of its process instead of its own.
+            // This can fail: after a completed exec, the thread's id changes to the process id.
             let _ = tracee.interrupt();
         }
         loop {
@@ -130,7 +127,7 @@ fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Ref
     }
 }
 
-fn give_clock(tracee: &mut Tracee, image: &Image) -> Result<Executed, Refused> {
+fn install_clock(tracee: &mut Tracee, image: &Image) -> Result<Executed, Refused> {
     let borrowed = Remote::borrow(tracee).map_err(|errno| failed("ptrace", errno))?;
     let Some(mut remote) = borrowed else {
         return Ok(Executed::Foreign);
@@ -150,7 +147,7 @@ fn give_clock(tracee: &mut Tracee, image: &Image) -> Result<Executed, Refused> {
     Ok(Executed::Clocked)
 }
 
-/// Puts the shim and the page in place, and the shim in charge of SIGSYS.
+/// Maps the shim and the clock page, and installs the SIGSYS handler.
 fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(), Refused> {
     const FIXED: i32 = libc::MAP_FIXED_NOREPLACE;
     let length = image.length() as u64;
@@ -176,20 +173,20 @@ fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(
         libc::SYS_mprotect,
         [SHIM, length, executable, 0, 0, 0],
     )?;
-    // An execution of nothing, which our listener answers with the page's descriptor.
+    // Our listener answers this dummy execve with the page's file descriptor.
     let fd = call(by, "execve", libc::SYS_execve, [PAGE, 0, 0, 0, 0, 0])?;
     let page = [PAGE, PAGE_BYTES as u64, readable, shared, fd, 0];
     call(by, "mmap", libc::SYS_mmap, page)?;
     call(by, "close", libc::SYS_close, [fd, 0, 0, 0, 0, 0])?;
-    // The filter lets no other place change the handler of SIGSYS.
+    // The filter allows only code in the shim to change the SIGSYS handler.
     let by = image.syscall_in_shim();
     let handler = [libc::SIGSYS as u64, shim::sigaction(), 0, 8, 0, 0];
     call(by, "rt_sigaction", libc::SYS_rt_sigaction, handler)?;
     Ok(())
 }
 
-/// Where a new program is told the address of its vDSO, and that address. On its stack come the
-/// number of arguments, the arguments, 0, the environment, 0, and pairs of a type and a value.
+/// Returns the location and value of the vDSO entry in the auxiliary vector. The initial stack
+/// holds argc, the arguments, 0, the environment, 0, and then type-value pairs.
 fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<(u64, u64)> {
     let mut stack = BufReader::new(memory);
     stack.seek(SeekFrom::Start(stack_pointer))?;
@@ -212,7 +209,7 @@ fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<(u64, u64)> {
         match kind {
             libc::AT_SYSINFO_EHDR => return Ok((stack_pointer + words * 8, value)),
             libc::AT_NULL => {
-                let none = "the program is told of no vDSO";
+                let none = "the program has no vDSO";
                 return Err(io::Error::new(io::ErrorKind::NotFound, none));
             }
             _ => {}

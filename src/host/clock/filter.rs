@@ -1,8 +1,8 @@
-//! The seccomp filter (`seccomp(2)`) of a process tree with a clock of its own, which every process
-//! of the tree inherits: it reports the execution of programs to us, since each needs the clock
-//! anew, and turns system calls that deal with the time of day into SIGSYS, for the shim to answer.
+//! The `seccomp(2)` filter inherited by every process with a fake clock. It notifies us of each
+//! exec, because the new program needs the clock installed again. It also turns wall clock system
+//! calls into SIGSYS for the shim to handle.
 //!
-//! All else is decided by its number alone, which the kernel remembers: such calls cost nothing.
+//! Other calls are allowed by number alone. The kernel caches that decision, so they cost nothing.
 
 use libc::{
     SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRAP, SECCOMP_RET_USER_NOTIF, sock_filter,
@@ -11,7 +11,7 @@ use libc::{
 use super::shim::SHIM;
 use crate::host::bpf::{end, jump, load, statement};
 
-/// Offsets in the `struct seccomp_data` a filter looks at.
+/// Field offsets in `struct seccomp_data`.
 const NUMBER: u32 = 0;
 const ARCHITECTURE: u32 = 4;
 const INSTRUCTION_POINTER: u32 = 8;
@@ -22,21 +22,21 @@ const X86_64: u32 = 0xc000_003e;
 const I386: u32 = 0x4000_0003;
 /// `execve` and `execveat` of 32-bit programs, which may execute 64-bit ones.
 const I386_EXEC: [u32; 2] = [11, 358];
-/// Numbers from here are of the x32 interface, which would pass by the rules below.
+/// Start of the x32 system call numbers, which would bypass the rules below.
 const X32: u32 = 0x4000_0000;
 
-/// A system call that is the shim's when all the conditions on its arguments hold.
+/// Traps a system call to the shim if all conditions on its arguments hold.
 struct Rule {
     call: libc::c_long,
     when: &'static [(u32, Is)],
 }
 
-/// A condition on an argument; all but the last look at its lower half.
+/// A condition on an argument. All except `NotNull` test only the low 32 bits.
 #[derive(Clone, Copy)]
 enum Is {
     Equal(u32),
     Different(u32),
-    /// Equal in the bits of the mask.
+    /// A mask and the expected value of the masked bits.
     Masked(u32, u32),
     NotNull,
 }
@@ -45,8 +45,8 @@ const fn rule(call: libc::c_long, when: &'static [(u32, Is)]) -> Rule {
     Rule { call, when }
 }
 
-/// The shim (`shim.s`) has a branch for each of these calls. Conditions keep those out that can do
-/// without: waits for no deadline, or for one of another clock.
+/// `shim.s` has a branch for each of these calls. The conditions exclude calls that do not need the
+/// shim, such as waits without a wall clock deadline.
 const RULES: &[Rule] = &[
     rule(libc::SYS_futex, &[(3, Is::NotNull), (1, REALTIME_FUTEX)]),
     rule(libc::SYS_futex, &[(3, Is::NotNull), (1, LOCK_PI)]),
@@ -84,10 +84,10 @@ const REALTIME_FUTEX: Is = Is::Masked(
     libc::FUTEX_CLOCK_REALTIME as u32,
     libc::FUTEX_CLOCK_REALTIME as u32,
 );
-/// Its deadline is of the wall clock without saying so.
+/// FUTEX_LOCK_PI implicitly uses the wall clock for its deadline.
 const LOCK_PI: Is = Is::Masked(libc::FUTEX_CMD_MASK as u32, libc::FUTEX_LOCK_PI as u32);
 
-/// The filter's program, which reports these calls too.
+/// Builds the filter. It also notifies the listener of the system calls in `others`.
 pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
     let refuse = SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
     let mut program = vec![load(ARCHITECTURE), jump(libc::BPF_JEQ, X86_64, 6, 0)];
@@ -104,8 +104,8 @@ pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
         program.push(jump(libc::BPF_JEQ, *call as u32, 0, 1));
         program.push(end(SECCOMP_RET_USER_NOTIF));
     }
-    // It could take the handler of SIGSYS from the process it starts, and does not show it in its
-    // arguments. All that use it know clone(2) too, since kernels before 5.3 lack it.
+    // clone3 can clear the child's SIGSYS handler, and a filter cannot see its flags. Callers fall
+    // back to clone(2), because kernels before 5.3 lack clone3.
     program.push(jump(libc::BPF_JEQ, libc::SYS_clone3 as u32, 0, 1));
     program.push(end(refuse));
     RULES.iter().for_each(|rule| rule.append_to(&mut program));
@@ -114,10 +114,10 @@ pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
 }
 
 impl Rule {
-    /// Expects the call's number to be loaded, and leaves it so.
+    /// Expects the system call number in the accumulator, and preserves it.
     fn append_to(&self, program: &mut Vec<sock_filter>) {
         let mut body = Vec::new();
-        // Jumps out of the rule, known once it is complete.
+        // Jumps out of the rule, patched once its length is known.
         let mut exits = Vec::new();
         for &(argument, is) in self.when {
             let low = ARGUMENTS + 8 * argument;
@@ -153,7 +153,7 @@ impl Rule {
                 &mut jump.jf
             }) = out;
         }
-        // What left the rule in its midst has loaded something else.
+        // A failed condition leaves an argument in the accumulator, so reload the number.
         body.push(load(NUMBER));
         let past = body.len() as u8;
         program.push(jump(libc::BPF_JEQ, self.call as u32, 0, past));
@@ -165,7 +165,7 @@ impl Rule {
 mod tests {
     use super::*;
 
-    /// Executes the program as the kernel would, for the instructions it is made of.
+    /// A minimal BPF interpreter that runs the filter.
     fn decide(architecture: u32, ip: u64, call: libc::c_long, arguments: [u64; 6]) -> u32 {
         let mut data = [0; 64];
         data[..4].copy_from_slice(&(call as u32).to_le_bytes());
@@ -243,7 +243,7 @@ mod tests {
         };
         assert!(notified(X86_64, libc::SYS_execve) && notified(X86_64, libc::SYS_execveat));
         assert!(notified(I386, 11) && notified(I386, 358));
-        // 59 is olduname there.
+        // 59 is olduname on i386.
         assert!(!notified(I386, 59) && !notified(X86_64, libc::SYS_read));
         let refused = SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
         assert_eq!(decide(X86_64, 0, 0x4000_0208, [0; 6]), refused);

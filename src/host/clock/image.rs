@@ -1,8 +1,8 @@
-//! What a process is given in place of its vDSO: the shim, and a copy of the vDSO's ELF image whose
-//! symbols lead to the shim where they tell the wall clock, and to the true vDSO otherwise.
+//! The replacement vDSO: the shim, followed by a copy of the vDSO's ELF image. The copy's wall
+//! clock symbols point to the shim, and its other symbols point to the real vDSO.
 //!
-//! All 64-bit processes of a host have the same vDSO, each at another address, so the image is made
-//! from our own once and only moved for each process.
+//! All 64-bit processes on a host have the same vDSO at different addresses. The image is therefore
+//! built once from our own vDSO and relocated for each process.
 
 use nix::errno::Errno;
 
@@ -22,32 +22,29 @@ const SYSCALL: [u8; 2] = [0x0f, 0x05];
 
 #[derive(Debug)]
 pub(super) struct Image {
-    /// The shim, padded to whole pages, then the copy of the vDSO, whose symbols are those of
-    /// `others` still to be moved.
+    /// The shim, padded to whole pages, then the vDSO copy. The symbols in `others` are not yet
+    /// relocated.
     bytes: Vec<u8>,
-    /// Where the copy of the vDSO begins in `bytes`.
+    /// Offset of the vDSO copy in `bytes`.
     copy: usize,
     vdso_length: u64,
-    /// From the vDSO's beginning to the functions the shim calls, and to some system call.
+    /// Offsets in the vDSO of the functions the shim calls, and of a `syscall` instruction.
     clock_gettime: u64,
     gettimeofday: u64,
     syscall: u64,
-    /// From the shim's beginning to one in it.
+    /// Offset of a `syscall` instruction in the shim.
     syscall_in_shim: u64,
-    /// Symbols that lead to the true vDSO: where in `bytes` their value is, and where in the vDSO
-    /// they lead.
+    /// Symbols that point to the real vDSO: (offset of the value in `bytes`, offset in the vDSO).
     others: Vec<(usize, u64)>,
 }
 
 impl Image {
-    /// # Errors
-    /// The kernel gives processes no vDSO, or one of a form we do not know.
+    /// Fails if the kernel provides no vDSO or its format is unknown.
     pub(super) fn of_host() -> Result<Image, Refused> {
         let strange = || Refused {
             call: "getauxval(AT_SYSINFO_EHDR)".to_owned(),
             errno: Errno::ENOEXEC as i32,
-            meaning: "the kernel gives processes no vDSO, or one of an unknown form, so there is \
-                      no place to fake a clock"
+            meaning: "cannot fake a clock: the kernel's vDSO is missing or has an unknown format"
                 .to_owned(),
             way_round: "boot without `vdso=0`, or use another kernel".to_owned(),
         };
@@ -79,21 +76,21 @@ impl Image {
             }
             let place = copy + symbol.place;
             match shim::replacement(symbol.name) {
-                Some(address) => image.lead(place, address),
+                Some(address) => image.point_symbol_at(place, address),
                 None => image.others.push((place, symbol.value)),
             }
         }
         (image.clock_gettime != 0 && image.gettimeofday != 0).then_some(image)
     }
 
-    /// Lets a symbol lead to an address. Symbols are offsets from where the ELF image is; readers
-    /// add them without looking at overflow, so one can lead anywhere.
-    fn lead(&mut self, place: usize, address: u64) {
+    /// Points a symbol at `address`. Loaders add symbol values to the image base with wrapping
+    /// arithmetic, so any address is reachable.
+    fn point_symbol_at(&mut self, place: usize, address: u64) {
         let offset = address.wrapping_sub(self.address());
         self.bytes[place..place + 8].copy_from_slice(&offset.to_le_bytes());
     }
 
-    /// Where a process is to be told that its vDSO is.
+    /// The vDSO address to put in a process's auxiliary vector.
     pub(super) fn address(&self) -> u64 {
         SHIM + self.copy as u64
     }
@@ -102,17 +99,17 @@ impl Image {
         self.bytes.len()
     }
 
-    /// A system call in a true vDSO.
+    /// Address of a `syscall` instruction in the real vDSO.
     pub(super) fn syscall_in(&self, vdso: u64) -> u64 {
         vdso + self.syscall
     }
 
-    /// A system call in the shim, which the filter lets through.
+    /// Address of a `syscall` instruction in the shim, whose calls the filter does not trap.
     pub(super) fn syscall_in_shim(&self) -> u64 {
         SHIM + self.syscall_in_shim
     }
 
-    /// The image for a process whose true vDSO is at `vdso`; it belongs at [`SHIM`].
+    /// Relocates the image for a process whose real vDSO is at `vdso`. Map the result at [`SHIM`].
     pub(super) fn for_vdso(&self, vdso: u64) -> Vec<u8> {
         let table = Table {
             vdso,
@@ -138,7 +135,7 @@ fn find_syscall(code: &[u8]) -> Option<u64> {
     Some(found? as u64)
 }
 
-/// A copy of our own vDSO, in whole pages. Its section headers end it.
+/// Copies our own vDSO in whole pages. The section headers mark its end.
 fn own_vdso() -> Option<Vec<u8>> {
     const HEADER_BYTES: usize = 64;
     // SAFETY: getauxval(3) has no preconditions.
@@ -146,7 +143,7 @@ fn own_vdso() -> Option<Vec<u8>> {
     if address.is_null() {
         return None;
     }
-    // SAFETY: the kernel maps a whole ELF file there, read-only and for as long as we live.
+    // SAFETY: the kernel maps a whole ELF file there, read-only, for the life of the process.
     let header = unsafe { std::slice::from_raw_parts(address, HEADER_BYTES) };
     let (sections, count) = sections(header)?;
     let length = (sections + count * SECTION_BYTES).next_multiple_of(PAGE_BYTES);
@@ -154,7 +151,7 @@ fn own_vdso() -> Option<Vec<u8>> {
     Some(unsafe { std::slice::from_raw_parts(address, length) }.to_vec())
 }
 
-/// Where the section headers are and how many, if this is a 64-bit ELF file.
+/// The offset and count of the section headers, if this is a 64-bit ELF file.
 fn sections(header: &[u8]) -> Option<(usize, usize)> {
     let is_elf64 = header.starts_with(b"\x7fELF\x02");
     let (offset, count) = (u64_at(header, 40)?, u16_at(header, 60)?);
@@ -163,12 +160,12 @@ fn sections(header: &[u8]) -> Option<(usize, usize)> {
 
 struct Symbol<'a> {
     name: &'a [u8],
-    /// Where in the file the value is.
+    /// File offset of `value`.
     place: usize,
     value: u64,
 }
 
-/// The symbols of functions an ELF file offers.
+/// The function symbols that an ELF file exports.
 fn symbols(file: &[u8]) -> Option<Vec<Symbol<'_>>> {
     let (first, count) = sections(file)?;
     let section = |index: usize| file.get(first + index * SECTION_BYTES..);
@@ -212,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_symbol_of_the_copy_leads_to_the_shim_or_the_true_vdso() {
+    fn symbols_point_to_the_shim_or_the_real_vdso() {
         let vdso = 0x7fff_1234_5000;
         let image = Image::of_host().unwrap();
         let bytes = image.for_vdso(vdso);
@@ -233,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_vdso_is_refused() {
+    fn rejects_invalid_images() {
         assert!(Image::of(b"").is_none());
         assert!(Image::of(&[0; 4096]).is_none());
         let mut torn = own_vdso().unwrap();

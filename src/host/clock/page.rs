@@ -1,5 +1,5 @@
-//! The page of memory that tells a node's processes what their wall clock reads: written here,
-//! mapped read-only there (`shim.s` reads it).
+//! The shared memory page that holds a node's clock skew. We write it. The node's processes map it
+//! read-only, and `shim.s` reads it.
 
 use std::fs::File;
 use std::io;
@@ -16,17 +16,17 @@ use crate::host::refused::Refused;
 /// The size of a page on x86-64.
 pub(super) const PAGE_BYTES: usize = 4096;
 
-/// Binary places of a rate.
+/// Fractional bits of a fixed-point rate.
 const RATE_BITS: u32 = 32;
 
-/// The node's time as a line over the host's, in nanoseconds since 1970.
+/// The node's time as a linear function of the host's time, in nanoseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Line {
-    /// At this time of the host …
+    /// A reference point in host time.
     pub host_ns: i64,
-    /// … the node's clock reads this,
+    /// The node's time at the reference point.
     pub node_ns: i64,
-    /// and runs so many times as fast.
+    /// The speed of the node's clock relative to the host's.
     pub rate: f64,
 }
 
@@ -37,7 +37,7 @@ impl Line {
         rate: 1.0,
     };
 
-    /// What the node's clock reads at a time of the host.
+    /// Converts host time to node time.
     pub(super) fn at(&self, host_ns: i64) -> i64 {
         let passed = i128::from(host_ns - self.host_ns) * i128::from(fixed(self.rate));
         self.node_ns + (passed >> RATE_BITS) as i64
@@ -48,7 +48,7 @@ fn fixed(rate: f64) -> i64 {
     (rate * (1_u64 << RATE_BITS) as f64) as i64
 }
 
-/// Two slots, of which the lowest bit of the generation tells the one in force.
+/// A double buffer. The lowest bit of `generation` selects the active slot.
 #[repr(C)]
 struct Layout {
     generation: AtomicU64,
@@ -68,9 +68,9 @@ struct Slot {
 #[derive(Debug)]
 pub(super) struct Page {
     layout: NonNull<Layout>,
-    /// What the nodes get: it can only be read through.
+    /// The read-only descriptor given to the node's processes.
     reader: OwnedFd,
-    /// Tells the page from those of other clocks.
+    /// Distinguishes this page from other clocks' pages.
     inode: u64,
 }
 
@@ -80,11 +80,11 @@ unsafe impl Send for Page {}
 unsafe impl Sync for Page {}
 
 impl Page {
-    /// What the memory is called in /proc.
+    /// The mapping's name in /proc.
     pub(super) const NAME: &str = "faultbench-clock";
 
     pub(super) fn new(line: &Line) -> Result<Page, Refused> {
-        let meaning = "no memory to share a clock with a node";
+        let meaning = "cannot create shared memory for a node's clock";
         let memory = memfd_create(Page::NAME, MFdFlags::MFD_CLOEXEC)
             .map_err(|errno| Refused::new("memfd_create", errno, meaning))?;
         let path = format!("/proc/self/fd/{}", memory.as_raw_fd());
@@ -105,12 +105,12 @@ impl Page {
         Ok(page)
     }
 
-    /// Puts a line in force: every reading that begins after this follows it.
+    /// Publishes `line`. Every clock read that starts afterwards uses it.
     pub(super) fn write(&self, line: &Line) {
         // SAFETY: the mapping is as large as a page, zeroed at first and lives as long as `self`.
         let layout = unsafe { self.layout.as_ref() };
         let next = layout.generation.load(Ordering::Relaxed).wrapping_add(1);
-        // Whoever still reads this slot, since before the last change, must see that change first.
+        // A slow reader of this slot must see the last generation change before these stores.
         fence(Ordering::Release);
         let slot = &layout.slots[(next & 1) as usize];
         slot.host_ns.store(line.host_ns, Ordering::Relaxed);
@@ -121,10 +121,10 @@ impl Page {
         layout.generation.store(next, Ordering::Release);
     }
 
-    /// What a process maps to read the page.
+    /// The descriptor that processes map to read the page.
     #[cfg_attr(
         not(target_arch = "x86_64"),
-        expect(dead_code, reason = "no process is given a clock there")
+        expect(dead_code, reason = "fake clocks require x86-64")
     )]
     pub(super) fn reader(&self) -> BorrowedFd<'_> {
         self.reader.as_fd()
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_runs_at_its_rate_from_where_it_begins() {
+    fn converts_host_time_to_node_time() {
         let line = Line {
             host_ns: 1_000,
             node_ns: 5_000,

@@ -1,4 +1,4 @@
-//! System calls made by a stopped tracee on our behalf, before its program runs.
+//! Runs system calls inside a stopped tracee before its program starts.
 
 use nix::errno::Errno;
 
@@ -7,12 +7,12 @@ use super::tracee::{Stop, Tracee};
 /// The code segment of 64-bit programs.
 const USER_CS: u64 = 0x33;
 
-/// A tracee whose registers are borrowed; `give_back` returns them.
+/// A tracee whose registers have been saved. `give_back` restores them.
 pub(super) struct Remote<'a> {
     tracee: &'a mut Tracee,
     registers: libc::user_regs_struct,
     blocked: u64,
-    /// It was sent SIGSTOP, which cannot be blocked and has to wait.
+    /// A SIGSTOP arrived. It cannot be blocked, so we suppress it and resend it later.
     stopped: bool,
 }
 
@@ -41,10 +41,8 @@ impl<'a> Remote<'a> {
         self.registers.rsp
     }
 
-    /// Makes a system call by the instruction at `instruction`.
-    ///
-    /// # Errors
-    /// The call's own, or `ESRCH` if the process is gone.
+    /// Runs a system call using the `syscall` instruction at `instruction`. Fails with the call's
+    /// errno, or with `ESRCH` if the process is gone.
     pub(super) fn call(
         &mut self,
         instruction: u64,
@@ -55,7 +53,7 @@ impl<'a> Remote<'a> {
         self.tracee.set_registers(&libc::user_regs_struct {
             rip: instruction,
             rax: number as u64,
-            // No system call that the kernel could want to restart.
+            // Prevent the kernel from restarting a previous system call.
             orig_rax: u64::MAX,
             rdi,
             rsi,
@@ -82,15 +80,12 @@ impl<'a> Remote<'a> {
         Ok(result as u64)
     }
 
-    /// Leaves the registers and blocked signals as they were, but SIGSYS never blocked.
-    ///
-    /// # Errors
-    /// `ESRCH` if the process is gone.
+    /// Restores the registers and the signal mask, but leaves SIGSYS unblocked.
     pub(super) fn give_back(self) -> Result<(), Errno> {
         self.tracee.set_registers(&self.registers)?;
         self.tracee.block(self.blocked & !bit(libc::SIGSYS))?;
         if self.stopped {
-            // SAFETY: kill(2) takes numbers; the process is held by us, so the id is still its own.
+            // SAFETY: kill(2) takes only integers. We trace the process, so its pid was not reused.
             Errno::result(unsafe { libc::kill(self.tracee.pid(), libc::SIGSTOP) })?;
         }
         Ok(())

@@ -1,38 +1,36 @@
-//! The machine code of a faked clock, assembled into this program from `shim.s` to be copied into
-//! others.
+//! The fake clock's machine code. It is assembled from `shim.s` and copied into node processes.
 
 use std::arch::global_asm;
 
 use super::page::PAGE_BYTES;
 
-/// Where the page of its clock is in every process that has one. No kernel, loader, JVM or
-/// sanitizer puts anything here by itself.
+/// The fixed address of the clock page. Kernels, loaders, the JVM and sanitizers leave it unused.
 pub(super) const PAGE: u64 = 0x5480_0000_0000;
-/// Where the code is, right behind.
+/// The address of the code, directly after the page.
 pub(super) const SHIM: u64 = PAGE + PAGE_BYTES as u64;
 
-/// Clocks that tell the time of day, as a set of bits: REALTIME, its COARSE and ALARM kinds, TAI.
+/// Bit set of the wall clocks: REALTIME, its COARSE and ALARM variants, and TAI.
 const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
     | 1 << libc::CLOCK_REALTIME_COARSE
     | 1 << libc::CLOCK_REALTIME_ALARM
     | 1 << libc::CLOCK_TAI;
 
-/// The handler runs on the signal stack where there is one: stacks of goroutines are small.
+/// The handler uses the signal stack if there is one, because goroutine stacks are small.
 const SA_FLAGS: i32 = libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_NODEFER | SA_RESTORER;
-/// Of the kernel's interface, which libc hides.
+/// A kernel constant that libc does not export.
 const SA_RESTORER: i32 = 0x0400_0000;
 
-/// Signals wait for the handler to end, but for those it may cause itself, SIGSYS among them.
+/// Blocks all signals during the handler, except those it can raise itself.
 const SA_MASK: u64 = !(1 << (libc::SIGSYS - 1)
     | 1 << (libc::SIGSEGV - 1)
     | 1 << (libc::SIGBUS - 1)
     | 1 << (libc::SIGTRAP - 1));
 
-/// Deadlines before 1987 and after 2242 are not of a wall clock.
+/// Deadlines before 1987 or after 2242 are assumed not to be wall clock times.
 const DEADLINE_S_MIN: i64 = 1 << 29;
 const DEADLINE_S_MAX: i64 = 1 << 33;
-/// Two years: times the highest rate (16) it is less than the host's time since 1970, so a deadline
-/// that far in the past stays a valid time.
+/// About two years. Even multiplied by the highest rate (16), this is less than the time since
+/// 1970, so converted deadlines are never negative.
 const DISTANCE_NS_MAX: i64 = 1 << 56;
 
 /// Offsets in the `ucontext_t` a signal handler gets.
@@ -120,17 +118,16 @@ pub(super) fn code() -> &'static [u8] {
         &raw const faultbench_clock_shim,
         &raw const faultbench_clock_shim_end,
     ];
-    // SAFETY: both symbols are of the one section `shim.s` fills, in this order, and nobody writes
-    // to it.
+    // SAFETY: both symbols are in the read-only section that `shim.s` defines, in this order.
     unsafe { std::slice::from_raw_parts(start, end.addr() - start.addr()) }
 }
 
-/// Where a process finds the `struct sigaction` of SIGSYS.
+/// The address of the SIGSYS `struct sigaction` in a node process.
 pub(super) fn sigaction() -> u64 {
     address(&raw const faultbench_clock_sigaction)
 }
 
-/// Where a symbol of the vDSO is to lead to, if it tells the wall clock.
+/// The address of the shim function that replaces a vDSO symbol, if any.
 pub(super) fn replacement(symbol: &[u8]) -> Option<u64> {
     match symbol.strip_prefix(b"__vdso_").unwrap_or(symbol) {
         b"clock_gettime" => Some(address(&raw const faultbench_clock_gettime)),
@@ -140,7 +137,7 @@ pub(super) fn replacement(symbol: &[u8]) -> Option<u64> {
     }
 }
 
-/// The address in a process of what is at `here` in this program.
+/// Translates a shim address in this program to its address in a node process.
 fn address(here: *const u8) -> u64 {
     SHIM + (here.addr() - (&raw const faultbench_clock_shim).addr()) as u64
 }

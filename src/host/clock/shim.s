@@ -1,8 +1,8 @@
-# What a process executes instead of the kernel's clock functions. It is copied to SHIM in every
-# process that has a clock of its own; the page of its clock lies right before it (page.rs).
+# Replacements for the vDSO's clock functions. This code is copied to SHIM in every process with a
+# fake clock. The clock page (page.rs) is mapped directly before it.
 #
-# Registers have the meaning the System V ABI gives them. Nothing here refers to an address outside
-# of these lines, but for the clock's page and the table below.
+# Register use follows the System V ABI. The code refers to no outside addresses except the clock
+# page and the entries of the table below.
 
 .pushsection .text.faultbench_clock_shim, "ax", @progbits
 .balign 64
@@ -10,7 +10,7 @@
 faultbench_clock_shim:
 .Lshim:
 
-# The table, filled in for each process: where its true vDSO is and what it offers (image.rs).
+# Filled in for each process: the location of its real vDSO and clock functions (image.rs).
 .Ltrue_vdso:            .quad 0
 .Ltrue_vdso_length:     .quad 0
 .Ltrue_clock_gettime:   .quad 0
@@ -24,7 +24,7 @@ faultbench_clock_sigaction:
     .quad {SHIM} + (.Lsigreturn - .Lshim)
     .quad {SA_MASK}
 
-# ---- What the vDSO's symbols lead to ----
+# ---- vDSO entry points ----
 
 # int clock_gettime(clockid_t edi, struct timespec *rsi)
 .balign 64
@@ -56,7 +56,7 @@ faultbench_clock_gettimeofday:
     mov     rbx, rdi
     test    rsi, rsi
     jz      2f
-    xor     edi, edi                    # the time zone alone
+    xor     edi, edi                    # fetch only the time zone
     call    [rip + .Ltrue_gettimeofday]
 2:  test    rbx, rbx
     jz      3f
@@ -93,11 +93,11 @@ faultbench_clock_time:
     mov     [rdi], rax
 2:  ret
 
-# ---- From the host's time to the node's, and back ----
+# ---- Conversion between host time and node time ----
 
-# Loads the line in force: host's time r8, node's time at it r9, rate r10, its inverse r11 (both
-# with 32 binary places). The writer changes the slot that is not in force before it makes it so:
-# whoever was overtaken by two changes reads again, and a writer that dies halfway blocks nobody.
+# Loads the active slot: r8 = host reference time, r9 = node time at that point, r10 = rate, r11 =
+# inverse rate (both with 32 fractional bits). The writer fills the inactive slot and then switches
+# to it, so a writer that dies midway blocks no reader. Readers retry if the generation changed.
 .Lline:
     lea     rdx, [rip + .Lshim - {PAGE_BYTES}]
 2:  mov     rax, [rdx]
@@ -124,7 +124,7 @@ faultbench_clock_time:
     imul    r10
     shrd    rax, rdx, 32
     add     rax, r9
-    mov     rcx, rax                    # unsigned division by 10^9, without a division
+    mov     rcx, rax                    # unsigned division by 10^9, by multiplication
     shr     rax, 9
     movabs  rdx, 19342813113834067
     mul     rdx
@@ -135,10 +135,9 @@ faultbench_clock_time:
     mov     [rsi + 8], rcx
     ret
 
-# Copies the timespec at rsi to r13, turned from the node's time into the host's. What cannot be a
-# time of the node's wall clock stays as it is: an invalid one for the kernel to refuse, a time long
-# past or hundreds of years ahead, or one of a clock that counts from boot (see .Ltimer). What is
-# further away than the range of the arithmetic is taken to be at its edge, years from now.
+# Copies the timespec at rsi to r13, converting node time to host time. These values are copied
+# unchanged: invalid ones (the kernel rejects them), times long past or centuries ahead, and times
+# since boot (see .Ltimer). Deadlines more than about two years away are clamped to avoid overflow.
 .Ldeadline:
     mov     rax, [rsi]
     mov     rcx, [rsi + 8]
@@ -169,12 +168,12 @@ faultbench_clock_time:
 
 # ---- System calls the filter (filter.rs) turned into SIGSYS ----
 
-# void handler(int edi, siginfo_t *rsi, ucontext_t *rdx). Registers need not be saved: the return from
-# the signal loads them all from the ucontext_t, which is in rbp here.
+# void handler(int edi, siginfo_t *rsi, ucontext_t *rdx). Registers need not be saved, because
+# sigreturn restores them from the ucontext_t, which rbp points to here.
 #
-# Questions are answered at once. A call that may wait is not made from here, where signals would find
-# the program on its small signal stack: the handler changes an argument and returns to .Lresume,
-# which makes the call as if nothing had happened.
+# Time queries are answered directly. Blocking calls must not run here, because other signal
+# handlers would then run on the small signal stack. Instead, the handler rewrites an argument and
+# returns to .Lresume, which makes the call on the program's own stack.
 .balign 16
 .Lsigsys:
     push    rbp
@@ -182,7 +181,7 @@ faultbench_clock_time:
     mov     rax, [rbp + {UC_RIP}]
     sub     rax, [rip + .Ltrue_vdso]
     cmp     rax, [rip + .Ltrue_vdso_length]
-    jbe     .Lhost_time                 # the functions above ask for it
+    jbe     .Lhost_time                 # calls from the real vDSO need host time
     mov     eax, [rbp + {UC_RAX}]
     cmp     eax, {SYS_clock_gettime}
     je      .Lcall_clock_gettime
@@ -214,7 +213,7 @@ faultbench_clock_time:
     je      .Lmask_behind_r9
     jmp     .Lmask_in_r8                # epoll_pwait, epoll_pwait2
 
-# Makes the call from here and leaves its result in the rax the program returns to.
+# Makes the call unchanged and stores its result in the program's saved rax.
 .Lhost_time:
     call    .Lload
     syscall
@@ -229,7 +228,7 @@ faultbench_clock_time:
     syscall
     test    rax, rax
     jnz     .Lanswer
-    call    .Lto_node                   # the kernel left rsi as it was
+    call    .Lto_node                   # syscall preserves rsi
     xor     eax, eax
     jmp     .Lanswer
 
@@ -243,15 +242,15 @@ faultbench_clock_time:
     call    .Ltime
     jmp     .Lanswer
 
-# Loads the number of the call and its first two arguments, as many as these have.
+# Loads the system call number and two arguments, which is all that these calls take.
 .Lload:
     mov     rax, [rbp + {UC_RAX}]
     mov     rdi, [rbp + {UC_RDI}]
     mov     rsi, [rbp + {UC_RSI}]
     ret
 
-# Lets the program go on at .Lresume, with room on its stack at r13: 32 bytes for a changed argument,
-# then what .Lresume restores. Compilers keep 128 bytes below the stack pointer in use.
+# Makes the program continue at .Lresume. Reserves stack space at r13, below the 128-byte red zone:
+# 32 bytes for a rewritten argument, then the registers that .Lresume restores.
 .Lredirect:
     mov     r13, [rbp + {UC_RSP}]
     mov     [r13 - 128 - 8], r13
@@ -275,8 +274,8 @@ faultbench_clock_time:
     mov     [rbp + {UC_RIP}], rax
     ret
 
-# The kernel may restart the call when a signal interrupts it, so nothing it needs is changed before.
-# It leaves the address it returns to in rcx, as we do.
+# The kernel may restart the call after a signal, so registers are restored only once it returns.
+# Like the syscall instruction, this leaves the return address in rcx.
 .Lresume:
     syscall
     mov     rdi, [rsp + 32]
@@ -301,9 +300,9 @@ faultbench_clock_time:
     call    .Ldeadline
     jmp     .Lreturn
 
-# A struct itimerspec: an interval, then the deadline. The call does not say of which clock the timer
-# is, but the deadline does: .Ldeadline takes small numbers for a clock that counts from boot, and
-# for the wall clock they are long past, which they remain.
+# The argument is a struct itimerspec: an interval, then the deadline. The call does not identify
+# the timer's clock, so .Ldeadline treats small values as time since boot and leaves them unchanged.
+# On a wall clock, such a deadline has expired either way.
 .Ltimer:
     mov     rsi, [rbp + {UC_RDX}]
     mov     [rbp + {UC_RDX}], r13
@@ -314,7 +313,7 @@ faultbench_clock_time:
     call    .Ldeadline
     jmp     .Lreturn
 
-# ---- SIGSYS must never be blocked or given away: the next such call would end the process ----
+# ---- SIGSYS must stay unblocked and keep our handler, or the next trap kills the process ----
 
 # Copies the signal set at rsi to r13, without SIGSYS.
 .Lmask:
@@ -343,7 +342,7 @@ faultbench_clock_time:
     mov     [rbp + {UC_R8}], r13
     jmp     .Lmask
 
-# A pointer to the set, which may be null, and the set's size.
+# r9 points to a pair: a pointer to the signal set (possibly null) and the set's size.
 .Lmask_behind_r9:
     mov     rax, [rbp + {UC_R9}]
     mov     rsi, [rax]
@@ -356,8 +355,8 @@ faultbench_clock_time:
     mov     [rbp + {UC_R9}], rax
     jmp     .Lmask
 
-# Handler, flags, restorer, signals to block. SIGSYS remains ours: its old action is told, and in place
-# of the new one there is none.
+# The argument holds handler, flags, restorer and signal mask. For SIGSYS, the new action is ignored
+# and the call only returns the old action.
 .Lsigaction:
     mov     rsi, [rbp + {UC_RSI}]
     cmp     dword ptr [rbp + {UC_RDI}], {SIGSYS}

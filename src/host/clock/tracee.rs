@@ -1,12 +1,11 @@
-//! A thread of another process, held by `ptrace(2)` for the moment it takes to prepare a program it
-//! has executed.
+//! Briefly attaches to a thread with `ptrace(2)` to prepare the program it executes.
 //!
-//! The thread that seizes it is the only one that can do anything with it, and lets go of it by
-//! ending, whatever state either is in.
+//! Only the attaching thread can control the tracee. When that thread exits, the tracee is always
+//! detached.
 
 use nix::errno::Errno;
 
-/// Of the kernel's interface, which libc lacks.
+/// A kernel constant that libc does not export.
 const PTRACE_EVENT_STOP: i32 = 128;
 
 #[derive(Debug)]
@@ -16,11 +15,11 @@ pub(super) struct Tracee {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// It has executed a program.
+    /// The tracee completed an exec.
     Executed,
-    /// It was interrupted, or stops with its process.
+    /// The tracee was interrupted or entered a group stop.
     Interrupted,
-    /// It is about to take a signal.
+    /// A signal is about to be delivered to the tracee.
     Signal(i32),
 }
 
@@ -32,26 +31,24 @@ impl Tracee {
         Ok(tracee)
     }
 
-    /// It has the id of its process once it has executed a program, whichever thread it was.
+    /// The thread id, which changes to the process id after an exec.
     pub(super) fn pid(&self) -> i32 {
         self.pid
     }
 
-    /// Lets it stop soon, at the latest when it returns from a system call.
+    /// Stops the tracee, at the latest when its current system call returns.
     pub(super) fn interrupt(&self) -> Result<(), Errno> {
         self.request(libc::PTRACE_INTERRUPT, 0, 0)
     }
 
-    /// Waits until it stops.
-    ///
-    /// # Errors
-    /// `ESRCH` if it has ended. Its parent has still to wait for it, so we leave it unreaped.
+    /// Waits for the next stop. Fails with `ESRCH` if the tracee exited, leaving it for its parent
+    /// to reap.
     pub(super) fn wait(&mut self) -> Result<Stop, Errno> {
         let (pid, code, status) = event(libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT)?;
         if code != libc::CLD_TRAPPED {
             return Err(Errno::ESRCH);
         }
-        // The kernel lets us do nothing with a thread that has a new id until we have heard of it.
+        // After an id change, the kernel rejects ptrace requests until we consume the event.
         event(libc::WSTOPPED | libc::WNOHANG)?;
         self.pid = pid;
         Ok(match (status & 0xff, status >> 8) {
@@ -61,13 +58,12 @@ impl Tracee {
         })
     }
 
-    /// Lets it go on, with a signal or none (0). An interruption asked for before is used up by any
-    /// stop.
+    /// Resumes the tracee with `signal`, or 0 for none. Any stop consumes a pending interrupt.
     pub(super) fn resume(&self, signal: i32) -> Result<(), Errno> {
         self.request(libc::PTRACE_CONT, 0, signal as usize)
     }
 
-    /// Lets it execute one instruction, after which it stops by SIGTRAP.
+    /// Executes one instruction. The tracee then stops with SIGTRAP.
     pub(super) fn step(&self) -> Result<(), Errno> {
         self.request(libc::PTRACE_SINGLESTEP, 0, 0)
     }
@@ -91,7 +87,7 @@ impl Tracee {
         )
     }
 
-    /// The signals it has blocked, as a set of bits.
+    /// The tracee's signal mask.
     pub(super) fn blocked(&self) -> Result<u64, Errno> {
         let mut set = 0_u64;
         let place = (&raw mut set).expose_provenance();
@@ -109,14 +105,14 @@ impl Tracee {
     }
 
     fn request(&self, request: libc::c_uint, address: usize, data: usize) -> Result<(), Errno> {
-        // SAFETY: requests with a pointer come from the methods above, which pass memory of theirs
-        // of the size the request reads or writes.
+        // SAFETY: only the methods above pass pointers, and each points to live memory of the size
+        // that the request reads or writes.
         Errno::result(unsafe { libc::ptrace(request, self.pid, address, data) }).map(drop)
     }
 }
 
-/// What happened to the calling thread's only tracee: its id, and a code and a status as in
-/// `waitid(2)`. It has no children of its own.
+/// Returns the id, code and status from `waitid(2)`. The calling thread must have exactly one
+/// tracee and no children.
 fn event(kinds: i32) -> Result<(i32, i32, i32), Errno> {
     let options = kinds | libc::__WALL | libc::__WNOTHREAD;
     loop {

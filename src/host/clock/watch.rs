@@ -1,4 +1,4 @@
-//! Watches over a process tree with a clock of its own, so that every program it executes has it.
+//! Watches a process tree and installs the fake clock in every program that it executes.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -19,17 +19,17 @@ use crate::host::fabric::Diversion;
 use crate::host::listener::{self, Call, Installer, Listener};
 use crate::host::refused::Refused;
 
-/// How long what became of a program may take to be told after its process has ended.
-const LAST_WORD_MAX: Duration = Duration::from_secs(1);
+/// How long to wait for an exec's result before checking whether the process has exited.
+const RESULT_TIMEOUT: Duration = Duration::from_secs(1);
 
-const MEANING: &str = "the programs a node executes cannot be given its clock";
+const MEANING: &str = "cannot install the fake clock in a node's programs";
 
-/// A tree that is about to start.
+/// The watcher of a process tree that is about to start.
 #[derive(Debug)]
 pub(in crate::host) struct Watch {
-    /// Where its first process tells of the filter it installed.
+    /// The root process reports its installed filter here.
     pipe: OwnedFd,
-    /// What became of its first program.
+    /// The result of the first exec.
     first: Receiver<Result<(), Refused>>,
     /// Whether connections are diverted too.
     diverts: bool,
@@ -41,8 +41,8 @@ impl Watch {
         image: &Arc<Image>,
         diversion: Option<Diversion>,
     ) -> Result<Watch, Refused> {
-        let meaning = "nobody can give a node its clock";
-        let (told, pipe) = listener::channel(meaning)?;
+        let meaning = "cannot set up a node's fake clock";
+        let (reader, pipe) = listener::channel(meaning)?;
         let (sender, first) = channel();
         let diverts = diversion.is_some();
         let tree = Tree {
@@ -52,7 +52,7 @@ impl Watch {
             has_begun: Arc::default(),
             diversion,
         };
-        named("clock-tree", move || tree.watch(told))
+        spawn_named("clock-tree", move || tree.watch(reader))
             .map_err(|error| Refused::io("clone(CLONE_THREAD)", &error, meaning))?;
         Ok(Watch {
             pipe,
@@ -61,8 +61,8 @@ impl Watch {
         })
     }
 
-    /// To be called in the child, last: the filter holds for whatever comes after. `self` must live
-    /// until then.
+    /// Run the installer last in the child, because the filter applies to everything after it.
+    /// `self` must outlive that call.
     pub(in crate::host) fn installer(&self) -> Installer {
         let others: &[_] = match self.diverts {
             true => &[libc::SYS_connect],
@@ -74,22 +74,19 @@ impl Watch {
         }
     }
 
-    /// Waits until the first program has its clock, or `has_ended` says that its process will not
-    /// have it any more.
-    ///
-    /// # Errors
-    /// The program could not be given the clock, and does not run.
+    /// Waits until the first program has its clock or `has_ended` returns true. Fails if the clock
+    /// could not be installed, in which case the program does not run.
     pub(in crate::host) fn first_program(
         self,
         has_ended: impl Fn() -> bool,
     ) -> Result<(), Refused> {
-        // The tree's thread reads to the end of the pipe.
+        // The watcher thread reads the pipe until EOF.
         drop(self.pipe);
         loop {
-            match self.first.recv_timeout(LAST_WORD_MAX) {
+            match self.first.recv_timeout(RESULT_TIMEOUT) {
                 Ok(result) => return result,
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
-                // Before Linux 6.11 a tree lasts until its dead are waited for, which is up to us.
+                // Before Linux 6.11, the listener stays open until we reap the exited processes.
                 Err(RecvTimeoutError::Timeout) if has_ended() => return Ok(()),
                 Err(RecvTimeoutError::Timeout) => {}
             }
@@ -97,7 +94,7 @@ impl Watch {
     }
 }
 
-fn named(name: &str, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
+fn spawn_named(name: &str, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
     let started = thread::Builder::new().name(name.to_owned()).spawn(job);
     started.map(drop)
 }
@@ -107,17 +104,17 @@ struct Tree {
     page: Arc<Page>,
     image: Arc<Image>,
     first: Sender<Result<(), Refused>>,
-    /// A program of the tree has been executed.
+    /// Set after the first successful exec in the tree.
     has_begun: Arc<AtomicBool>,
     diversion: Option<Diversion>,
 }
 
 impl Tree {
-    /// Answers for the tree until nothing is left of it.
+    /// Handles the tree's intercepted system calls until all its processes have exited.
     fn watch(self, pipe: OwnedFd) {
         let listener = match Listener::of_child(pipe, MEANING) {
             Some(Ok(listener)) => Arc::new(listener),
-            Some(Err(refused)) => return self.tell(Err(refused)),
+            Some(Err(refused)) => return self.report(Err(refused)),
             None => return,
         };
         while let Some(call) = listener.next() {
@@ -128,15 +125,15 @@ impl Tree {
                 continue;
             }
             if call.arguments[0] == PAGE {
-                // Asked by `execution`, which sees it if this fails.
+                // This request comes from `execution`, which handles any failure.
                 let _ = listener.give(call, self.page.reader());
                 continue;
             }
-            // A tracee belongs to a thread, and several programs may be executed at once.
+            // Use one thread per exec: ptrace is per thread, and execs can be concurrent.
             let (tree, listening) = (self.clone(), Arc::clone(&listener));
-            let started = named("clock-exec", move || tree.follow(call, &listening));
+            let started = spawn_named("clock-exec", move || tree.follow(call, &listening));
             if let Err(error) = started {
-                tracing::warn!("no thread to give a program its clock: {error}");
+                tracing::warn!("cannot start a thread to install a fake clock: {error}");
                 let _ = listener.refuse(call, Errno::EAGAIN);
             }
         }
@@ -145,17 +142,17 @@ impl Tree {
     fn follow(&self, call: Call, listener: &Listener) {
         match execution::follow(call, listener, &self.image, &self.has_begun) {
             Ok(Executed::Nothing) => {}
-            Ok(Executed::Clocked) => self.tell(Ok(())),
+            Ok(Executed::Clocked) => self.report(Ok(())),
             Ok(Executed::Foreign) => {
-                tracing::warn!("a 32-bit program runs by the host's clock, not its node's");
-                self.tell(Ok(()));
+                tracing::warn!("a 32-bit program uses the host's clock instead of the fake clock");
+                self.report(Ok(()));
             }
-            Err(refused) => self.tell(Err(refused)),
+            Err(refused) => self.report(Err(refused)),
         }
     }
 
-    /// Only the tree's first program is waited for; of later ones the log tells.
-    fn tell(&self, what: Result<(), Refused>) {
+    /// Sends the result to `first_program`. Errors of later programs are only logged.
+    fn report(&self, what: Result<(), Refused>) {
         if let Err(unheard) = self.first.send(what)
             && let Err(refused) = unheard.0
         {

@@ -1,8 +1,8 @@
-//! The file system a node sees: every call is passed on to the directory behind it, and told to the
-//! memory of what is not synced.
+//! The FUSE file system. It forwards each operation to the backing directory and records changes in
+//! the undo log.
 //!
-//! The kernel caches pages and names, and keeps locks itself. `sync`, `syncfs` and
-//! `sync_file_range` never reach a file system in user space, so they make nothing last.
+//! The kernel handles caching and locks. `sync`, `syncfs` and `sync_file_range` never reach a FUSE
+//! file system, so they do not make data durable.
 
 mod calls;
 
@@ -22,7 +22,7 @@ use super::health::{Ask, Health};
 use super::names::Names;
 use super::unsynced::Unsynced;
 
-/// Files in a directory of the host.
+/// A passthrough file system over a host directory.
 pub struct Files {
     names: Mutex<Names>,
     open: Mutex<Open>,
@@ -30,7 +30,7 @@ pub struct Files {
     health: Arc<Health>,
 }
 
-/// Files that are open, by the handle the kernel has for them.
+/// Open files by FUSE handle.
 #[derive(Default)]
 struct Open {
     files: HashMap<u64, Arc<File>>,
@@ -60,7 +60,7 @@ impl Files {
         path.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    /// Where a name is to be made, changed or removed.
+    /// Applies any disk fault, then returns the path of the entry to create, rename or remove.
     fn change(&self, ask: Ask, parent: INodeNo, name: &OsStr) -> io::Result<PathBuf> {
         self.health.pass(ask)?;
         self.child(parent, name)
@@ -70,14 +70,14 @@ impl Files {
         Ok(self.path(parent)?.join(name))
     }
 
-    /// What the kernel is told of a file it may go on to use.
+    /// Returns a file's attributes and records the kernel's lookup of it.
     fn entry(&self, path: PathBuf) -> io::Result<FileAttr> {
         let attr = attributes(&fs::symlink_metadata(&path)?)?;
         self.names().told(attr.ino, path);
         Ok(attr)
     }
 
-    /// A file or directory that was just made, which is the caller's.
+    /// Records a newly created file or directory and sets its owner.
     fn made(&self, path: PathBuf, owner: Owner) -> io::Result<FileAttr> {
         self.unsynced().made(&path);
         own(&path, Some(owner.uid), Some(owner.gid))?;
@@ -105,7 +105,7 @@ impl Files {
         file.ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
     }
 
-    /// By its name, or if it has none any more by a handle that is open.
+    /// Reads attributes by path, or through an open handle if the file was unlinked.
     fn attributes(&self, ino: INodeNo) -> io::Result<FileAttr> {
         if let Ok(path) = self.path(ino) {
             return attributes(&fs::symlink_metadata(path)?);
@@ -139,7 +139,7 @@ fn attributes(metadata: &Metadata) -> io::Result<FileAttr> {
     FileAttr::try_from(metadata)
 }
 
-/// Reading is needed too, to keep what is overwritten.
+/// Also opens the file for reading, so that overwritten data can be saved.
 fn open_for_writing(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).open(path)
 }

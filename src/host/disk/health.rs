@@ -1,4 +1,4 @@
-//! What is wrong with a disk at the moment, and whom it met.
+//! Applies the active disk fault to file operations and counts the hits.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,20 +6,19 @@ use std::sync::{Mutex, MutexGuard};
 
 use crate::trouble::Trouble;
 
-/// A disk's health. By default nothing is wrong.
+/// A disk's active fault, if any.
 #[derive(Debug, Default)]
 pub struct Health {
     trouble: Mutex<Option<Trouble>>,
     met: AtomicU64,
 }
 
-/// What is asked of a disk.
+/// A kind of file operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ask {
     Read,
-    /// To change bytes.
     Write,
-    /// To make or change a name.
+    /// Creates or renames a directory entry.
     Name,
     Remove,
     Sync,
@@ -34,7 +33,7 @@ impl Health {
         self.now().is_none()
     }
 
-    /// Calls so far that were refused, delayed or lied to.
+    /// The number of operations that faults have failed, delayed or ignored.
     pub fn met(&self) -> u64 {
         self.met.load(Ordering::Relaxed)
     }
@@ -43,10 +42,8 @@ impl Health {
         self.trouble.lock().expect("no holder of this lock panics")
     }
 
-    /// To be called before a call is carried out. Returns whether it is to be.
-    ///
-    /// # Errors
-    /// The call fails by this.
+    /// Applies the active fault before an operation. Returns the injected error, or `Ok(false)` if
+    /// the operation should silently do nothing.
     pub fn pass(&self, ask: Ask) -> io::Result<bool> {
         let trouble = *self.now();
         let Some(trouble) = trouble else {
@@ -77,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_trouble_meets_those_it_is_about() {
+    fn each_fault_hits_the_expected_operations() {
         let health = Health::default();
         let asks = [Ask::Read, Ask::Write, Ask::Name, Ask::Remove, Ask::Sync];
         let passes = |trouble| {

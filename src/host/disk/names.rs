@@ -1,11 +1,11 @@
-//! Which file an inode number of the kernel's stands for.
+//! Maps inode numbers to paths.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use fuser::INodeNo;
 
-/// Paths by inode, as the kernel last heard of them.
+/// The paths of the inodes that the kernel has looked up.
 #[derive(Debug)]
 pub struct Names {
     known: HashMap<u64, Known>,
@@ -13,9 +13,9 @@ pub struct Names {
 
 #[derive(Debug, Default)]
 struct Known {
-    /// Several of a file with hard links, none of one that was removed while it was open.
+    /// Several paths for hard links; none if the file was unlinked while open.
     paths: Vec<PathBuf>,
-    /// How often the kernel was told of it, less how often it forgot.
+    /// The FUSE lookup count.
     told: u64,
 }
 
@@ -28,7 +28,7 @@ impl Names {
         names
     }
 
-    /// `None` of one the kernel does not know, and of one that has no name any more.
+    /// `None` if the inode is unknown or unlinked.
     pub fn path(&self, ino: INodeNo) -> Option<PathBuf> {
         self.known.get(&ino.0)?.paths.last().cloned()
     }
@@ -49,14 +49,14 @@ impl Names {
         }
     }
 
-    /// There is nothing at this path any more.
+    /// Records that `path` was unlinked.
     pub fn removed(&mut self, path: &Path) {
         for known in self.known.values_mut() {
             known.paths.retain(|other| other != path);
         }
     }
 
-    /// All that was at or below `from` is now at or below `to`.
+    /// Records that `from`, with everything below it, was renamed to `to`.
     pub fn moved(&mut self, from: &Path, to: &Path) {
         self.removed(to);
         let paths = self.known.values_mut().flat_map(|known| &mut known.paths);

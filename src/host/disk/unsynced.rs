@@ -1,19 +1,17 @@
-//! What a power cut would undo: the old content of whatever was changed since it was last synced.
+//! An undo log of unsynced changes, which a power cut rolls back.
 //!
-//! Changes are made at once, as in the kernel's page cache; what they replaced is kept until a sync
-//! makes them last. Which states a power cut can leave is taken from what ext4 and XFS do, as their
-//! documentation has it; one that only one of them can leave is left out.
+//! Changes take effect immediately, as in the page cache. The data they replace is kept until a
+//! sync makes them durable. A power cut produces only states that the documentation of both ext4
+//! and XFS allows:
 //!
-//! - Changes of names and of sizes go through a journal. They last in the order in which they were
-//!   made, and a sync of any file or directory makes all before it last (ext4 `data=ordered`).
-//!   Where names are *strict*, only a sync of their own directory does: all that POSIX promises.
-//! - What was overwritten in place is old or new, each sector by itself.
-//! - A file ends where its data had been written to: what was appended lasts up to some point.
-//! - A file that was cut off has new blocks for what is written then. So it holds what it held
-//!   before, or what was written since, and never some of both.
-//! - Who writes a new file and renames it over the old one, or empties a file, writes it and closes
-//!   it, finds one of the two after a power cut (ext4 `auto_da_alloc`; XFS writes a file that was
-//!   emptied when it is closed).
+//! - Name and size changes are journaled and become durable in order. Syncing any file or directory
+//!   commits the whole journal (ext4 `data=ordered`). With *strict* names, only syncing the parent
+//!   directory commits a name, which is all that POSIX guarantees.
+//! - Each sector overwritten in place independently holds either the old or the new data.
+//! - Some prefix of appended data survives.
+//! - Writes after a truncation use new blocks, so the file never mixes old and new data.
+//! - Replacing a file by rename, or by truncate, write and close, leaves either the old or the new
+//!   file (ext4 `auto_da_alloc`; XFS flushes a truncated file on close).
 
 mod changed;
 
@@ -37,9 +35,9 @@ pub struct Unsynced {
     /// The number of the next change in the journal.
     next: u64,
     strict_names: bool,
-    /// Where removed files are kept for as long as their removal is not synced.
+    /// The directory that holds removed files until their removal is synced.
     aside: PathBuf,
-    /// Files moved there so far.
+    /// The number of files moved to `aside` so far.
     removed: u64,
 }
 
@@ -56,21 +54,21 @@ enum Change {
     Renamed {
         from: PathBuf,
         to: PathBuf,
-        /// The removal of what was there, which is part of it.
+        /// The removal of the old `to`, which is atomic with the rename.
         replaced: Option<Box<Change>>,
     },
-    /// A file was given another size; its own record has it.
+    /// A file was resized. Its [`Changed`] entry has the details.
     Resized,
 }
 
-/// What a power cut undid.
+/// Totals of the changes that a power cut discarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Forgotten {
-    /// Files whose content went back to an older one.
+    /// Files whose contents were rolled back.
     pub files: u64,
-    /// Bytes of them: overwritten ones restored, and appended ones dropped.
+    /// Overwritten bytes restored plus appended bytes dropped.
     pub bytes: u64,
-    /// Files and directories that were made, renamed or removed.
+    /// Creations, renames and removals that were undone.
     pub names: u64,
 }
 
@@ -94,29 +92,20 @@ impl Unsynced {
         }
     }
 
-    /// To be called before bytes of a file are overwritten or appended to it.
-    ///
-    /// # Errors
-    /// What is there could not be read.
+    /// Saves the data that a write is about to replace.
     pub fn before_write(&mut self, file: &File, offset: u64, bytes: u64) -> io::Result<()> {
         let next = self.next;
         let end = offset.saturating_add(bytes);
         self.changed(file)?.before_write(next, offset, end)
     }
 
-    /// To be called before the size of a file changes other than by a write.
-    ///
-    /// # Errors
-    /// What is there could not be read.
+    /// Saves the data that an explicit resize is about to remove.
     pub fn before_resize(&mut self, file: &File, bytes: u64) -> io::Result<()> {
         let number = self.note(Change::Resized);
         self.changed(file)?.before_resize(number, bytes)
     }
 
-    /// A file was closed that could be written to.
-    ///
-    /// # Errors
-    /// It cannot be looked at.
+    /// Records that a file was closed.
     pub fn closed(&mut self, file: &File) -> io::Result<()> {
         let metadata = file.metadata()?;
         if let Some(changed) = self.files.get_mut(&metadata.ino()) {
@@ -125,7 +114,7 @@ impl Unsynced {
         Ok(())
     }
 
-    /// Writes a change into the journal. Returns its number.
+    /// Appends a change to the journal and returns its number.
     fn note(&mut self, change: Change) -> u64 {
         let number = self.next;
         self.next += 1;
@@ -143,15 +132,12 @@ impl Unsynced {
         })
     }
 
-    /// A file or directory was made.
+    /// Records that a file or directory was created.
     pub fn made(&mut self, path: &Path) {
         self.note(Change::Made(path.to_owned()));
     }
 
-    /// Removes a file, keeping it for as long as that is not synced.
-    ///
-    /// # Errors
-    /// It cannot be removed.
+    /// Removes a file, but keeps its data until the removal is synced.
     pub fn remove(&mut self, path: &Path) -> io::Result<()> {
         let removed = self.put_aside(path)?;
         self.note(removed);
@@ -167,19 +153,13 @@ impl Unsynced {
     }
 
     /// Removes an empty directory.
-    ///
-    /// # Errors
-    /// `path` is no empty directory.
     pub fn remove_dir(&mut self, path: &Path) -> io::Result<()> {
         fs::remove_dir(path)?;
         self.note(Change::RemovedDir(path.to_owned()));
         Ok(())
     }
 
-    /// Renames a file or directory, over a file or an empty directory that may be there.
-    ///
-    /// # Errors
-    /// It cannot be renamed.
+    /// Renames a file or directory, replacing any file or empty directory at `to`.
     pub fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         let replaced = match fs::symlink_metadata(to) {
             Ok(there) if there.is_dir() => {
@@ -203,61 +183,59 @@ impl Unsynced {
         Ok(())
     }
 
-    /// What was changed of a file lasts, and so does the journal up to here, unless names are
-    /// strict.
+    /// Makes a file's contents durable. Also commits the journal, unless names are strict.
     pub fn synced(&mut self, ino: u64) {
         self.files.remove(&ino);
         if !self.strict_names {
-            self.journal_lasts();
+            self.commit_journal();
         }
     }
 
-    /// The same of the names in a directory.
+    /// Makes a directory's entries durable.
     pub fn dir_synced(&mut self, dir: &Path) {
         if !self.strict_names {
-            return self.journal_lasts();
+            return self.commit_journal();
         }
         let changes = std::mem::take(&mut self.journal).into_iter();
         let is_here = |path: &Path| path.parent() == Some(dir);
-        let (lasting, open): (Vec<_>, _) =
+        let (committed, open): (Vec<_>, _) =
             changes.partition(|(_, change)| change.path().is_none_or(is_here));
         self.journal = open;
-        lasting.into_iter().for_each(|(_, change)| change.lasts());
+        committed
+            .into_iter()
+            .for_each(|(_, change)| change.commit());
     }
 
-    /// The same of everything.
+    /// Makes everything durable.
     pub fn all_synced(&mut self) {
         self.files.clear();
-        self.journal_lasts();
+        self.commit_journal();
     }
 
-    fn journal_lasts(&mut self) {
+    fn commit_journal(&mut self) {
         for (_, change) in self.journal.drain(..) {
-            change.lasts();
+            change.commit();
         }
         for changed in self.files.values_mut() {
-            changed.sizes_last();
+            changed.commit_sizes();
         }
     }
 
-    /// Undoes what was not synced: all of it, or with `tear` a part, as a disk leaves it that was
-    /// writing.
-    ///
-    /// # Errors
-    /// Something could not be undone; the rest is.
+    /// Undoes all unsynced changes. With `tear`, undoes a random part, as if power failed during
+    /// writeback. Continues after an error and returns it at the end.
     pub fn forget(&mut self, mut tear: Option<&mut ChaCha8Rng>) -> io::Result<Forgotten> {
         let mut forgotten = Forgotten::NOTHING;
         let mut result = Ok(());
-        let lasting = tear
+        let committed = tear
             .as_mut()
             .map_or(0, |rng| rng.random_range(0..=self.journal.len()));
-        let undone = self.journal.split_off(lasting);
+        let undone = self.journal.split_off(committed);
         let first_undone = undone.first().map_or(self.next, |(number, _)| *number);
         for (_, change) in self.journal.drain(..) {
-            change.lasts();
+            change.commit();
         }
         let mut files: Vec<(u64, Changed)> = self.files.drain().collect();
-        // The same draws have the same effect.
+        // Sort so that the same seed has the same effect.
         files.sort_by_key(|(ino, _)| *ino);
         for (_, changed) in files {
             let tear = tear.as_deref_mut().map(|rng| (first_undone, rng));
@@ -279,7 +257,7 @@ impl Unsynced {
 }
 
 impl Change {
-    /// What is named otherwise now, if anything.
+    /// The directory entry that changed, if any.
     fn path(&self) -> Option<&Path> {
         match self {
             Change::Made(path) | Change::RemovedDir(path) => Some(path),
@@ -288,14 +266,14 @@ impl Change {
         }
     }
 
-    /// It cannot be undone any more.
-    fn lasts(self) {
+    /// Makes the change permanent.
+    fn commit(self) {
         match self {
-            // It is not there any more in any case.
+            // Ignore errors: the node cannot see this file anyway.
             Change::Removed { aside, .. } => drop(fs::remove_file(aside)),
             Change::Renamed { replaced, .. } => {
                 if let Some(removed) = replaced {
-                    removed.lasts();
+                    removed.commit();
                 }
             }
             Change::Made(_) | Change::RemovedDir(_) | Change::Resized => {}
@@ -305,7 +283,7 @@ impl Change {
     fn undo(self) -> io::Result<()> {
         match self {
             Change::Made(path) => match path.is_dir() {
-                // What is in it has no place any more.
+                // The directory's contents are lost with it.
                 true => fs::remove_dir_all(path),
                 false => fs::remove_file(path),
             },

@@ -1,4 +1,4 @@
-//! The ways packets can get from node to node: what each can do to them, and which this host has.
+//! The fabric's backends, the link conditions each supports, and the default for this host.
 
 use std::fmt;
 use std::fs::OpenOptions;
@@ -16,9 +16,9 @@ pub enum Backend {
     /// A veth pair per port, its far end read and written by an AF_PACKET socket: needs no device
     /// file.
     PacketSocket,
-    /// A veth pair per port, and a router of the kernel's between their far ends.
+    /// A veth pair per port, joined by a router in the kernel.
     Kernel,
-    /// No namespaces: addresses of the loopback interface, and connections led through us.
+    /// Loopback addresses and proxied TCP connections. Needs no namespaces.
     Loopback,
 }
 
@@ -33,7 +33,7 @@ impl fmt::Display for Backend {
     }
 }
 
-/// Conditions that links cannot have, by the names that nemeses have too, and why.
+/// The conditions that a backend does not support, by nemesis name, and the reason.
 #[derive(Debug, Clone, Copy)]
 pub struct Lacks {
     pub conditions: &'static [&'static str],
@@ -41,7 +41,7 @@ pub struct Lacks {
 }
 
 impl Backend {
-    /// What `--fabric` calls it.
+    /// The `--fabric` value that selects this backend.
     pub fn asked_for(self) -> &'static str {
         match self {
             Backend::Tun | Backend::PacketSocket => "user",
@@ -66,19 +66,16 @@ impl Backend {
                     "tamper",
                     "reset",
                 ],
-                why: "rules of netfilter can only drop packets, and the kernel's netem was never \
-                      tried; use `--fabric user`",
+                why: "netfilter rules can only drop packets; use `--fabric user`",
             },
             Backend::Loopback => Lacks {
                 conditions: &["loss", "duplicate", "reorder", "corrupt", "mtu"],
-                why: "it carries streams between nodes, not packets; use `--fabric user`, where the \
-                      host permits namespaces",
+                why: "it carries TCP streams, not packets; use `--fabric user` (needs namespaces)",
             },
         }
     }
 
-    /// # Errors
-    /// What links cannot have of these conditions, and why.
+    /// Fails if this backend does not support one of the conditions.
     pub fn can_have(self, conditions: &Conditions) -> Result<(), String> {
         let Lacks {
             conditions: lacks,
@@ -86,7 +83,7 @@ impl Backend {
         } = self.lacks();
         let wanted = conditions.components();
         match wanted.iter().find(|(name, _)| lacks.contains(name)) {
-            Some((name, _)) => Err(format!("the {self} fabric has no {name}: {why}")),
+            Some((name, _)) => Err(format!("the {self} fabric does not support {name}: {why}")),
             None => Ok(()),
         }
     }
@@ -100,7 +97,7 @@ pub struct Choice {
 }
 
 impl Choice {
-    /// TUN where its device can be opened, since it is the faster.
+    /// Prefers the faster TUN backend if its device can be opened.
     pub fn of_host() -> Choice {
         match OpenOptions::new().read(true).write(true).open(tun::DEVICE) {
             Ok(_) => Choice {
@@ -117,11 +114,11 @@ impl Choice {
         }
     }
 
-    /// The backend someone asked for.
+    /// An explicitly requested backend.
     pub fn wanted(backend: Backend) -> Choice {
         Choice {
             backend,
-            why: "it was asked for".to_owned(),
+            why: "it was requested".to_owned(),
         }
     }
 }

@@ -1,8 +1,7 @@
-//! A capture of what the ports sent and received, as a pcapng file
-//! (draft-ietf-opsawg-pcapng) that Wireshark and tcpdump read.
+//! Writes packet captures in pcapng format (draft-ietf-opsawg-pcapng) for Wireshark and tcpdump.
 //!
-//! A packet is there once for the node that sent it and once for the one that received it, so a
-//! lost one is there once. Each port is an interface of the file, named `n1`, …, `hub`.
+//! A packet is recorded when it is sent and again when it is received, so a lost packet appears
+//! only once. Each port is an interface in the file, named `n1`, …, `hub`.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -11,18 +10,17 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::link::Port;
 
-/// A capture ends when its file is as large.
+/// A capture stops at this file size.
 pub const CAPTURE_BYTES_MAX: u64 = 1 << 30;
 
 const SECTION_HEADER: u32 = 0x0a0d_0d0a;
 const INTERFACE_DESCRIPTION: u32 = 1;
 const ENHANCED_PACKET: u32 = 6;
 const BYTE_ORDER: u32 = 0x1a2b_3c4d;
-/// IPv4 packets with nothing before them. Of several interfaces with LINKTYPE_RAW, tcpdump 4.99
-/// reads only the first.
+/// Bare IPv4 packets. With LINKTYPE_RAW, tcpdump 4.99 reads only the first interface.
 const LINKTYPE_IPV4: u16 = 228;
 
-/// Options, by the numbers they have in their block; the first ends every list of them.
+/// Option codes, specific to each block type. `END` terminates every option list.
 const END: u16 = 0;
 const INTERFACE_NAME: u16 = 2;
 const INTERFACE_RESOLUTION: u16 = 9;
@@ -40,24 +38,24 @@ pub(super) struct Capture {
 }
 
 impl Capture {
-    /// Begins a file for these ports, in the order of their indices.
+    /// Creates the file. `ports` must be in index order.
     pub(super) fn create(path: &Path, ports: &[Port]) -> io::Result<Capture> {
         let mut capture = Capture {
             file: BufWriter::new(File::create(path)?),
             bytes: 0,
         };
         let mut section = Vec::from(BYTE_ORDER.to_ne_bytes());
-        // Version 1.0, of a length not told.
+        // Version 1.0, unspecified section length.
         section.extend(1_u16.to_ne_bytes());
         section.extend(0_u16.to_ne_bytes());
         section.extend((-1_i64).to_ne_bytes());
         capture.block(SECTION_HEADER, &section)?;
         for port in ports {
             let mut interface = Vec::from(LINKTYPE_IPV4.to_ne_bytes());
-            // Reserved, and packets of any size.
+            // The reserved field, and an unlimited snap length.
             interface.extend([0; 6]);
             option(&mut interface, INTERFACE_NAME, port.to_string().as_bytes());
-            // Times are in units of 10 to the power of -9 seconds.
+            // Timestamps are in nanoseconds.
             option(&mut interface, INTERFACE_RESOLUTION, &[9]);
             option(&mut interface, END, &[]);
             capture.block(INTERFACE_DESCRIPTION, &interface)?;
@@ -114,7 +112,7 @@ fn option(block: &mut Vec<u8>, kind: u16, value: &[u8]) {
     pad(block);
 }
 
-/// Everything in a block begins at a multiple of 4 bytes.
+/// Fields in a block are aligned to 4 bytes.
 fn pad(block: &mut Vec<u8>) {
     block.resize(block.len().next_multiple_of(4), 0);
 }

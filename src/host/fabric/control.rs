@@ -1,4 +1,4 @@
-//! What the forwarding thread is told from outside, without making it wait.
+//! Passes updates to the forwarding thread without blocking it.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,15 +9,15 @@ use super::capture::Capture;
 use crate::host::refused::Refused;
 use crate::link::impositions::Impositions;
 
-/// Orders to the forwarding thread. It looks at the version before each packet, and reads the rest
-/// only when that has changed.
+/// State shared with the forwarding thread. The thread checks `version` before each packet and
+/// takes the locks only if it has changed.
 pub(super) struct Control {
     version: AtomicU64,
     impositions: Mutex<Impositions>,
-    /// A capture that begins.
+    /// A new capture for the thread to pick up.
     capture: Mutex<Option<Capture>>,
     stopped: AtomicBool,
-    /// Wakes the thread where it has no packets.
+    /// Wakes the thread when it is idle.
     pub wake: EventFd,
 }
 
@@ -25,7 +25,7 @@ impl Control {
     pub(super) fn new(nodes: usize) -> Result<Control, Refused> {
         let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
         let wake = EventFd::from_flags(flags)
-            .map_err(|errno| Refused::new("eventfd", errno, "the fabric could not be stopped"))?;
+            .map_err(|errno| Refused::new("eventfd", errno, "cannot set up the fabric"))?;
         Ok(Control {
             version: AtomicU64::new(0),
             impositions: Mutex::new(Impositions::new(nodes)),
@@ -43,16 +43,16 @@ impl Control {
         lock(&self.impositions)
     }
 
-    /// Holds for every packet that is read after this has returned, for all links at once.
+    /// Changes all links atomically. The change applies to every packet read after this returns.
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut Impositions) -> T) -> T {
         let changed = change(&mut self.impositions());
-        self.tell();
+        self.notify();
         changed
     }
 
     pub(super) fn start_capture(&self, capture: Capture) {
         *lock(&self.capture) = Some(capture);
-        self.tell();
+        self.notify();
     }
 
     pub(super) fn take_capture(&self) -> Option<Capture> {
@@ -61,21 +61,21 @@ impl Control {
 
     pub(super) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
-        self.tell();
+        self.notify();
     }
 
     pub(super) fn is_stopped(&self) -> bool {
         self.stopped.load(Ordering::Acquire)
     }
 
-    fn tell(&self) {
+    fn notify(&self) {
         self.version.fetch_add(1, Ordering::Release);
         // Only a full counter makes the write fail, and then the thread is woken anyway.
         let _ = self.wake.write(1);
     }
 }
 
-/// What is behind these locks is whole between any two statements.
+/// Ignores poisoning, because the guarded data is never left inconsistent.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The forwarding thread: reads frames, has them judged, writes them when they are due.
+//! The forwarding thread: reads frames, applies link conditions and delivers frames when due.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -30,7 +30,7 @@ const TURN_FRAMES: usize = 64;
 /// More than any frame of an interface with an MTU of 1500 bytes.
 const FRAME_BYTES_MAX: usize = 2048;
 
-/// Tokens of epoll; ports have theirs from 0.
+/// epoll tokens. Ports use their index.
 const WAKE: u64 = u64::MAX;
 const TIMER: u64 = u64::MAX - 1;
 
@@ -38,17 +38,17 @@ pub(super) struct Switch {
     wires: Vec<Wire>,
     links: Arc<Links>,
     control: Arc<Control>,
-    /// The version of the orders that are carried out.
+    /// The last applied version of `control`.
     version: u64,
     seed: u64,
-    /// Of the links with conditions, by link.
+    /// Indexed by link; `None` for links without conditions.
     lanes: Vec<Option<Box<Lane>>>,
-    /// When lanes are to be visited, soonest first. Where a lane has another time, it has changed
-    /// its mind since.
+    /// When each lane is next due, earliest first. An entry is stale if it differs from the lane's
+    /// `visit`.
     agenda: BinaryHeap<Reverse<(Instant, usize)>>,
     capture: Option<Capture>,
     epoll: Epoll,
-    /// Unlike a timeout of epoll it is as exact as the kernel's clock.
+    /// More precise than an epoll timeout.
     timer: TimerFd,
     timer_at: Option<Instant>,
 }
@@ -97,7 +97,7 @@ impl Switch {
         std::thread::Builder::new()
             .name("fabric".to_owned())
             .spawn(move || self.run())
-            .map_err(|error| Refused::io("clone", &error, "no thread to forward packets"))
+            .map_err(|error| Refused::io("clone", &error, "cannot start the forwarding thread"))
     }
 
     fn run(&mut self) {
@@ -106,30 +106,30 @@ impl Switch {
         while !self.control.is_stopped() {
             self.set_timer();
             self.write_capture(Capture::flush);
-            // Interrupted by a signal is the only failure; then there are no events.
+            // The only possible error is EINTR, which means there are no events.
             let ready = self
                 .epoll
                 .wait(&mut events, EpollTimeout::NONE)
                 .unwrap_or(0);
             for event in &events[..ready] {
                 match event.data() {
-                    // Read so that it can wake again; what it says is in the version.
+                    // Reset the eventfd. The update itself is applied below.
                     WAKE => drop(self.control.wake.read()),
                     TIMER => self.timer_at = None,
                     port => {
                         if self.take_turn(port as usize, &mut frame) == Turn::Gone {
-                            // It would be reported as ready for ever.
+                            // Otherwise epoll would report the port as ready forever.
                             let _ = self.epoll.delete(&self.wires[port as usize].fd);
                         }
                     }
                 }
-                self.follow_orders();
+                self.apply_updates();
                 self.forward_due();
             }
         }
     }
 
-    /// Has the timer go off when the next packet is due.
+    /// Arms the timer for the next due packet.
     fn set_timer(&mut self) {
         let next = self.agenda.peek().map(|Reverse((due, _))| *due);
         if next == self.timer_at {
@@ -138,27 +138,27 @@ impl Switch {
         self.timer_at = next;
         let set = match next {
             Some(due) => {
-                // A time of 0 would turn it off.
+                // A zero duration would disarm the timer.
                 let wait = due.saturating_duration_since(Instant::now());
                 let once = Expiration::OneShot(wait.max(Duration::from_nanos(1)).into());
                 self.timer.set(once, TimerSetTimeFlags::empty())
             }
             None => self.timer.unset(),
         };
-        debug_assert_eq!(set, Ok(()), "a valid time for a timer of our own");
+        debug_assert_eq!(set, Ok(()), "the timer and its duration are valid");
     }
 
-    /// Forwards what the port has sent, up to the end of its turn.
+    /// Forwards up to `TURN_FRAMES` frames from the port.
     fn take_turn(&mut self, from: usize, frame: &mut [u8]) -> Turn {
         for _ in 0..TURN_FRAMES {
             let frame = match read(&self.wires[from].fd, frame) {
                 Ok(bytes) => &frame[..bytes],
                 Err(Errno::EINTR) => continue,
-                // Set down by its node, an interface may come up again.
+                // A node that took its interface down may bring it up again.
                 Err(Errno::EAGAIN | Errno::ENETDOWN) => return Turn::Over,
                 Err(_) => return Turn::Gone,
             };
-            self.follow_orders();
+            self.apply_updates();
             let packet = frame
                 .get(self.wires[from].header_bytes..)
                 .unwrap_or_default();
@@ -204,8 +204,7 @@ impl Switch {
         }
     }
 
-    /// Writes a frame to the receiver. Both ends of a link are wired by the same backend, so the
-    /// frame goes on as it came.
+    /// Writes a frame to the receiver. Both ends use the same backend, so it needs no conversion.
     fn deliver(&mut self, link: usize, frame: &[u8]) {
         let (_, to) = self.links.ends(link);
         let Wire { fd, header_bytes } = &self.wires[to];
@@ -239,7 +238,7 @@ impl Switch {
         }
     }
 
-    /// Forwards what is due on a link, and notes when there is more.
+    /// Delivers the link's due packets and schedules the next visit.
     fn forward_lane(&mut self, link: usize, now: Instant) {
         while let Some(lane) = &mut self.lanes[link] {
             match lane.next(now, self.links.counters(link)) {
@@ -256,8 +255,8 @@ impl Switch {
         }
     }
 
-    /// Does what was ordered since the last time, if anything was.
-    fn follow_orders(&mut self) {
+    /// Applies any new updates from `control`.
+    fn apply_updates(&mut self) {
         let version = self.control.version();
         if version == self.version {
             return;
@@ -293,12 +292,12 @@ impl Switch {
         .collect()
     }
 
-    /// A capture that fails ends, and the run goes on.
+    /// An error stops the capture but not the run.
     fn write_capture(&mut self, write: impl FnOnce(&mut Capture) -> std::io::Result<()>) {
         if let Some(capture) = &mut self.capture
             && let Err(error) = write(capture)
         {
-            tracing::warn!("the capture of packets ends here: {error}");
+            tracing::warn!("packet capture stopped: {error}");
             self.capture = None;
         }
     }

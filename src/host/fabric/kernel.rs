@@ -1,9 +1,9 @@
-//! The kernel's own network between nodes, for runs that want its latency and throughput.
+//! The kernel backend, for runs that need low latency and high throughput.
 //!
-//! The other ends of the ports' veths lie in a router: a namespace that forwards IP packets, and
-//! has a route to each port. Conditions are rules of netfilter there, as `iptables -A FORWARD`
-//! would make them (`rules`), and a rate is a queue before the receiver's port (`lines`). No node
-//! can reach either. All of it ends with the last descriptor of the router.
+//! Each port's veth peer is in a router namespace that forwards IP packets between the ports.
+//! There, link conditions become netfilter FORWARD rules (`rules`) and rate limits become queues on
+//! the receiver's port (`lines`). Nodes cannot access either. The kernel frees everything when the
+//! router's last descriptor is closed.
 
 mod lines;
 mod rules;
@@ -23,11 +23,11 @@ use crate::link::impositions::Impositions;
 use lines::Lines;
 use rules::Rules;
 
-/// What is forwarded is not for the namespace itself.
+/// The sysctl that enables routing in a namespace.
 const FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
 
 pub(super) struct Kernel {
-    /// Of each node, and the hub's last.
+    /// One per node, then the hub's.
     pub namespaces: Vec<Namespace>,
     control: Arc<Control>,
     router: Mutex<Router>,
@@ -36,12 +36,12 @@ pub(super) struct Kernel {
 struct Router {
     rules: Rules,
     lines: Lines,
-    /// Of each node, whether it sends packets as on a wire.
-    as_on_a_wire: Vec<bool>,
+    /// Whether each node has segmentation offload disabled.
+    offload_disabled: Vec<bool>,
 }
 
 impl Kernel {
-    /// Moves the calling thread to the router.
+    /// Leaves the calling thread in the router's namespace.
     pub(super) fn new(links: &Links, control: Arc<Control>) -> Result<Kernel, Refused> {
         let nodes = links.nodes();
         let Veths { namespaces, middle } = veth::connect(nodes, PORT_MAC)?;
@@ -51,16 +51,16 @@ impl Kernel {
             let far_end = netlink::interface_index(&middle.netlink, &veth::far_end(port))?;
             routes.route(port_address(port, nodes), far_end);
         }
-        routes.send(&middle.netlink, "packets would not reach other nodes")?;
+        routes.send(&middle.netlink, "cannot route packets between nodes")?;
         let router = Router {
             rules: Rules::new(links)?,
             lines: Lines::new(links, middle.netlink)?,
-            as_on_a_wire: vec![false; nodes],
+            offload_disabled: vec![false; nodes],
         };
-        // Last, so that no packet passes a router that is not ready.
+        // Enable forwarding last, so that no packet passes a half-configured router.
         std::fs::write(FORWARD, "1").map_err(|error| {
             let call = format!("write({FORWARD})");
-            Refused::io(&call, &error, "packets would not reach other nodes")
+            Refused::io(&call, &error, "cannot route packets between nodes")
         })?;
         Ok(Kernel {
             namespaces,
@@ -69,23 +69,24 @@ impl Kernel {
         })
     }
 
-    /// Has the conditions that are imposed now hold for every packet.
+    /// Installs the current conditions in the kernel.
     pub(super) fn apply(&self) -> Result<(), Refused> {
-        // Held from reading the conditions until they are in place, so that the newest stay.
+        // Lock before reading the conditions, so that an older update cannot overwrite a newer one.
         let mut router = lock(&self.router);
         let impositions = self.control.impositions();
-        self.cut_into_packets(&mut router.as_on_a_wire, &impositions)?;
-        router.rules.put_in_place(&impositions)?;
-        router.lines.put_in_place(&impositions)
+        self.update_offloads(&mut router.offload_disabled, &impositions)?;
+        router.rules.install(&impositions)?;
+        router.lines.install(&impositions)
     }
 
-    /// Where single packets matter, nodes must not hand on forty of a stream as one.
-    fn cut_into_packets(
+    /// Disables segmentation offload on senders with per-packet conditions. Otherwise about forty
+    /// TCP segments would pass the router as one packet.
+    fn update_offloads(
         &self,
-        as_on_a_wire: &mut [bool],
+        offload_disabled: &mut [bool],
         impositions: &Impositions,
     ) -> Result<(), Refused> {
-        let mut wanted = vec![false; as_on_a_wire.len()];
+        let mut wanted = vec![false; offload_disabled.len()];
         for (link, conditions) in impositions.all() {
             let Conditions {
                 loss,
@@ -96,7 +97,7 @@ impl Kernel {
             let single = loss.is_some() || mtu_bytes.is_some() || rate_bits_per_s.is_some();
             wanted[link.from.0] |= single;
         }
-        for ((namespace, is), wanted) in self.namespaces.iter().zip(as_on_a_wire).zip(wanted) {
+        for ((namespace, is), wanted) in self.namespaces.iter().zip(offload_disabled).zip(wanted) {
             if wanted != *is {
                 veth::send_as_on_a_wire(&namespace.netlink, wanted)?;
                 *is = wanted;
@@ -105,7 +106,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// What became of the packets of a link while there were conditions on it.
+    /// The link's counters, which advance only while the link has conditions.
     pub(super) fn counters(&self, link: Link) -> LinkCounters {
         let router = lock(&self.router);
         let counted = router.rules.counted(link).and_then(|counted| {
@@ -116,9 +117,9 @@ impl Kernel {
                 ..counted
             })
         });
-        // Then a fault has no evidence, and does not count.
+        // Without counters, the fault has no evidence and does not count as injected.
         counted.unwrap_or_else(|errno| {
-            tracing::warn!("what became of packets on {link} cannot be read: {errno}");
+            tracing::warn!("cannot read the packet counters of {link}: {errno}");
             LinkCounters::default()
         })
     }

@@ -1,5 +1,4 @@
-//! A link with conditions on it: what the forwarding thread has to do to its packets, and those
-//! that wait.
+//! Applies a link's conditions to its packets and queues them until they are due.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,13 +9,13 @@ use crate::link::conditions::Conditions;
 use crate::link::counters::{LiveCounters, count};
 use crate::link::dice::{Dice, Rolls};
 
-/// What may wait on one link: a second of 128 Mbit/s. What comes on top is lost.
+/// The queue limit per link: one second at 128 Mbit/s. Further packets are dropped.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
-/// What may wait for a rate: what passes in a tenth of a second, as in a router's buffer …
+/// A rate-limited link buffers 100 ms of traffic, like a router.
 const RATE_QUEUES_PER_S: u64 = 10;
-/// … but always some packets of 1500 bytes, which take long on slow links.
+/// Even the slowest link buffers ten full packets.
 const RATE_QUEUE_BITS_MIN: u64 = 10 * 1500 * 8;
-/// A packet to be overtaken waits for the next one at most this long.
+/// How long a reordered packet waits for another packet to overtake it.
 const REORDER_WAIT: Duration = Duration::from_millis(10);
 
 /// A packet as it came from its sender.
@@ -24,7 +23,7 @@ pub(super) struct Sent<'a> {
     pub frame: &'a [u8],
     /// Bytes of the frame before the IP packet.
     pub header_bytes: usize,
-    /// How many packets the link had before.
+    /// The number of earlier packets on the link.
     pub index: u64,
     pub at: Instant,
 }
@@ -34,21 +33,21 @@ struct Waiting {
     frame: Box<[u8]>,
     sent: Instant,
     due: Instant,
-    /// By the conditions, and not because the link is held or its packets are reordered.
+    /// The packet waits because of a delay or rate limit, as opposed to a hold or reordering.
     delayed: bool,
 }
 
 pub(super) struct Lane {
     conditions: Conditions,
     dice: Dice,
-    /// When the rate will have let through all that was sent.
+    /// When the rate-limited link finishes transmitting the queued packets.
     busy_until: Instant,
-    /// In the order they leave in.
+    /// In delivery order.
     queue: VecDeque<Waiting>,
     queue_bytes: usize,
-    /// The packet that is to be overtaken.
+    /// The packet held back for reordering.
     aside: Option<Waiting>,
-    /// When the forwarding thread will look here again.
+    /// When the forwarding thread will next check this lane.
     pub visit: Option<Instant>,
 }
 
@@ -69,13 +68,12 @@ impl Lane {
         &self.conditions
     }
 
-    /// Whether the link needs no lane any more.
+    /// Whether the lane can be removed.
     pub(super) fn is_idle(&self) -> bool {
         self.conditions == Conditions::default() && self.queue.is_empty()
     }
 
-    /// From now on other conditions hold. What waits already does so no longer than a packet sent
-    /// now would.
+    /// Replaces the conditions. Queued packets wait no longer than the new maximum delay.
     pub(super) fn change(&mut self, conditions: Conditions, now: Instant, live: &LiveCounters) {
         if let Some(late) = self.aside.take() {
             self.enqueue(late);
@@ -95,12 +93,11 @@ impl Lane {
         self.conditions = conditions;
     }
 
-    /// Judges a packet: it is dropped, or waits until it is due, which may be at once. Returns what
-    /// its sender is answered, if anything.
+    /// Drops or queues a packet. Returns a TCP reset for the sender, if there is one.
     pub(super) fn admit(&mut self, sent: &Sent<'_>, live: &LiveCounters) -> Option<Box<[u8]>> {
         let packet_bytes = sent.frame.len() - sent.header_bytes;
         let rolls = self.dice.of_packet(sent.index);
-        if let Some(why) = self.refuses(packet_bytes, &rolls, live) {
+        if let Some(why) = self.drop_reason(packet_bytes, &rolls, live) {
             count(why);
             return None;
         }
@@ -124,8 +121,8 @@ impl Lane {
         answer
     }
 
-    /// The counter of the reason a packet is dropped for at once.
-    fn refuses<'a>(
+    /// If the packet must be dropped, returns the counter for the reason.
+    fn drop_reason<'a>(
         &mut self,
         packet_bytes: usize,
         rolls: &Rolls,
@@ -147,7 +144,7 @@ impl Lane {
         lost.then_some(&live.lost_packets)
     }
 
-    /// When a packet is to leave, unless the queue is full.
+    /// The packet's delivery time; `None` if the queue is full.
     fn due(&mut self, now: Instant, packet_bytes: usize, rolls: &Rolls) -> Option<Instant> {
         if self.queue_bytes + packet_bytes > QUEUE_BYTES_MAX {
             return None;
@@ -193,7 +190,7 @@ impl Lane {
         Some(answer.into())
     }
 
-    /// Puts a packet into the order it is to leave in.
+    /// Queues a packet, applying reordering and duplication.
     fn line_up(&mut self, waiting: Waiting, rolls: &Rolls, live: &LiveCounters) {
         let late = self.aside.take();
         if late.is_none() && rolls.reorder.hits(self.conditions.reorder) {
@@ -211,7 +208,7 @@ impl Lane {
         }
     }
 
-    /// Nothing overtakes what is in the queue.
+    /// Appends a packet. It never overtakes earlier packets.
     fn enqueue(&mut self, mut waiting: Waiting) {
         if let Some(last) = self.queue.back() {
             waiting.due = waiting.due.max(last.due);
@@ -220,7 +217,7 @@ impl Lane {
         self.queue.push_back(waiting);
     }
 
-    /// When [`Lane::next`] has something to give again.
+    /// When [`Lane::next`] should be called again.
     pub(super) fn next_due(&self) -> Option<Instant> {
         if self.conditions.hold {
             return None;
@@ -243,7 +240,7 @@ impl Lane {
             && let Some(head) = self.queue.pop_front()
         {
             self.queue_bytes -= head.frame.len();
-            // It was on its way when the link was cut.
+            // The packet was in flight when the link was cut.
             if self.conditions.cut {
                 count(&live.cut_packets);
                 continue;
@@ -259,7 +256,7 @@ impl Lane {
     }
 }
 
-/// What may wait before a link of so many bits a second.
+/// The queue size for a rate limit.
 pub(super) fn rate_queue_bits(rate_bits_per_s: u64) -> u64 {
     RATE_QUEUE_BITS_MIN.max(rate_bits_per_s / RATE_QUEUES_PER_S)
 }

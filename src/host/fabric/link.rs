@@ -1,4 +1,4 @@
-//! Which link a packet is on, by its addresses, and what was counted there.
+//! Maps packets to links by address and holds each link's counters.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -16,7 +16,7 @@ use crate::node::NodeId;
 #[serde(rename_all = "kebab-case")]
 pub enum Port {
     Node(NodeId),
-    /// Where the clients are.
+    /// The clients' port.
     Hub,
 }
 
@@ -29,20 +29,19 @@ impl fmt::Display for Port {
     }
 }
 
-/// Frames that were on no link and were dropped.
+/// Counts of frames dropped because they belong to no link.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StrayCounters {
     /// Shorter than an IPv4 header.
     pub short: u64,
-    /// Another protocol than IPv4.
     pub not_ipv4: u64,
     /// The source address is not the sender's.
     pub foreign_source: u64,
-    /// The destination is no port: multicast, broadcast, an unused address.
+    /// The destination is a multicast, broadcast or unused address.
     pub no_destination: u64,
 }
 
-/// Why a frame is on no link.
+/// The reason a frame belongs to no link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stray {
     Short,
@@ -55,7 +54,7 @@ pub(super) enum Stray {
 #[derive(Debug)]
 pub(super) struct Links {
     nodes: usize,
-    /// Row by row: from, then to.
+    /// Indexed by [`Links::at`].
     counters: Vec<LiveCounters>,
     strays: [AtomicU64; 4],
 }
@@ -76,13 +75,13 @@ impl Links {
         self.nodes
     }
 
-    /// Every port by its index.
+    /// All ports in index order.
     pub(super) fn ports(&self) -> Vec<Port> {
         let nodes = NodeId::all(self.nodes).map(Port::Node);
         nodes.chain([Port::Hub]).collect()
     }
 
-    /// The index of a link by those of its ports.
+    /// The index of the link between two port indices.
     pub(super) fn at(&self, from: usize, to: usize) -> usize {
         from * (self.nodes + 1) + to
     }
@@ -100,7 +99,7 @@ impl Links {
         self.counters(self.at(self.index(from), self.index(to)))
     }
 
-    /// The caller names a node the cluster has not: a bug there, as with any index.
+    /// Panics if the node is out of range.
     pub(super) fn index(&self, port: Port) -> usize {
         match port {
             Port::Hub => self.nodes,
@@ -119,7 +118,7 @@ impl Links {
         port_address(self.index(port), self.nodes)
     }
 
-    /// The two ends of an IPv4 packet that the port `from` sent: the port it is for.
+    /// Validates an IPv4 packet sent by port `from` and returns its destination port.
     pub(super) fn destination(&self, from: usize, packet: &[u8]) -> Result<usize, Stray> {
         let Some(header) = packet.first_chunk::<IPV4_HEADER_BYTES>() else {
             return Err(Stray::Short);

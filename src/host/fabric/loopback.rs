@@ -1,13 +1,12 @@
-//! A network between nodes for hosts that refuse namespaces: nodes have loopback addresses, and
-//! what they say to each other passes through us as streams.
+//! The backend for hosts without namespaces. Nodes get loopback addresses, and we proxy the TCP
+//! connections between them.
 //!
-//! Node `n(i+1)` is 127.77.0.(i+1); where another run has that net it is 127.78, and so on.
-//! Programs know nothing of this: when a process of a node connects to another node, the system
-//! call is held (`diversion`) and led to a gate of ours for that link and port (`gate`), behind
-//! which both ways of the connection are carried under their link's conditions (`lane`).
+//! Node `n1` is 127.77.0.1. If another run uses that subnet, we take 127.78, and so on. Proxying is
+//! transparent. `diversion` intercepts `connect(2)` and redirects it to a listener for that link
+//! and port (`gate`). `lane` then forwards each direction under its link's conditions.
 //!
-//! Over a link that is cut no connection is made, and what is said on those there are arrives after
-//! the cut, as TCP would have it.
+//! A cut link accepts no new connections. Data on existing connections arrives after the link
+//! heals, as it would with TCP retransmission.
 
 mod diversion;
 mod gate;
@@ -36,14 +35,14 @@ use crate::link::counters::LiveCounters;
 use crate::node::NodeId;
 use gate::{Gate, Way};
 
-/// The second octets of the nets there are, and a port whose holder has the net to itself.
+/// Second octets of the available subnets. A run reserves a subnet by binding `NET_PORT` in it.
 const NETS: std::ops::RangeInclusive<u8> = 77..=126;
 const NET_PORT: u16 = 7777;
 
-/// How long a probe waits to be judged.
+/// How long a probe connection stays open.
 const PROBE_MAX: Duration = Duration::from_secs(1);
 
-/// The network with the threads that carry it; both end when it is dropped.
+/// The network and its proxy runtime. Dropping this stops both.
 pub(super) struct Loopback {
     pub network: Arc<Network>,
     carriers: Option<Runtime>,
@@ -56,7 +55,7 @@ pub(super) struct Network {
     seed: u64,
     carriers: Handle,
     gates: Mutex<BTreeMap<Way, Arc<Gate>>>,
-    /// Tells lanes that conditions have changed.
+    /// Notifies lanes when conditions change.
     changed: watch::Sender<()>,
 }
 
@@ -66,7 +65,7 @@ impl Loopback {
         control: Arc<Control>,
         seed: u64,
     ) -> Result<Loopback, Refused> {
-        let meaning = "no network between nodes on loopback addresses";
+        let meaning = "cannot create the loopback fabric";
         let (net, hub) = free_net().map_err(|error| Refused::io("bind", &error, meaning))?;
         let carriers = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -107,7 +106,7 @@ impl Drop for Loopback {
     }
 }
 
-/// The first net that no other run has, with the listener that keeps it.
+/// Finds the first free subnet. The returned listener reserves it.
 fn free_net() -> io::Result<(u8, TcpListener)> {
     let mut taken = io::Error::from(io::ErrorKind::AddrInUse);
     for net in NETS {
@@ -122,7 +121,7 @@ fn free_net() -> io::Result<(u8, TcpListener)> {
     Err(taken)
 }
 
-/// Where probes end.
+/// Accepts probes and discards their data.
 async fn discard(hub: TcpListener) {
     let Ok(hub) = tokio::net::TcpListener::from_std(hub) else {
         return;
@@ -149,12 +148,11 @@ impl Network {
         })
     }
 
-    /// Where a connection from a node to this address has to go: to a gate if it is another node's.
-    /// A socket may be connected again to see how far it is; only the first time `is_new`.
+    /// The address that `from` should connect to: a gate if `to` is on another node, otherwise
+    /// `to`. `is_new` is false if a program repeats `connect(2)` on a socket to poll its progress.
     ///
-    /// # Errors
-    /// Nobody listens there, as far as the node may know; or there is no gate to be had.
-    pub(super) fn lead(
+    /// Fails if the link is open but nothing listens at `to`, or if the gate cannot be created.
+    pub(super) fn redirect(
         self: &Arc<Network>,
         from: NodeId,
         to: SocketAddrV4,
@@ -194,7 +192,7 @@ impl Network {
         *self.control.impositions().of(link)
     }
 
-    /// Why no connection can be made over a link: it is cut or held, or the way back is.
+    /// The cut or hold, in either direction, that blocks new connections on the link.
     fn blocked(&self, link: Link) -> Option<Blocked> {
         let blocked = [link, reverse(link)].into_iter().filter_map(|link| {
             let Conditions { cut, hold, .. } = self.conditions(link);
@@ -203,14 +201,11 @@ impl Network {
         blocked.max_by_key(|blocked| blocked.is_cut)
     }
 
-    /// To be called when conditions have changed: they hold once this returns.
-    ///
-    /// # Errors
-    /// They do not for some link, and why.
+    /// Applies changed conditions to all gates and lanes.
     pub(super) fn apply(&self) -> io::Result<()> {
         let gates = lock(&self.gates);
         let applied = gates.values().map(|gate| gate.apply(self));
-        // All are told, whatever becomes of one.
+        // Update every gate, even if one fails.
         let applied: Vec<io::Result<()>> = applied.collect();
         self.changed.send_replace(());
         applied.into_iter().collect()
@@ -225,7 +220,7 @@ impl Network {
     /// Sends a few bytes over a link.
     pub(super) fn probe(self: &Arc<Network>, link: Link) -> io::Result<()> {
         let to = SocketAddrV4::new(self.address(Port::Node(link.to)), DISCARD_PORT);
-        let gate = SocketAddr::V4(self.lead(link.from, to, true)?);
+        let gate = SocketAddr::V4(self.redirect(link.from, to, true)?);
         self.carriers
             .spawn(tokio::time::timeout(PROBE_MAX, async move {
                 let mut stream = tokio::net::TcpStream::connect(gate).await?;
@@ -236,11 +231,11 @@ impl Network {
     }
 }
 
-/// What keeps connections from being made.
+/// A link that blocks new connections.
 #[derive(Debug, Clone, Copy)]
 struct Blocked {
     link: Link,
-    /// Else it is held.
+    /// True for a cut, false for a hold.
     is_cut: bool,
 }
 

@@ -1,7 +1,6 @@
-//! netlink (`netlink(7)`): requests to the kernel, several in one call, and its answers.
+//! A minimal `netlink(7)` client that batches requests.
 //!
-//! What can be asked for is in a file for each part of the kernel: `interfaces`, `queues` and
-//! `nftables`.
+//! The requests are grouped by kernel subsystem: `interfaces`, `queues` and `nftables`.
 
 mod interfaces;
 mod nftables;
@@ -26,39 +25,37 @@ const ALIGN_BYTES: usize = 4;
 const HEADER_BYTES: usize = 16;
 /// `struct nlattr`: length, type.
 const ATTRIBUTE_HEADER_BYTES: usize = 4;
-/// Two bits of an attribute's type say how its value is written (`NLA_TYPE_MASK`).
+/// Masks off the two encoding flags in an attribute's type (`NLA_TYPE_MASK`).
 const ATTRIBUTE_TYPE_MASK: u16 = 0x3fff;
-/// More than an answer has, even if it is an error, which repeats its request.
+/// Enough for any reply, including errors, which echo the request.
 const ANSWER_BYTES_MAX: usize = 32 * 1024;
 
-/// A socket to a part of the kernel, in the calling thread's network namespace.
+/// Opens a netlink socket in the calling thread's network namespace.
 pub(super) fn socket(protocol: SockProtocol) -> Result<OwnedFd, Refused> {
     let flags = SockFlag::SOCK_CLOEXEC;
     new_socket(AddressFamily::Netlink, SockType::Raw, flags, protocol)
-        .map_err(|errno| Refused::new("socket(AF_NETLINK)", errno, "namespaces cannot be wired"))
+        .map_err(|errno| Refused::new("socket(AF_NETLINK)", errno, "cannot configure the network"))
 }
 
 /// Requests that are sent together.
 #[derive(Default)]
 pub(super) struct Batch {
     bytes: Vec<u8>,
-    /// Their names, for telling which was refused.
+    /// Request names for error messages.
     requests: Vec<&'static str>,
 }
 
-/// What the kernel said to one request of a batch.
+/// The kernel's reply to one request.
 struct Answer {
-    /// The place of the request.
+    /// The request's index in the batch.
     request: usize,
-    /// What follows the header of the message, or why there is none.
+    /// The message payload, or the kernel's error.
     body: Result<Vec<u8>, Errno>,
 }
 
 impl Batch {
-    /// Has the requests carried out. `meaning` is what a refusal means.
-    ///
-    /// # Errors
-    /// The first that was refused. What becomes of the others then is up to the part of the kernel.
+    /// Sends the batch and returns the first error, described by `meaning`. Whether the other
+    /// requests then take effect depends on the subsystem.
     pub(super) fn send(self, socket: &OwnedFd, meaning: &str) -> Result<(), Refused> {
         let refused = |call: &str, errno| Refused::namespaces(call, errno, meaning);
         let answers = self
@@ -71,8 +68,8 @@ impl Batch {
         Ok(())
     }
 
-    /// Sends the requests and reads what was answered. The kernel works on them before `send(2)`
-    /// returns, and of those that only change something it answers the ones it refuses.
+    /// Sends the requests and reads the replies. The kernel processes them before `send(2)`
+    /// returns. A request that only changes state gets a reply only if it fails.
     fn ask(&self, socket: &OwnedFd) -> Result<Vec<Answer>, Errno> {
         send(socket.as_raw_fd(), &self.bytes, MsgFlags::empty())?;
         let mut message = vec![0; ANSWER_BYTES_MAX];
@@ -87,7 +84,7 @@ impl Batch {
         }
     }
 
-    /// Adds a request: the header its part of the kernel wants, and attributes.
+    /// Adds a request with a subsystem-specific header and attributes.
     fn request(
         &mut self,
         name: &'static str,
@@ -120,7 +117,7 @@ impl Batch {
         self.attribute(kind, &[value.as_bytes(), b"\0"].concat());
     }
 
-    /// An attribute of attributes. The length of one leaves its own padding out.
+    /// Adds a nested attribute. An attribute's length excludes its trailing padding.
     fn nested(&mut self, kind: u16, inside: impl FnOnce(&mut Batch)) {
         let start = self.bytes.len();
         self.bytes.extend([0; 2]);
@@ -131,12 +128,12 @@ impl Batch {
     }
 }
 
-/// The first bytes from there on, as many as the number has.
+/// The `BYTES` bytes at offset `at`.
 fn chunk<const BYTES: usize>(bytes: &[u8], at: usize) -> Option<[u8; BYTES]> {
     bytes.get(at..)?.first_chunk().copied()
 }
 
-/// The messages of one datagram. An error is 0 where somebody asked to hear of success.
+/// Parses the messages in a datagram. Error code 0 acknowledges success.
 fn read_answers(mut messages: &[u8]) -> Vec<Answer> {
     let word = |bytes: &[u8], at| chunk(bytes, at).map(u32::from_ne_bytes);
     let mut answers = Vec::new();
@@ -227,7 +224,7 @@ mod tests {
         assert_eq!(nested, Some(&b"in\0"[..]));
         assert_eq!(find(&batch.bytes, 4), None);
         assert_eq!(find(&batch.bytes[..6], 1), None);
-        // A length of 0 must not be looked at for ever.
+        // A zero length must not cause an infinite loop.
         assert_eq!(find(&[0; 8], 1), None);
     }
 }

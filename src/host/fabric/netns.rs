@@ -1,4 +1,4 @@
-//! Anonymous network namespaces: held by descriptors, named nowhere on the host.
+//! Anonymous network namespaces, kept alive only by file descriptors.
 
 use std::fs::File;
 use std::io;
@@ -11,28 +11,28 @@ use nix::sys::socket::SockProtocol;
 use super::netlink::{self, Batch};
 use crate::host::refused::Refused;
 
-/// A network namespace, and a netlink socket in it: a socket stays where it was made, so the
-/// namespace can be configured from any thread.
+/// A network namespace and a netlink socket in it. The socket lets any thread configure the
+/// namespace without entering it.
 pub(super) struct Namespace {
     pub fd: OwnedFd,
     pub netlink: OwnedFd,
 }
 
 impl Namespace {
-    /// Makes a namespace and moves the calling thread into it.
+    /// Creates a namespace and moves the calling thread into it.
     pub(super) fn unshare() -> Result<Namespace, Refused> {
         unshare(CloneFlags::CLONE_NEWNET).map_err(|errno| {
             Refused::namespaces(
                 "unshare(CLONE_NEWNET)",
                 errno,
-                "no network namespace for a node",
+                "cannot create a node's network namespace",
             )
         })?;
         let fd = File::open("/proc/thread-self/ns/net").map_err(|error| {
             Refused::io(
                 "open(/proc/thread-self/ns/net)",
                 &error,
-                "a namespace cannot be held",
+                "cannot open the new namespace",
             )
         })?;
         silence_ipv6()?;
@@ -42,7 +42,10 @@ impl Namespace {
         };
         let mut batch = Batch::default();
         batch.link_up(LOOPBACK_INDEX, 0, None);
-        batch.send(&namespace.netlink, "a node has no loopback interface")?;
+        batch.send(
+            &namespace.netlink,
+            "cannot bring up a node's loopback interface",
+        )?;
         Ok(namespace)
     }
 
@@ -51,7 +54,7 @@ impl Namespace {
         Ok(setns(&self.fd, CloneFlags::CLONE_NEWNET)?)
     }
 
-    /// As `enter`, while wiring.
+    /// Like `enter`, but with the error type used during fabric setup.
     pub(super) fn enter_to_wire(&self) -> Result<(), Refused> {
         setns(&self.fd, CloneFlags::CLONE_NEWNET).map_err(|errno: Errno| {
             Refused::namespaces(
@@ -66,15 +69,15 @@ impl Namespace {
 /// The loopback interface is the first of every namespace.
 const LOOPBACK_INDEX: i32 = 1;
 
-/// Interfaces made from now on in the calling thread's namespace have no IPv6 and so send no
-/// router solicitations; loopback, there already, keeps its `::1`.
+/// Disables IPv6 on new interfaces in this thread's namespace, so that they send no router
+/// solicitations. The existing loopback interface keeps `::1`.
 fn silence_ipv6() -> Result<(), Refused> {
     let path = "/proc/sys/net/ipv6/conf/default/disable_ipv6";
     match std::fs::write(path, "1") {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(Refused::io(
             &format!("write({path})"),
             &error,
-            "nodes would send stray packets",
+            "cannot disable IPv6 on a node",
         )),
         _ => Ok(()),
     }

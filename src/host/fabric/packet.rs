@@ -1,4 +1,4 @@
-//! Changing IPv4 packets on their way: flipped bits, and segments turned into resets.
+//! Modifies IPv4 packets in flight: flips bits and replaces segments with TCP resets.
 
 use crate::link::dice::Roll;
 
@@ -19,13 +19,13 @@ const ACK: u8 = 0x10;
 /// A packet that holds a whole transport header.
 struct Segment {
     protocol: u8,
-    /// Where the transport header begins, and where the payload does.
+    /// Offsets of the transport header and the payload.
     header: usize,
     payload: usize,
 }
 
 impl Segment {
-    /// `None` for other protocols, fragments and what is cut short.
+    /// `None` for fragments, truncated packets and protocols other than TCP and UDP.
     fn of(packet: &[u8]) -> Option<Segment> {
         let first = packet.first_chunk::<IPV4_HEADER_BYTES>()?;
         let header = usize::from(first[0] & 0xf) * 4;
@@ -48,14 +48,14 @@ impl Segment {
         })
     }
 
-    /// Where its checksum is.
+    /// Offset of the checksum.
     fn checksum(&self) -> usize {
         self.header + if self.protocol == TCP { 16 } else { 6 }
     }
 }
 
-/// Flips a bit of what the packet carries; a single one is always found by the Internet checksum.
-/// Whether there was any.
+/// Flips one bit of the IP payload, which the Internet checksum always detects. Returns `false` if
+/// the payload is empty.
 pub(super) fn corrupt(packet: &mut [u8], bit: Roll) -> bool {
     let header = packet
         .first()
@@ -63,7 +63,7 @@ pub(super) fn corrupt(packet: &mut [u8], bit: Roll) -> bool {
     flip(packet.get_mut(header..).unwrap_or_default(), bit)
 }
 
-/// Flips a bit of the payload and makes the checksum fit. Whether there was a payload.
+/// Flips one payload bit and fixes the checksum. Returns `false` if there is no payload.
 pub(super) fn tamper(packet: &mut [u8], bit: Roll) -> bool {
     let Some(segment) = Segment::of(packet) else {
         return false;
@@ -84,7 +84,7 @@ fn flip(bytes: &mut [u8], bit: Roll) -> bool {
     true
 }
 
-/// The resets that end a connection as seen by both its ends.
+/// The RST packets that abort a connection at both ends.
 pub(super) struct Resets {
     pub to_receiver: [u8; RESET_BYTES],
     pub to_sender: [u8; RESET_BYTES],
@@ -92,8 +92,8 @@ pub(super) struct Resets {
 
 const RESET_BYTES: usize = IPV4_HEADER_BYTES + TCP_HEADER_BYTES;
 
-/// What a firewall that has lost its table answers a segment with. Segments that open a connection
-/// or end it are let be, since there is none to reset.
+/// Builds the resets that a firewall sends after losing its connection table. Returns `None` for
+/// segments that open or close a connection.
 pub(super) fn resets(packet: &[u8]) -> Option<Resets> {
     let segment = Segment::of(packet).filter(|segment| segment.protocol == TCP)?;
     let tcp = packet[segment.header..].first_chunk::<TCP_HEADER_BYTES>()?;
@@ -102,7 +102,7 @@ pub(super) fn resets(packet: &[u8]) -> Option<Resets> {
     }
     let ports = [[tcp[0], tcp[1]], [tcp[2], tcp[3]]];
     let addresses = [chunk(packet, 12), chunk(packet, 16)];
-    // A reset counts only with the very number its receiver expects next (RFC 5961).
+    // A reset is accepted only with the exact next sequence number (RFC 5961).
     let (sent, expected) = (chunk(tcp, 4), chunk(tcp, 8));
     Some(Resets {
         to_receiver: reset(addresses, ports, sent),
@@ -114,7 +114,7 @@ fn chunk(bytes: &[u8], at: usize) -> [u8; 4] {
     std::array::from_fn(|i| bytes[at + i])
 }
 
-/// Addresses and ports are those of the source, then of the destination.
+/// `addresses` and `ports` are in the order source, destination.
 fn reset(addresses: [[u8; 4]; 2], ports: [[u8; 2]; 2], number: [u8; 4]) -> [u8; RESET_BYTES] {
     let mut packet = [0; RESET_BYTES];
     let (ip, tcp) = packet.split_at_mut(IPV4_HEADER_BYTES);
@@ -147,7 +147,7 @@ fn set_checksum(packet: &mut [u8], segment: &Segment) {
     let transport = &packet[segment.header..];
     let pseudo = sum(&packet[12..20]) + u64::from(segment.protocol) + transport.len() as u64;
     let mut checksum = checksum(transport, pseudo);
-    // To UDP 0 means that there is none; the other zero of one's complement says the same sum.
+    // In UDP, 0 means "no checksum". 0xffff is the same value in one's complement.
     if segment.protocol == UDP && checksum == [0, 0] {
         checksum = [0xff, 0xff];
     }
@@ -162,7 +162,7 @@ fn sum(bytes: &[u8]) -> u64 {
     words.sum()
 }
 
-/// The Internet checksum (RFC 1071) of the bytes and a sum of others.
+/// The Internet checksum (RFC 1071) of `bytes`, starting from the partial sum `others`.
 fn checksum(bytes: &[u8], others: u64) -> [u8; 2] {
     let mut sum = sum(bytes) + others;
     while sum > 0xffff {
@@ -187,7 +187,7 @@ mod tests {
         packet
     }
 
-    fn is_right(packet: &[u8]) -> bool {
+    fn has_valid_checksum(packet: &[u8]) -> bool {
         let segment = Segment::of(packet).unwrap();
         let mut other = packet.to_vec();
         set_checksum(&mut other, &segment);
@@ -195,26 +195,26 @@ mod tests {
     }
 
     #[test]
-    fn checksums_as_others_do() {
+    fn checksum_matches_rfc_1071() {
         // The example of RFC 1071, section 3.
         let bytes = [0x00, 0x01, 0xf2, 0x03, 0xf4, 0xf5, 0xf6, 0xf7];
         assert_eq!(checksum(&bytes, 0), (!0xddf2_u16).to_be_bytes());
     }
 
     #[test]
-    fn corruption_shows_and_tampering_does_not() {
+    fn checksum_detects_corruption_but_not_tampering() {
         for bit in (0..u32::MAX).step_by(1 << 24).map(Roll) {
             let mut packet = datagram();
             assert!(corrupt(&mut packet, bit));
-            assert!(!is_right(&packet));
+            assert!(!has_valid_checksum(&packet));
             let mut packet = datagram();
             assert!(tamper(&mut packet, bit));
-            assert!(is_right(&packet) && packet != datagram());
+            assert!(has_valid_checksum(&packet) && packet != datagram());
         }
     }
 
     #[test]
-    fn both_ends_are_reset_by_the_number_they_expect() {
+    fn resets_use_the_expected_sequence_numbers() {
         let mut packet = datagram();
         packet.truncate(IPV4_HEADER_BYTES);
         packet[9] = TCP;
@@ -225,7 +225,7 @@ mod tests {
             (resets.to_receiver, 1, 0x58, [1, 2, 3, 4]),
             (resets.to_sender, 2, 0x59, [5, 6, 7, 8]),
         ] {
-            assert!(is_right(&reset));
+            assert!(has_valid_checksum(&reset));
             assert_eq!(checksum(&reset[..IPV4_HEADER_BYTES], 0), [0, 0]);
             assert_eq!((reset[15], reset[21]), (from, port));
             assert_eq!((&reset[24..28], reset[33]), (&number[..], RST));
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn lets_be_what_it_does_not_know() {
+    fn ignores_unsupported_packets() {
         let mut fragment = datagram();
         fragment[6] = 0x20;
         for mut packet in [fragment, vec![0x45; 10], vec![], datagram()[..28].to_vec()] {

@@ -1,8 +1,8 @@
-//! The AF_PACKET backend: each port's interface is a veth whose other end lies in a namespace of
-//! the switch, where a packet socket is the wire (`packet(7)`, `veth(4)`).
+//! The AF_PACKET backend. Each port is a veth whose peer is in the switch's namespace, where a
+//! packet socket reads and writes its frames (`packet(7)`, `veth(4)`).
 //!
-//! The switch's ends have another hardware address than the ports, so that the kernel there takes
-//! the frames for someone else's and does nothing with them.
+//! The peers have a different MAC address than the ports, so the network stack in the switch's
+//! namespace ignores the frames.
 
 use std::os::fd::{AsRawFd, OwnedFd};
 
@@ -18,17 +18,17 @@ const SWITCH_MAC: Mac = [0x02, 0x66, 0x62, 0, 0, 2];
 
 const ETHERNET_HEADER_BYTES: usize = 14;
 
-/// What a port's socket holds for the forwarding thread: some thousand packets.
+/// Buffers a few thousand packets per port for the forwarding thread.
 const RECEIVE_BUFFER_BYTES: libc::c_int = 8 << 20;
 
 pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
-    // The switch's namespace is held by its sockets from here on.
+    // The packet sockets keep the switch's namespace alive after this function returns.
     let Veths {
         namespaces,
         middle: switch,
     } = veth::connect(nodes, SWITCH_MAC)?;
     for namespace in &namespaces {
-        // Over a packet socket checksums left to hardware would stay wrong.
+        // With a packet socket, offloaded checksums would never be filled in.
         veth::send_as_on_a_wire(&namespace.netlink, true)?;
     }
     switch.enter_to_wire()?;
@@ -41,18 +41,19 @@ pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
 /// The calling thread must be in the switch's namespace.
 fn open_wire(switch: &Namespace, port: usize) -> Result<Wire, Refused> {
     use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
-    let refused = |call: &str, errno| Refused::namespaces(call, errno, "no wire for a node");
+    let refused =
+        |call: &str, errno| Refused::namespaces(call, errno, "cannot open a node's packet socket");
     let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
-    // Without a protocol it hears nothing until it is bound to its interface.
+    // Without a protocol, the socket receives nothing until it is bound to its interface.
     let fd = socket(AddressFamily::Packet, SockType::Raw, flags, None)
         .map_err(|errno| refused("socket(AF_PACKET)", errno))?;
     let set = |level, option| set_option(&fd, level, option, 1);
-    // Else the socket would hear what it sends itself.
+    // Otherwise the socket would receive its own frames.
     set(libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING)
         .map_err(|errno| refused("setsockopt(PACKET_IGNORE_OUTGOING)", errno))?;
     set(libc::SOL_PACKET, libc::PACKET_QDISC_BYPASS)
         .map_err(|errno| refused("setsockopt(PACKET_QDISC_BYPASS)", errno))?;
-    // Beyond the host's limit if that is allowed, else up to it: less only loses packets sooner.
+    // Exceed the host's limit if permitted. A smaller buffer works too, but drops packets sooner.
     set_option(
         &fd,
         libc::SOL_SOCKET,

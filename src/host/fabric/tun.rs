@@ -1,4 +1,4 @@
-//! The TUN backend: each port's interface is a TUN device whose descriptor is the wire
+//! The TUN backend. Each port is a TUN device that the forwarding thread reads and writes
 //! (Documentation/networking/tuntap.rst).
 
 use std::fs::OpenOptions;
@@ -43,7 +43,7 @@ pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
 }
 
 fn open_device() -> Result<OwnedFd, Refused> {
-    let meaning = "no TUN device for a node";
+    let meaning = "cannot create a TUN device for a node";
     let file = OpenOptions::new()
         .read(true)
         .write(true)
@@ -55,7 +55,7 @@ fn open_device() -> Result<OwnedFd, Refused> {
         })?;
     let mut request = IfReq::named(INTERFACE);
     request.0.ifr_ifru.ifru_flags = (libc::IFF_TUN | libc::IFF_NO_PI) as libc::c_short;
-    // SAFETY: TUNSETIFF reads and writes an ifreq, which `request` is for the time of the call.
+    // SAFETY: TUNSETIFF reads and writes an ifreq, and `request` outlives the call.
     let result = unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request.0) };
     Errno::result(result).map_err(|errno| Refused::new("ioctl(TUNSETIFF)", errno, meaning))?;
     Ok(file.into())

@@ -1,8 +1,7 @@
-//! Ports whose interface is one end of a veth pair (`veth(4)`), the other ends together in a
-//! namespace of ours: the middle.
+//! Ports built from veth pairs (`veth(4)`). All peer ends are in one namespace, `middle`.
 //!
-//! All ports have the same hardware address and resolve none (IFF_NOARP), so a frame fits every
-//! receiver as it is.
+//! All ports share one MAC address and do not use ARP (IFF_NOARP), so a frame can be forwarded to
+//! any port unchanged.
 
 use std::os::fd::{AsRawFd, OwnedFd};
 
@@ -13,12 +12,12 @@ use super::netns::Namespace;
 use super::{INTERFACE, link};
 use crate::host::refused::Refused;
 
-/// A hardware address: locally administered (IEEE 802).
+/// A locally administered MAC address (IEEE 802).
 pub(super) type Mac = [u8; 6];
 
 pub(super) const PORT_MAC: Mac = [0x02, 0x66, 0x62, 0, 0, 1];
 
-/// linux/ethtool.h: checksum transmitted packets in software or not.
+/// From linux/ethtool.h: enables or disables transmit checksum offload.
 const ETHTOOL_STXCSUM: u32 = 0x17;
 
 pub(super) struct Veths {
@@ -32,13 +31,13 @@ pub(super) fn far_end(port: usize) -> String {
     format!("port{port}")
 }
 
-/// Wires ports for so many nodes to a middle where all ends have that address.
+/// Creates ports for the nodes and the hub. Their peers in `middle` get the address `far_mac`.
 pub(super) fn connect(nodes: usize, far_mac: Mac) -> Result<Veths, Refused> {
     let namespaces = (0..=nodes)
         .map(|_| Namespace::unshare())
         .collect::<Result<Vec<_>, _>>()?;
     let middle = Namespace::unshare()?;
-    let meaning = "no veth pair for a node";
+    let meaning = "cannot create a veth pair for a node";
     let mut pairs = Batch::default();
     for (port, namespace) in namespaces.iter().enumerate() {
         let here = VethEnd {
@@ -66,9 +65,9 @@ pub(super) fn connect(nodes: usize, far_mac: Mac) -> Result<Veths, Refused> {
     Ok(Veths { namespaces, middle })
 }
 
-/// A veth leaves checksums to hardware it has not got, and with them the cutting of streams into
-/// packets: segments are handed on larger than the MTU. Told not to, it sends what an Ethernet
-/// would carry. `socket` is one of the port's.
+/// Disables transmit offloads if `as_on_a_wire`, and enables them otherwise. With offloads, a veth
+/// skips checksums and segmentation, so its packets can exceed the MTU. `socket` must be in the
+/// port's namespace.
 pub(super) fn send_as_on_a_wire(socket: &OwnedFd, as_on_a_wire: bool) -> Result<(), Refused> {
     #[repr(C)]
     struct EthtoolValue {
@@ -94,7 +93,7 @@ pub(super) fn send_as_on_a_wire(socket: &OwnedFd, as_on_a_wire: bool) -> Result<
         Refused::new(
             "ioctl(ETHTOOL_STXCSUM)",
             errno,
-            "packets would not be as on a wire",
+            "cannot configure checksum offload",
         )
     })
 }

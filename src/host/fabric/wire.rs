@@ -1,12 +1,10 @@
-//! What a backend gives the forwarding thread, if it needs one: a descriptor per port to read and
-//! write.
+//! The per-port descriptors that the TUN and AF_PACKET backends give the forwarding thread.
 
 use std::os::fd::OwnedFd;
 
 use super::netns::Namespace;
 
-/// The far end of a port's interface. A `read` gives one frame it sent, a `write` is one frame it
-/// receives; neither blocks.
+/// The switch's end of a port. Each non-blocking `read` or `write` transfers one frame.
 pub(super) struct Wire {
     pub fd: OwnedFd,
     /// Bytes before the IP header in each frame.

@@ -1,4 +1,4 @@
-//! What a process and all it started take of the machine: time on its processors, and memory.
+//! CPU time and memory limits of a process tree.
 
 use std::fs;
 use std::io;
@@ -11,26 +11,20 @@ use nix::unistd::Pid;
 use super::{Process, ProcessError};
 
 impl Process {
-    /// The time that those of them that live have spent on processors, all threads together.
-    ///
-    /// # Errors
-    /// They cannot be looked at.
+    /// Total CPU time of all live processes in the tree.
     pub fn cpu_time(&self) -> Result<Duration, ProcessError> {
         let spent = |pid| clock_getcpuclockid(Pid::from_raw(pid)).and_then(clock_gettime);
-        let members = self.look()?;
-        // One that has ended meanwhile has no clock.
+        let members = self.scan()?;
+        // Skip processes that exited after the scan.
         let times = members.iter().filter_map(|member| spent(member.pid).ok());
         Ok(times.map(Duration::from).sum())
     }
 
-    /// Refuses them more memory for data than they have, or allows as much as we may take
-    /// ourselves, which is where they had their limit from. Returns how many bytes they have.
-    ///
-    /// # Errors
-    /// A limit could not be set.
+    /// Caps each process's data segment at its current size, or restores the limit it inherited
+    /// from us. Returns the total size in bytes.
     pub fn refuse_memory(&self, refuse: bool) -> Result<u64, ProcessError> {
         let mut all = 0;
-        for member in self.look()? {
+        for member in self.scan()? {
             let Some(has) = data_bytes(member.pid) else {
                 continue;
             };
@@ -42,8 +36,8 @@ impl Process {
     }
 }
 
-/// What a process has of memory that it can write and shares with nobody, but for its stack: the
-/// line `VmData` of `proc_pid_status(5)`. `None` if it is gone.
+/// The process's private writable memory, excluding its stack (`VmData` in `proc_pid_status(5)`).
+/// `None` if the process is gone.
 fn data_bytes(pid: i32) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmData:"));
@@ -51,10 +45,9 @@ fn data_bytes(pid: i32) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// Sets the soft limit of a process, which it can be freed of without privileges; to our own if
-/// `None`.
+/// Sets the soft limit, which can be raised again without privileges. `None` uses our own limit.
 fn limit_data(pid: i32, bytes: Option<u64>) -> io::Result<()> {
-    // SAFETY: a limit is plain integers, and the kernel reads and writes those given here alone.
+    // SAFETY: an rlimit holds only integers, and the kernel accesses only `limit`.
     let result = unsafe {
         let mut limit: libc::rlimit = std::mem::zeroed();
         Errno::result(libc::getrlimit(libc::RLIMIT_DATA, &raw mut limit))?;

@@ -1,9 +1,8 @@
-//! The tree of processes that come from one: all of them, whatever became of their sessions, groups
-//! and parents.
+//! Finds all descendants of a process, even if they changed session, group or parent.
 //!
-//! The first is started in a UTS namespace of its own (`uts_namespaces(7)`), every other is born in
-//! it, and /proc tells who is in it. Only what moves to another such namespace, as containers do,
-//! is missed. Where the host refuses namespaces, a mark in their environment tells them.
+//! The root starts in a new UTS namespace (`uts_namespaces(7)`). Descendants inherit it, and /proc
+//! shows each process's namespace. Only processes that switch UTS namespace, such as containers,
+//! are missed. Hosts without namespaces use a mark in the environment instead.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -20,11 +19,10 @@ use nix::unistd::Pid;
 use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 
-/// What the processes of a tree have in common.
+/// Identifies the processes of a tree.
 #[derive(Debug)]
 pub(super) enum Tree {
-    /// Held open: the kernel gives the number of a namespace that is gone to the next one, which
-    /// would be another tree's.
+    /// Kept open so that the kernel cannot reuse the namespace's inode number for another tree.
     Namespace {
         held: OwnedFd,
         number: u64,
@@ -39,19 +37,19 @@ pub(super) struct Member {
     pub threads: usize,
     /// Threads stopped by a signal.
     stopped: usize,
-    /// Threads waiting in the kernel for something no signal interrupts.
+    /// Threads in uninterruptible sleep.
     waiting: usize,
 }
 
 impl Tree {
     /// A tree without processes.
     pub(super) fn new() -> Result<Tree, Refused> {
-        // Making a namespace moves the thread into it, so it is one that ends here.
+        // Use a temporary thread, because `unshare` moves the caller into the new namespace.
         let made = std::thread::scope(|scope| scope.spawn(make_namespace).join());
         made.expect("making a namespace does not panic")
     }
 
-    /// The namespace the first process is to be started in.
+    /// The namespace to start the root process in.
     pub(super) fn namespace(&self) -> Option<BorrowedFd<'_>> {
         match self {
             Tree::Namespace { held, .. } => Some(held.as_fd()),
@@ -59,7 +57,7 @@ impl Tree {
         }
     }
 
-    /// What the first process is to have in its environment.
+    /// The mark to add to the root process's environment.
     pub(super) fn mark(&self) -> Option<&Mark> {
         match self {
             Tree::Namespace { .. } => None,
@@ -67,12 +65,9 @@ impl Tree {
         }
     }
 
-    /// Looks at all living processes of the tree, whose first is or was `first`. One that is
-    /// started meanwhile may be missed.
-    ///
-    /// # Errors
-    /// /proc cannot be read, or not tell of a process whether it is of the tree.
-    pub(super) fn look(&self, first: i32) -> io::Result<Vec<Member>> {
+    /// Lists the live processes of the tree rooted at `first`, which may have exited. Processes
+    /// started during the scan may be missed. Fails if a process's namespace cannot be read.
+    pub(super) fn scan(&self, first: i32) -> io::Result<Vec<Member>> {
         let mut members = Vec::new();
         for entry in fs::read_dir("/proc")? {
             let path = entry?.path();
@@ -95,16 +90,16 @@ impl Tree {
             }
         };
         match is_in(process) {
-            // A dead thread is in no namespace, and the first may be dead while others live.
+            // An exited main thread has no namespace, but other threads may still be running.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Ok(threads(process).any(|thread| is_in(&thread).unwrap_or(false)))
             }
-            // What has died meanwhile is refused too.
+            // A process that has just exited also gives a permission error.
             Err(_) if living_threads(process).is_empty() => Ok(false),
             Err(error) => Err(io::Error::new(
                 error.kind(),
                 format!(
-                    "{} cannot be looked at ({error}): a run whose processes change their user \
+                    "cannot inspect {} ({error}): a run whose processes change their user \
                      needs the capability SYS_PTRACE",
                     process.display()
                 ),
@@ -115,9 +110,9 @@ impl Tree {
 }
 
 fn make_namespace() -> Result<Tree, Refused> {
-    let meaning = "the processes of a node cannot be told from others";
-    // Without a PID namespace /proc shows processes that are not ours, and some tell not even root
-    // which namespaces they are in.
+    let meaning = "cannot track a node's processes";
+    // Without a PID namespace, /proc lists unrelated processes. Even root cannot read the
+    // namespaces of some of them.
     let has_strangers = std::env::var_os(mark::RUN).is_some();
     if has_strangers || unshare(CloneFlags::CLONE_NEWUTS).is_err() {
         return Ok(Tree::Marked(Mark::new(mark::NODE)));
@@ -133,7 +128,7 @@ fn make_namespace() -> Result<Tree, Refused> {
 }
 
 impl Member {
-    /// `None` if no thread of the process lives.
+    /// `None` if the process has no live threads.
     fn of(pid: i32, process: &Path) -> Option<Member> {
         let states = living_threads(process);
         let count = |wanted| states.iter().filter(|&&state| state == wanted).count();
@@ -145,11 +140,11 @@ impl Member {
         })
     }
 
-    /// Whether the process, sent SIGSTOP, does nothing more: every thread is stopped, or will be
-    /// before it returns from the kernel. One that started a program with vfork(2) waits there for
-    /// as long as that is stopped.
+    /// Whether SIGSTOP has taken effect: every thread is stopped, or will stop before it leaves the
+    /// kernel. A vfork(2) parent stays in the kernel for as long as its child is stopped.
     pub(super) fn is_stopped(&self) -> bool {
-        // The first thread to take the signal stops the others: one must have, or be the only one.
+        // The first thread to handle the signal stops the others, so require one stopped thread
+        // unless the process is single-threaded.
         let taken = self.stopped > 0 || self.threads == 1;
         taken && self.stopped + self.waiting == self.threads
     }
@@ -158,7 +153,7 @@ impl Member {
         self.stopped == 0
     }
 
-    /// Signals it, unless it is gone meanwhile.
+    /// Sends a signal. It is not an error if the process has exited.
     pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
         match kill(Pid::from_raw(self.pid), signal) {
             Err(Errno::ESRCH) => Ok(()),
@@ -189,13 +184,13 @@ fn number(path: &Path) -> Option<i32> {
     path.file_name()?.to_str()?.parse().ok()
 }
 
-/// The states of a process's threads, but for those that are dead and only wait to be reaped.
+/// The states of a process's threads, excluding zombies.
 fn living_threads(process: &Path) -> Vec<char> {
     let states = threads(process).filter_map(|thread| state(&thread));
     states.filter(|state| !matches!(state, 'Z' | 'X')).collect()
 }
 
-/// The state of a thread, as `proc_pid_stat(5)` has it; `None` if it is gone.
+/// A thread's state from `proc_pid_stat(5)`; `None` if the thread is gone.
 fn state(thread: &Path) -> Option<char> {
     parse_state(&fs::read(thread.join("stat")).ok()?)
 }
@@ -211,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_names_made_to_confuse() {
+    fn parses_unusual_process_names() {
         assert_eq!(parse_state(b"7 (sh) S 1 7 7 0"), Some('S'));
         assert_eq!(parse_state(b"7 (a) R 9 (b) T 1 42 7"), Some('T'));
         assert_eq!(parse_state(b"7 (\xff\n) Z 1 8"), Some('Z'));

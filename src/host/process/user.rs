@@ -1,37 +1,33 @@
-//! Programs that refuse to run as root, run by root.
+//! Lets root start programs that refuse to run as root.
 //!
-//! Such a program is started in a user namespace in which whoever runs it goes by another user's
-//! id (`user_namespaces(7)`). Its files stay those of who runs it: nothing changes hands, and it
-//! may go wherever that one may. This works for a plain user too, who is root in the sandbox.
+//! The program runs in a user namespace that maps our uid to another user's (`user_namespaces(7)`).
+//! We still own its files, and it can access ours. This also works for an unprivileged user, who is
+//! root inside the sandbox.
 
 use std::io;
 
 use nix::errno::Errno;
 use nix::unistd;
 
-/// Who a program takes itself for.
+/// The user that a program sees itself running as.
 #[derive(Debug, Clone)]
 pub struct User {
-    /// What is written in `/proc/self`, in this order.
+    /// The `/proc/self` files to write and their contents, in order.
     maps: [(&'static std::ffi::CStr, String); 3],
 }
 
 impl User {
-    /// A user of this machine by name; `None` if this is not run by root, so that no program can
-    /// refuse it.
-    ///
-    /// # Errors
-    /// There is no such user.
+    /// Looks up a user by name. Returns `None` if we are not root, because no mapping is needed.
     pub fn named(name: &str) -> Result<Option<User>, String> {
         if !unistd::geteuid().is_root() {
             return Ok(None);
         }
         let found = unistd::User::from_name(name).ok().flatten();
-        let missing = || format!("there is no user {name:?} on this machine to start it as");
+        let missing = || format!("there is no user {name:?} on this machine");
         let user = found.ok_or_else(missing)?;
         Ok(Some(User {
             maps: [
-                // Without this the kernel takes no map of groups from the process itself.
+                // Required before a process may write its own gid_map.
                 (c"/proc/self/setgroups", "deny".to_owned()),
                 (c"/proc/self/uid_map", format!("{} 0 1", user.uid)),
                 (c"/proc/self/gid_map", format!("{} 0 1", user.gid)),
@@ -39,10 +35,10 @@ impl User {
         }))
     }
 
-    /// Has the calling process be that user, between fork and exec: by system calls only.
+    /// Switches to the user. This is async-signal-safe, for use between fork and exec.
     pub(super) fn enter(&self) -> io::Result<()> {
-        // SAFETY: the calls take strings that end with a zero, or come with their length, and a
-        // descriptor that is open; the process has a single thread.
+        // SAFETY: paths are NUL-terminated, buffers are passed with their length, the descriptor is
+        // open, and the process is single-threaded.
         unsafe {
             Errno::result(libc::unshare(libc::CLONE_NEWUSER))?;
             for (path, text) in &self.maps {

@@ -1,5 +1,5 @@
-//! Process 1 of the sandbox: sets it up, starts the controller, reaps orphans and ends with the
-//! controller.
+//! PID 1 of the sandbox. It sets up mounts, starts the controller, reaps orphans, and exits when
+//! the controller does.
 
 use std::os::fd::{AsFd, OwnedFd};
 
@@ -16,8 +16,8 @@ use super::{Entered, adopt_orphans};
 use crate::host::mark::Mark;
 use crate::host::refused::Refused;
 
-/// Runs init; returns in its child, the controller. `alive` is at its end once the outer process
-/// is gone. With a `mark` there are no namespaces.
+/// Runs init, and returns only in its child, the controller. `alive` reaches EOF when the outer
+/// process exits. `mark` is set if namespaces are not used.
 pub(super) fn run(
     entered: Entered,
     mark: Option<Mark>,
@@ -27,12 +27,13 @@ pub(super) fn run(
 ) -> Entered {
     let ready = match mark {
         None => die_with_outer(Signal::SIGKILL, alive).and_then(|()| set_up()),
-        // It has to kill the others first, so it is told.
+        // Use a catchable signal, because init must kill the other processes before it exits.
         Some(_) => die_with_outer(Signal::SIGCHLD, alive).and_then(|()| adopt_orphans()),
     };
     let controller = ready.and_then(|()| {
         // SAFETY: init is single-threaded, so the child may run any code.
-        unsafe { fork() }.map_err(|errno| Refused::new("fork", errno, "no controller process"))
+        unsafe { fork() }
+            .map_err(|errno| Refused::new("fork", errno, "cannot start the controller"))
     });
     match controller {
         Ok(ForkResult::Child) => {
@@ -53,7 +54,7 @@ pub(super) fn run(
     }
 }
 
-/// Has init told by a signal when the outer process ends.
+/// Asks the kernel to send `signal` to init when the outer process exits.
 fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
     let meaning = "the run could outlive its command";
     prctl::set_pdeathsig(signal)
@@ -63,18 +64,19 @@ fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
         exit(1);
     }
     let _ = prctl::set_name(c"faultbench-init");
-    // A session of its own: the terminal's signals reach only the outer process, which passes them
-    // on, and writing to the terminal is not subject to job control.
-    setsid().map_err(|errno| Refused::new("setsid", errno, "no session for the run"))?;
+    // Start a new session. Terminal signals then reach only the outer process, which forwards them,
+    // and terminal output is not subject to job control.
+    setsid()
+        .map_err(|errno| Refused::new("setsid", errno, "cannot create a session for the run"))?;
     Ok(())
 }
 
-/// Whatever the controller starts from now on has the mark. It dies with init itself, since its own
-/// environment was made before.
+/// Marks every process that the controller starts. /proc does not show the mark on the controller
+/// itself, so it uses PDEATHSIG to die with init.
 fn begin_marked(mark: &Mark) {
     // It can only fail for a signal that does not exist.
     let _ = prctl::set_pdeathsig(Signal::SIGKILL);
-    // SAFETY: the process is single-threaded, so nobody reads the environment meanwhile.
+    // SAFETY: the process is single-threaded, so nothing reads the environment concurrently.
     unsafe { std::env::set_var(mark.name, &mark.value) };
 }
 
@@ -83,18 +85,18 @@ fn set_up() -> Result<(), Refused> {
         Refused::namespaces(
             "unshare(CLONE_NEWNS)",
             errno,
-            "no mount namespace for the run",
+            "cannot create a mount namespace for the run",
         )
     })?;
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
     mount(None::<&str>, "/", None::<&str>, private, None::<&str>).map_err(|errno| {
-        let meaning = "mounts of the run would show on the host";
+        let meaning = "the run's mounts would be visible on the host";
         Refused::namespaces("mount(/, MS_REC|MS_PRIVATE)", errno, meaning)
     })?;
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>).map_err(|errno| {
-        let meaning = "no /proc of the run's own processes (a container that masks parts of /proc \
-                       forbids a fresh one)";
+        let meaning =
+            "cannot mount a private /proc (containers that mask parts of /proc forbid this)";
         Refused::namespaces("mount(proc, /proc)", errno, meaning)
     })
 }
@@ -105,7 +107,7 @@ fn at_end(pipe: &OwnedFd) -> bool {
     poll(&mut fds, PollTimeout::ZERO).is_ok() && hung_up(&fds[0])
 }
 
-/// Passes signals to the controller and reaps until the controller has ended, then ends.
+/// Forwards signals to the controller and reaps children. Exits when the controller does.
 fn supervise(
     controller: Pid,
     mark: Option<&Mark>,
@@ -127,14 +129,14 @@ fn supervise(
                     end(ended, report);
                 }
             }
-            // The controller is not reaped yet, so its pid is still its own.
+            // The controller has not been reaped, so its pid cannot have been reused.
             signal => drop(kill(controller, signal)),
         }
     }
 }
 
-/// Reaps all that ended; the controller's wait status if it is among them. Raw, since nix cannot
-/// express death by a real-time signal.
+/// Reaps exited children, and returns the controller's wait status if it has exited. Calls libc
+/// directly, because nix cannot represent death by a real-time signal.
 fn reap(controller: Pid) -> Option<i32> {
     loop {
         let mut status = 0;
@@ -156,7 +158,7 @@ fn end(status: i32, report: &OwnedFd) -> ! {
     exit(1)
 }
 
-/// Ends without running what the outer process registered for its own exit.
+/// Exits without running the exit handlers inherited from the outer process.
 fn exit(code: i32) -> ! {
     // SAFETY: _exit(2) has no preconditions.
     unsafe { libc::_exit(code) }

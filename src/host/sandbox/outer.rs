@@ -1,4 +1,4 @@
-//! The outer process: it waits for init, passes signals in and the exit status out.
+//! The outer process. It forwards signals to init and propagates init's exit status.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -16,7 +16,7 @@ use crate::host::mark::Mark;
 /// The exit status when the controller or init was killed by a signal: no verdict was reached.
 const EXIT_KILLED: i32 = 255;
 
-/// Returns only when the sandbox could not be made; otherwise the process exits from here.
+/// Returns only if the sandbox could not be created. Otherwise exits the process.
 pub(super) fn run(
     init: Pid,
     mark: Option<&Mark>,
@@ -42,12 +42,12 @@ pub(super) fn run(
         match signals.wait() {
             Signal::SIGCHLD => {
                 if let Some(status) = ended(init) {
-                    // Killed, init has left them behind.
+                    // If init was killed, the run's processes are still alive.
                     mark.inspect(|mark| mark.kill_all());
                     std::process::exit(exit_code(status, &mut reports));
                 }
             }
-            // Init is not reaped yet, so its pid is still its own and the signal can be sent.
+            // Init has not been reaped, so its pid cannot have been reused.
             signal => drop(kill(init, signal)),
         }
     }
@@ -77,7 +77,7 @@ fn exit_code(status: WaitStatus, reports: &mut BufReader<File>) -> i32 {
             EXIT_KILLED
         }
         other => {
-            errln!("faultbench: the sandbox's init ended oddly ({other:?})");
+            errln!("faultbench: the sandbox's init exited with an unexpected status ({other:?})");
             EXIT_KILLED
         }
     }

@@ -1,4 +1,4 @@
-//! What init tells the outer process through their pipe: one JSON line each.
+//! Messages from init to the outer process, sent over a pipe as JSON lines.
 
 use std::io::{self, BufRead, Write};
 use std::os::fd::OwnedFd;
@@ -10,16 +10,16 @@ use crate::host::refused::Refused;
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Report {
-    /// The sandbox stands and the controller runs.
+    /// The sandbox is set up and the controller is running.
     Ready,
-    /// The sandbox could not be made; init ends.
+    /// Setup failed, and init is exiting.
     Refused(Refused),
-    /// The controller was killed by this signal; init ends.
+    /// The controller was killed by this signal, and init is exiting.
     ControllerKilled { signal: i32 },
 }
 
 impl Report {
-    /// A report nobody hears is of no use: the outer process is gone and init about to be killed.
+    /// Ignores errors, which mean that the outer process is gone and init is about to be killed.
     pub(super) fn send(&self, pipe: &OwnedFd) {
         let mut line = serde_json::to_vec(self).unwrap_or_default();
         line.push(b'\n');
@@ -28,7 +28,7 @@ impl Report {
         }
     }
 
-    /// `None` at the end of the pipe: every writer is gone.
+    /// Returns `None` at EOF.
     pub(super) fn receive(pipe: &mut impl BufRead) -> io::Result<Option<Report>> {
         let mut line = String::new();
         match pipe.read_line(&mut line)? {

@@ -1,16 +1,16 @@
-//! The signals that outer and init wait for instead of being interrupted by: those passed on to
-//! the controller, and SIGCHLD.
+//! The signals that outer and init handle synchronously: SIGCHLD and the signals they forward to
+//! the controller.
 
 use nix::errno::Errno;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 
 use crate::host::refused::Refused;
 
-/// What can stop a run, also one that inherited them ignored: a shell starts commands in the
-/// background so, and nobody means by it that they cannot be stopped.
+/// These signals stop a run even if it inherited them as ignored. Shells start background commands
+/// that way, but users still expect to be able to stop them.
 const ALWAYS_FORWARDED: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT];
 
-/// Signals held back (blocked) since before the fork, so that none is lost between the processes.
+/// Signals are blocked before the fork, so that none is lost during startup.
 pub(super) struct Signals {
     held: SigSet,
     before: SigSet,
@@ -23,12 +23,12 @@ impl Signals {
         let mut held = SigSet::empty();
         held.add(Signal::SIGCHLD);
         ALWAYS_FORWARDED.into_iter().for_each(|s| held.add(s));
-        // Whoever ignores it, as nohup(1) does, wants the run to survive the end of the terminal.
+        // If SIGHUP is ignored, as under nohup(1), the run should survive a terminal hangup.
         if !ignored(Signal::SIGHUP) {
             held.add(Signal::SIGHUP);
         }
-        // Inherited as ignored, SIGCHLD would let children vanish without an exit status, and the
-        // others be lost on a controller that does not listen yet.
+        // Reset ignored signals. An ignored SIGCHLD discards exit statuses, and the other signals
+        // would be lost until the controller installs its handlers.
         for signal in &held {
             default_action(signal).map_err(refused)?;
         }
@@ -45,7 +45,7 @@ impl Signals {
         }
     }
 
-    /// Back to the mask from before `hold`.
+    /// Restores the signal mask from before `hold`.
     pub(super) fn release(&self) {
         // It can only fail for an invalid argument.
         let _ = self.before.thread_set_mask();

@@ -1,5 +1,5 @@
-//! The user namespace: how a plain user gets the capabilities a run needs, over its own
-//! namespaces only (`user_namespaces(7)`).
+//! The user namespace, which gives an unprivileged user the capabilities that a run needs. They
+//! apply only to the run's own namespaces (`user_namespaces(7)`).
 
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
@@ -10,8 +10,8 @@ use crate::host::refused::Refused;
 const CAP_NET_ADMIN: u64 = 12;
 const CAP_SYS_ADMIN: u64 = 21;
 
-/// Whether the process may make namespaces and wire them without a user namespace. Asked of the
-/// capabilities, since root in a container often has not got them.
+/// Whether the process can create and configure namespaces without a user namespace. Checks
+/// capabilities instead of the uid, because root in a container often lacks them.
 pub(crate) fn privileged() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     has_capabilities(&status)
@@ -29,7 +29,7 @@ fn has_capabilities(status: &str) -> bool {
 /// Moves the process into a new user namespace in which it is root.
 pub(crate) fn enter() -> Result<(), Refused> {
     let (uid, gid) = (geteuid(), getegid());
-    let meaning = "no user namespace, and without one a plain user cannot isolate a run";
+    let meaning = "cannot create the user namespace needed to isolate a run without root";
     unshare(CloneFlags::CLONE_NEWUSER)
         .map_err(|errno| Refused::namespaces("unshare(CLONE_NEWUSER)", errno, meaning))?;
     // The kernel lets an unprivileged process map its gid only after it gave up setgroups(2).

@@ -1,8 +1,7 @@
-//! What a node's program may do with the time of day, all but the plain question: ask the kernel
-//! itself, wait for a moment in every way Linux has, and block all signals.
+//! Scenarios that bypass the vDSO: raw system calls, absolute deadlines and blocked signals.
 //!
-//! Played under a clock of its own; it panics where it is told a time other than the node's. The
-//! vDSO's time, which `SystemTime` reads, is compared with the host's by the one who started it.
+//! Each runs with a fake clock and panics if it sees a time that differs from `SystemTime`. The
+//! parent module checks `SystemTime`, which uses the vDSO, against the host's clock.
 
 use std::mem::zeroed;
 use std::ptr::null_mut;
@@ -23,7 +22,7 @@ pub const SCENARIOS: &[Scenario] = &[
 /// How long the program waits by its own clock.
 const WAIT: Duration = Duration::from_millis(60);
 
-/// A program that waits by the host's clock would wait for hours.
+/// A watchdog timeout. A deadline applied to the host's clock could be hours away.
 const HANGS_S: u32 = 20;
 
 fn now() -> Duration {
@@ -45,9 +44,9 @@ fn check(call: &str, result: libc::c_long) {
     assert!(result >= 0, "{call}: {}", Errno::last());
 }
 
-/// The time by system calls, as programs without a C library ask.
+/// Reads the time with raw system calls, like a program without libc.
 fn by_system_call() -> Vec<(&'static str, Duration)> {
-    let mut told = Vec::new();
+    let mut times = Vec::new();
     for (name, clock) in [
         ("CLOCK_REALTIME", libc::CLOCK_REALTIME),
         ("CLOCK_REALTIME_COARSE", libc::CLOCK_REALTIME_COARSE),
@@ -57,7 +56,7 @@ fn by_system_call() -> Vec<(&'static str, Duration)> {
         // SAFETY: the kernel writes to `time`.
         let result = unsafe { libc::syscall(libc::SYS_clock_gettime, clock, &raw mut time) };
         check(name, result);
-        told.push((name, duration(&time)));
+        times.push((name, duration(&time)));
     }
     // SAFETY: the kernel writes to `time`, and nothing for the null pointer.
     unsafe {
@@ -68,25 +67,25 @@ fn by_system_call() -> Vec<(&'static str, Duration)> {
             libc::syscall(libc::SYS_gettimeofday, &raw mut time, none),
         );
         let micros = Duration::from_micros(time.tv_usec as u64);
-        told.push((
+        times.push((
             "gettimeofday",
             Duration::from_secs(time.tv_sec as u64) + micros,
         ));
         let seconds = libc::syscall(libc::SYS_time, none);
-        // Whole seconds: the middle is never more than half of one off.
-        told.push((
+        // `time` truncates to seconds. The midpoint is at most half a second off.
+        times.push((
             "time",
             Duration::from_secs(seconds as u64) + Duration::from_millis(500),
         ));
     }
-    told
+    times
 }
 
-/// All ways to ask agree.
+/// All ways of reading the time agree.
 fn asks() -> i32 {
-    for (name, told) in by_system_call() {
-        let off = told.abs_diff(now());
-        // TAI may be ahead by the leap seconds, 37 by now.
+    for (name, time) in by_system_call() {
+        let off = time.abs_diff(now());
+        // TAI may be ahead by 37 leap seconds.
         assert!(off < Duration::from_secs(60), "{name} is {off:?} off");
     }
     // SAFETY: time(3) takes a null pointer.
@@ -106,7 +105,7 @@ const WAITS: &[Wait] = &[
         };
     }),
     ("pthread_cond_timedwait", |deadline| {
-        // SAFETY: all zero is how both are initialised, and neither moves while in use.
+        // SAFETY: both objects use their static initialisers, and neither moves while in use.
         unsafe {
             let (mut condition, mut mutex) = (
                 libc::PTHREAD_COND_INITIALIZER,
@@ -125,7 +124,7 @@ const WAITS: &[Wait] = &[
         }
     }),
     ("FUTEX_LOCK_PI", |deadline| {
-        // Held by the program's main thread, which this is not.
+        // Mark the lock as held by the main thread, so that this thread blocks.
         let word = std::process::id();
         // SAFETY: the word and the deadline live until the call returns.
         unsafe {
@@ -184,7 +183,7 @@ const WAITS: &[Wait] = &[
     }),
 ];
 
-/// Every wait for a moment ends when the program's clock reads it, neither earlier nor much later.
+/// Each wait ends when the fake clock reaches the deadline, not earlier and not much later.
 fn waits() -> i32 {
     // SAFETY: alarm(2) has no preconditions.
     unsafe { libc::alarm(HANGS_S) };
@@ -193,13 +192,13 @@ fn waits() -> i32 {
         let waited = move || wait(timespec(deadline));
         std::thread::spawn(waited).join().unwrap();
         let end = now();
-        // The kernel's resolution and ours: rates have 32 binary places.
+        // Allow for the kernel's timer resolution and our fixed-point rates.
         let early = deadline.saturating_sub(end);
         assert!(early < Duration::from_micros(10), "{name}: {early:?} early");
         let late = end.saturating_sub(deadline);
         assert!(late < Duration::from_secs(5), "{name}: {late:?} late");
     }
-    // A clock that counts from boot is not the wall clock, whatever the way to wait.
+    // Monotonic deadlines must not be converted.
     let start = Instant::now();
     monotonic_timer(WAIT);
     let waited = start.elapsed();
@@ -226,11 +225,11 @@ fn monotonic_timer(wait: Duration) {
 }
 
 extern "C" fn asks_in_handler(_: libc::c_int) {
-    // Async-signal-safe but for a panic, which ends the program as it should.
+    // Async-signal-safe unless it panics, which fails the test anyway.
     assert!(by_system_call()[0].1.abs_diff(now()) < Duration::from_secs(1));
 }
 
-/// A program that blocks all signals, in every way there is, still gets its time by system calls.
+/// Time system calls must work however a program blocks signals.
 fn blocks_signals() -> i32 {
     // SAFETY: the structures live until the calls return, and the handler only reads the time.
     unsafe {
@@ -268,7 +267,7 @@ fn blocks_signals() -> i32 {
     0
 }
 
-/// The program that follows runs in a thread's place, and ends all others.
+/// Calls exec from a thread other than the main thread.
 fn executes_in_a_thread() -> i32 {
     let exec = || {
         let date = [
@@ -277,7 +276,7 @@ fn executes_in_a_thread() -> i32 {
             c"date +%s%N".as_ptr(),
             std::ptr::null(),
         ];
-        // SAFETY: a list of strings that ends with null.
+        // SAFETY: `date` is a null-terminated array of C strings.
         unsafe { libc::execvp(date[0], date.as_ptr()) }
     };
     std::thread::spawn(exec).join().unwrap()

@@ -1,4 +1,4 @@
-//! What becomes of real packets under each condition of a link.
+//! Tests each link condition with real packets.
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read, Write};
@@ -30,10 +30,10 @@ pub const SCENARIOS: &[Scenario] = &[
     ("conditions-kernel", in_the_kernel),
 ];
 
-/// Datagrams that fit a receive buffer together.
+/// This many datagrams fit in a receive buffer.
 const BATCH: u8 = 100;
 
-/// Says that no datagram comes after it.
+/// Marks the end of a batch.
 const END: &[u8] = b"end";
 
 fn on(backend: Backend) -> i32 {
@@ -51,9 +51,9 @@ fn on(backend: Backend) -> i32 {
         )))
     };
     let ends = build(SEED);
-    loses_by_its_seed([&ends, &build(SEED), &build(SEED + 1)]);
+    loss_depends_on_the_seed([&ends, &build(SEED), &build(SEED + 1)]);
     ends.repeats_and_reorders();
-    ends.drops_what_is_too_big();
+    ends.drops_oversized_packets();
     ends.flips_bits();
     ends.delays();
     ends.limits_the_rate();
@@ -71,9 +71,9 @@ fn in_the_kernel() -> i32 {
     ends.loses("loss=10%", 160..=240);
     ends.loses("loss=100%", 2_000..=2_000);
     ends.loses_in_a_row();
-    ends.drops_what_is_too_big();
+    ends.drops_oversized_packets();
     ends.limits_the_rate();
-    ends.forgets_what_waits_when_cut();
+    ends.cut_drops_queued_packets();
     ends.cuts_streams_into_packets();
     for impossible in ["hold", "delay=1ms", "reset=1%,cut"] {
         let refused = ends.fabric.impose(&[N1_TO_N2], &conditions(impossible));
@@ -83,10 +83,10 @@ fn in_the_kernel() -> i32 {
     0
 }
 
-fn loses_by_its_seed(ends: [&Ends; 3]) {
+fn loss_depends_on_the_seed(ends: [&Ends; 3]) {
     let [one, same, other] = ends.map(|ends| ends.loses("loss=10%", 160..=240));
-    assert!(one == same, "the same seed lost others");
-    assert!(one != other, "another seed lost the same");
+    assert!(one == same, "the same seed lost different packets");
+    assert!(one != other, "another seed lost the same packets");
 }
 
 /// Two nodes with a socket each.
@@ -111,35 +111,37 @@ impl Ends {
         datagram
     }
 
-    /// Sends a batch of datagrams filled with their number. Returns those that arrived, and what
-    /// the link counted.
+    /// Sends a batch of numbered datagrams under the conditions in `text`. Returns the received
+    /// datagrams and the link's counters.
     fn under(&self, text: &str, bytes: usize) -> (Vec<Vec<u8>>, LinkCounters) {
         let before = self.fabric.counters(N1_TO_N2);
-        let met = || self.fabric.counters(N1_TO_N2).since(&before);
+        let counted = || self.fabric.counters(N1_TO_N2).since(&before);
         let imposed = self.fabric.impose(&[N1_TO_N2], &conditions(text)).unwrap();
         for number in 0..BATCH {
             self.one.send(&vec![number; bytes]).unwrap();
         }
-        eventually("all are judged", || met().packets == u64::from(BATCH));
+        eventually("all packets are counted", || {
+            counted().packets == u64::from(BATCH)
+        });
         self.fabric.lift(imposed);
         self.one.send(END).unwrap();
         let arrived = std::iter::from_fn(|| Some(self.receive()).filter(|got| got != END));
-        (arrived.collect(), met())
+        (arrived.collect(), counted())
     }
 
-    /// Sends 2000 datagrams, of which so many are to be lost. Returns the others.
+    /// Sends 2000 datagrams, checks the number lost, and returns the received datagrams.
     fn loses(&self, text: &str, expected: RangeInclusive<u64>) -> Vec<Vec<u8>> {
         let batches = (0..20).map(|_| self.under(text, 1));
-        let (arrived, met): (Vec<_>, Vec<_>) = batches.unzip();
+        let (arrived, counted): (Vec<_>, Vec<_>) = batches.unzip();
         let arrived: Vec<_> = arrived.into_iter().flatten().collect();
-        let lost = met.into_iter().sum::<LinkCounters>().lost_packets;
+        let lost = counted.into_iter().sum::<LinkCounters>().lost_packets;
         assert_eq!(lost + arrived.len() as u64, 2_000);
         assert!(expected.contains(&lost), "{lost} of 2000 were lost");
         arrived
     }
 
     fn loses_in_a_row(&self) {
-        // Of rows of 4, each is lost or not by itself.
+        // The kernel drops groups of 4 packets, each group independently.
         let arrived = self.loses("loss=30%x6", 400..=800);
         let follows = |two: &[Vec<u8>]| two[1][0] == (two[0][0] + 1) % BATCH;
         let rows = arrived.windows(2).filter(|two| !follows(two)).count();
@@ -148,26 +150,29 @@ impl Ends {
     }
 
     fn repeats_and_reorders(&self) {
-        let (arrived, met) = self.under("duplicate=100%,reorder=100%", 1);
-        // 0 is set aside, 1 comes twice and then 0; so it goes on.
+        let (arrived, counted) = self.under("duplicate=100%,reorder=100%", 1);
+        // Packet 0 is held back, 1 arrives twice, then 0 arrives. The pattern repeats.
         let order: Vec<u8> = arrived.iter().map(|datagram| datagram[0]).collect();
         assert_eq!(order[..6], [1, 1, 0, 3, 3, 2]);
-        assert_eq!((met.duplicated_packets, met.reordered_packets), (50, 50));
+        assert_eq!(
+            (counted.duplicated_packets, counted.reordered_packets),
+            (50, 50)
+        );
     }
 
-    fn drops_what_is_too_big(&self) {
-        // With its headers a datagram has 28 bytes more.
-        let (arrived, met) = self.under("mtu=576", 549);
-        assert_eq!((arrived.len(), met.too_big_packets), (0, 100));
+    fn drops_oversized_packets(&self) {
+        // The IP and UDP headers add 28 bytes.
+        let (arrived, counted) = self.under("mtu=576", 549);
+        assert_eq!((arrived.len(), counted.too_big_packets), (0, 100));
         let (arrived, _) = self.under("mtu=576", 548);
         assert_eq!(arrived.len(), 100);
     }
 
     fn flips_bits(&self) {
-        let (arrived, met) = self.under("corrupt=100%", 500);
-        assert_eq!((arrived.len(), met.corrupted_packets), (0, 100));
-        let (arrived, met) = self.under("tamper=100%", 500);
-        assert_eq!((arrived.len(), met.tampered_packets), (100, 100));
+        let (arrived, counted) = self.under("corrupt=100%", 500);
+        assert_eq!((arrived.len(), counted.corrupted_packets), (0, 100));
+        let (arrived, counted) = self.under("tamper=100%", 500);
+        assert_eq!((arrived.len(), counted.tampered_packets), (100, 100));
         for (number, datagram) in arrived.iter().enumerate() {
             let flipped = datagram
                 .iter()
@@ -185,9 +190,9 @@ impl Ends {
             self.receive();
         }
         assert!(start.elapsed() >= Duration::from_millis(100));
-        let met = self.fabric.counters(N1_TO_N2).since(&before);
-        assert_eq!(met.delayed_packets, 5);
-        assert!(met.mean_delay_us() >= 20_000, "{met:?}");
+        let counted = self.fabric.counters(N1_TO_N2).since(&before);
+        assert_eq!(counted.delayed_packets, 5);
+        assert!(counted.mean_delay_us() >= 20_000, "{counted:?}");
         self.fabric.heal_all().unwrap();
         assert_eq!(self.fabric.conditions(N1_TO_N2).to_string(), "delay=20ms");
         self.fabric.always(&Conditions::default()).unwrap();
@@ -206,14 +211,18 @@ impl Ends {
         for _ in 0..11 {
             self.receive();
         }
-        // 1250 bytes take 10 ms; in the kernel the next packet waits for that, and not the packet.
+        // 1250 bytes take 10 ms. The kernel charges that time to the following packet.
         assert!(start.elapsed() >= Duration::from_millis(100));
         self.fabric.lift(imposed);
-        let met = self.fabric.counters(N1_TO_N2).since(&before);
-        assert_eq!(met.delayed_packets + met.busy_packets, 11, "{met:?}");
+        let counted = self.fabric.counters(N1_TO_N2).since(&before);
+        assert_eq!(
+            counted.delayed_packets + counted.busy_packets,
+            11,
+            "{counted:?}"
+        );
     }
 
-    fn forgets_what_waits_when_cut(&self) {
+    fn cut_drops_queued_packets(&self) {
         // A packet takes 40 ms.
         let slow = self
             .fabric
@@ -224,7 +233,7 @@ impl Ends {
         }
         self.receive();
         let cut = self.fabric.impose(&[N1_TO_N2], &Conditions::cut()).unwrap();
-        // At most the one that was on the line.
+        // One packet may already have been transmitted.
         arrives(&self.two, LOST);
         assert!(!arrives(&self.two, 2 * LOST));
         self.two.set_read_timeout(Some(DELIVERED_MAX)).unwrap();
@@ -234,7 +243,7 @@ impl Ends {
         assert_eq!(self.receive(), END);
     }
 
-    /// Nodes hand the kernel long pieces of a stream, but conditions are those of packets.
+    /// Conditions must apply to MTU-sized packets, not to large offloaded segments.
     fn cuts_streams_into_packets(&self) {
         let (mut client, mut server) = self.connection();
         let before = self.fabric.counters(N1_TO_N2);
@@ -247,8 +256,8 @@ impl Ends {
             scope.spawn(|| client.write_all(&sent).unwrap());
             server.read_exact(&mut vec![0; sent.len()]).unwrap();
         });
-        let met = self.fabric.counters(N1_TO_N2).since(&before);
-        assert!(met.bytes / met.packets <= 1_500, "{met:?}");
+        let counted = self.fabric.counters(N1_TO_N2).since(&before);
+        assert!(counted.bytes / counted.packets <= 1_500, "{counted:?}");
         self.fabric.lift(imposed);
     }
 
@@ -267,8 +276,8 @@ impl Ends {
         for number in 0..BATCH {
             assert_eq!(self.receive(), [number]);
         }
-        let met = self.fabric.counters(N1_TO_N2).since(&before);
-        assert_eq!(met.held_packets, u64::from(BATCH));
+        let counted = self.fabric.counters(N1_TO_N2).since(&before);
+        assert_eq!(counted.held_packets, u64::from(BATCH));
     }
 
     /// A connection from the first node to the second.
@@ -332,7 +341,7 @@ impl Ends {
     }
 }
 
-/// How many packets of a pcapng file are of each interface.
+/// Counts the packets of each interface in a pcapng file.
 fn packets_by_port(mut file: &[u8]) -> BTreeMap<u32, usize> {
     let word = |bytes: &[u8], at: usize| u32::from_ne_bytes(*bytes[at..].first_chunk().unwrap());
     let mut packets = BTreeMap::new();

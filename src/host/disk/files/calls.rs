@@ -1,4 +1,4 @@
-//! The calls of the kernel, each passed on.
+//! FUSE request handlers.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
@@ -20,7 +20,7 @@ use nix::sys::time::TimeSpec;
 
 use super::{Ask, Files, attributes, open_for_writing, own};
 
-/// How long the kernel may believe what it was told: nobody else changes these files.
+/// How long the kernel may cache replies. Nothing else modifies these files.
 const TTL: Duration = Duration::from_secs(3600);
 
 const GENERATION: Generation = Generation(0);
@@ -36,7 +36,7 @@ fn time(time: Option<TimeOrNow>) -> TimeSpec {
     }
 }
 
-/// Answers with what came of a call.
+/// Replies with the value or error in `$result`.
 macro_rules! answer {
     ($reply:expr, $result:expr, |$value:pat_param| $ok:expr) => {
         match $result {
@@ -91,7 +91,7 @@ impl Filesystem for Files {
                 self.resize(ino, handle, bytes)?;
             }
             let Ok(path) = self.path(ino) else {
-                // Removed while it was open: its mode and times are nobody's any more.
+                // The file was unlinked while open, so its mode and times do not matter.
                 return self.attributes(ino);
             };
             if let Some(mode) = mode {

@@ -1,4 +1,4 @@
-//! One file with changes that are not synced, and what a power cut leaves of it.
+//! Tracks one file's unsynced changes and computes its state after a power cut.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -8,25 +8,25 @@ use std::os::unix::fs::FileExt;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
-/// What is kept of a file is kept in pieces of this size.
+/// Old contents are saved in pages of this size.
 const PAGE_BYTES: u64 = 4096;
-/// A disk writes so many bytes at once, or none of them.
+/// The size of an atomic disk write.
 pub const SECTOR_BYTES: usize = 512;
 
 /// A file with changes that are not synced.
 #[derive(Debug)]
 pub struct Changed {
-    /// Open for reading and writing, whatever becomes of its name.
+    /// Open for reading and writing. Stays valid if the file is renamed or unlinked.
     file: File,
     durable_bytes: u64,
-    /// Synced content that was overwritten or cut off, by the number of the page.
+    /// Synced contents that were overwritten or truncated, by page number.
     pages: BTreeMap<u64, Vec<u8>>,
-    /// Sizes it was given other than by writes, each with the number of that change in the journal.
+    /// Explicit resizes, each with its journal number.
     resized: Vec<Size>,
-    /// How far writes had reached, each with the number of the next change at that time: they last
-    /// only if all changes before do.
+    /// Sizes reached by writes, each with the next journal number at that time. A size can survive
+    /// only if all earlier journal entries do.
     grown: Vec<Size>,
-    /// What had been written once a change lasts, as the file system sees to it.
+    /// Lengths that the file system flushes before it commits the given journal entry.
     written: Vec<Size>,
 }
 
@@ -36,17 +36,17 @@ struct Size {
     bytes: u64,
 }
 
-/// How much of a file a power cut leaves, where the journal lasts up to some change.
+/// The part of a file that survives a power cut, given a committed prefix of the journal.
 #[derive(Debug, PartialEq, Eq)]
-struct Left {
+struct Surviving {
     /// Synced bytes that the file still has.
     durable: u64,
-    /// How long it is at least, and at most.
+    /// Bounds on the file's length.
     least: u64,
     most: u64,
-    /// Up to here the file was written in place; what is there now beyond was written later.
+    /// Data up to this offset was written in place. Data beyond it followed an undone truncation.
     in_place: u64,
-    /// All that was overwritten is new.
+    /// All overwrites survive.
     is_new: bool,
 }
 
@@ -62,7 +62,7 @@ impl Changed {
         }
     }
 
-    /// Bytes from `start` to before `end` will be written. The next change has this number.
+    /// Prepares for a write to `start..end`. `next` is the next journal number.
     pub fn before_write(&mut self, next: u64, start: u64, end: u64) -> io::Result<()> {
         self.keep(start, end)?;
         match self.grown.last_mut().filter(|last| last.number == next) {
@@ -78,15 +78,15 @@ impl Changed {
         Ok(())
     }
 
-    /// The file will be so long, which is the change of this number.
+    /// Prepares for a resize to `bytes`, which is journal entry `number`.
     pub fn before_resize(&mut self, number: u64, bytes: u64) -> io::Result<()> {
         self.keep(bytes, u64::MAX)?;
         self.resized.push(Size { number, bytes });
         Ok(())
     }
 
-    /// It was closed with this length. Where it had been emptied, the file system writes it before
-    /// that lasts.
+    /// Records a close at length `bytes`. A file that was truncated to zero is flushed before the
+    /// truncation commits.
     pub fn closed(&mut self, bytes: u64) {
         if let Some(emptied) = self.resized.last().filter(|last| last.bytes == 0) {
             let number = emptied.number;
@@ -94,12 +94,12 @@ impl Changed {
         }
     }
 
-    /// All that is in it is written before this change lasts.
+    /// Records that the file's data is flushed before journal entry `number` commits.
     pub fn written_with(&mut self, number: u64, bytes: u64) {
         self.written.push(Size { number, bytes });
     }
 
-    /// Keeps what is synced of the bytes from `start` to before `end`.
+    /// Saves the synced contents of `start..end`.
     fn keep(&mut self, start: u64, end: u64) -> io::Result<()> {
         let end = end.min(self.durable_bytes);
         if start >= end {
@@ -112,52 +112,52 @@ impl Changed {
             let offset = page * PAGE_BYTES;
             let bytes = PAGE_BYTES.min(self.durable_bytes - offset);
             let mut content = vec![0; bytes as usize];
-            // Cut off before and grown again, it was kept then: all that is durable is there.
+            // This read cannot hit EOF: any truncated page was saved before the truncation.
             self.file.read_exact_at(&mut content, offset)?;
             self.pages.insert(page, content);
         }
         Ok(())
     }
 
-    /// The journal lasts up to here, but not what was written.
-    pub fn sizes_last(&mut self) {
-        let left = self.left(u64::MAX);
-        self.durable_bytes = left.least;
-        if left.is_new {
+    /// Commits the journaled size changes. Unflushed data stays unsynced.
+    pub fn commit_sizes(&mut self) {
+        let surviving = self.surviving(u64::MAX);
+        self.durable_bytes = surviving.least;
+        if surviving.is_new {
             self.pages.clear();
         }
         self.pages.retain(|page, content| {
             let offset = page * PAGE_BYTES;
-            content.truncate(left.durable.saturating_sub(offset) as usize);
+            content.truncate(surviving.durable.saturating_sub(offset) as usize);
             !content.is_empty()
         });
         self.resized.clear();
         self.written.clear();
         self.grown = vec![Size {
             number: 0,
-            bytes: left.most,
+            bytes: surviving.most,
         }];
     }
 
-    /// What a power cut leaves of it if the journal lasts up to before this change.
-    fn left(&self, first_undone: u64) -> Left {
-        let lasts = |size: &&Size| size.number < first_undone;
-        let lasting = self.resized.iter().take_while(lasts);
-        let undone = self.resized.iter().skip_while(lasts);
+    /// The part of the file that survives if all journal entries before `first_undone` commit.
+    fn surviving(&self, first_undone: u64) -> Surviving {
+        let is_committed = |size: &&Size| size.number < first_undone;
+        let committed = self.resized.iter().take_while(is_committed);
+        let undone = self.resized.iter().skip_while(is_committed);
         let smallest = |sizes: &mut dyn Iterator<Item = &Size>| sizes.map(|size| size.bytes).min();
-        let resized = lasting.clone().last();
-        let durable = smallest(&mut lasting.clone())
+        let resized = committed.clone().last();
+        let durable = smallest(&mut committed.clone())
             .map_or(self.durable_bytes, |least| least.min(self.durable_bytes));
         let in_place = smallest(&mut undone.clone()).unwrap_or(u64::MAX);
         let is_since = |size: &&Size| resized.is_none_or(|resized| resized.number < size.number);
         let grown = self.grown.iter().rev().filter(is_since);
         let mut grown = grown.filter(|size| size.number <= first_undone);
-        let written = self.written.iter().rev().find(lasts);
+        let written = self.written.iter().rev().find(is_committed);
         let written = written.filter(|w| resized.is_none_or(|resized| resized.number <= w.number));
         let mut least = resized.map_or(self.durable_bytes, |size| size.bytes);
         let reached = grown.next().map_or(least, |size| size.bytes.min(in_place));
         least = least.max(written.map_or(0, |written| written.bytes.min(in_place)));
-        Left {
+        Surviving {
             durable,
             least,
             most: reached.max(least),
@@ -166,30 +166,30 @@ impl Changed {
         }
     }
 
-    /// Returns how many bytes went back to what had been synced, appended ones to nothing. With a
-    /// `tear`, the journal lasts up to before that change, and some of what was written does.
+    /// Rolls the file back and returns the number of bytes restored or dropped. With `tear`,
+    /// journal entries before the given number commit, and a random part of the writes survives.
     pub fn restore(self, tear: Option<(u64, &mut ChaCha8Rng)>) -> io::Result<u64> {
         let now = self.file.metadata()?.len();
         let Some((first_undone, rng)) = tear else {
             return self.restore_all(now);
         };
-        let left = self.left(first_undone);
-        let length = rng.random_range(left.least..=left.most);
-        // Beyond that point the file holds what came later.
+        let surviving = self.surviving(first_undone);
+        let length = rng.random_range(surviving.least..=surviving.most);
+        // Drop data written after an undone truncation.
         self.file
-            .set_len(now.min(left.durable.max(left.in_place)))?;
+            .set_len(now.min(surviving.durable.max(surviving.in_place)))?;
         self.file.set_len(length)?;
         let mut bytes = now.saturating_sub(length);
         for (page, content) in &self.pages {
             let offsets = (page * PAGE_BYTES..).step_by(SECTOR_BYTES);
-            let is_in_place = (page + 1) * PAGE_BYTES <= left.in_place;
+            let is_in_place = (page + 1) * PAGE_BYTES <= surviving.in_place;
             for (offset, sector) in offsets.zip(content.chunks(SECTOR_BYTES)) {
                 let end = offset + sector.len() as u64;
-                let kept = left.durable.min(end).saturating_sub(offset) as usize;
-                // What was appended to a sector was written with all of it.
-                let has_more = kept < SECTOR_BYTES && length > left.durable;
+                let kept = surviving.durable.min(end).saturating_sub(offset) as usize;
+                // If appended data in this sector survived, the whole sector was written.
+                let has_more = kept < SECTOR_BYTES && length > surviving.durable;
                 let may_be_new = is_in_place && end <= now;
-                if kept == 0 || may_be_new && (left.is_new || has_more || rng.random()) {
+                if kept == 0 || may_be_new && (surviving.is_new || has_more || rng.random()) {
                     continue;
                 }
                 self.file.write_all_at(&sector[..kept], offset)?;
@@ -199,7 +199,7 @@ impl Changed {
         Ok(bytes)
     }
 
-    /// Restores all that had been synced, and nothing else.
+    /// Restores exactly the synced contents.
     fn restore_all(self, now: u64) -> io::Result<u64> {
         self.file.set_len(self.durable_bytes)?;
         let mut bytes = now.saturating_sub(self.durable_bytes);

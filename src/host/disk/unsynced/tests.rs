@@ -1,4 +1,4 @@
-//! What is left of files after a power cut.
+//! Tests of file contents after a power cut.
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
@@ -67,7 +67,7 @@ impl Disk {
 }
 
 #[test]
-fn what_was_synced_stays_and_the_rest_is_gone() {
+fn only_synced_data_survives() {
     let mut disk = Disk::new();
     disk.write("log", 0, "synced ");
     disk.sync("log");
@@ -83,7 +83,7 @@ fn what_was_synced_stays_and_the_rest_is_gone() {
 }
 
 #[test]
-fn nothing_of_what_was_there_before_is_gone() {
+fn everything_survives_after_a_full_sync() {
     let mut disk = Disk::with_names(true);
     disk.write("installed", 0, "by hand");
     disk.unsynced.all_synced();
@@ -92,7 +92,7 @@ fn nothing_of_what_was_there_before_is_gone() {
 }
 
 #[test]
-fn what_was_cut_off_comes_back() {
+fn unsynced_truncation_is_undone() {
     let mut disk = Disk::new();
     let long = "x".repeat(10_000);
     disk.write("file", 0, &long);
@@ -106,7 +106,7 @@ fn what_was_cut_off_comes_back() {
 }
 
 #[test]
-fn a_torn_file_has_sectors_of_before_and_after() {
+fn a_torn_file_mixes_old_and_new_sectors() {
     let mut seen = std::collections::BTreeSet::new();
     for seed in 0..8 {
         let mut disk = Disk::new();
@@ -130,7 +130,7 @@ fn a_torn_file_has_sectors_of_before_and_after() {
 }
 
 #[test]
-fn a_strict_name_lasts_only_with_its_directory() {
+fn strict_names_need_a_directory_sync() {
     let mut disk = Disk::with_names(true);
     disk.write("kept", 0, "kept");
     let dir = disk.dir.path().to_owned();
@@ -145,7 +145,7 @@ fn a_strict_name_lasts_only_with_its_directory() {
 }
 
 #[test]
-fn names_go_back_as_they_were() {
+fn unsynced_renames_and_removals_are_undone() {
     let mut disk = Disk::new();
     disk.write("old", 0, "old");
     disk.write("gone", 0, "gone");
@@ -167,14 +167,14 @@ fn names_go_back_as_they_were() {
     assert_eq!(disk.text("old").unwrap(), "new");
 }
 
-/// A text by its letters and how often each comes in a row: `A2000 B3`.
-fn told(text: &str) -> String {
+/// Run-length encodes text, as in `A2000 B3`.
+fn run_lengths(text: &str) -> String {
     let runs = text.as_bytes().chunk_by(|one, next| one == next);
     let runs = runs.map(|run| format!("{}{}", char::from(run[0]), run.len()));
     runs.collect::<Vec<_>>().join(" ")
 }
 
-/// What a torn power cut leaves of a file, by many draws.
+/// The distinct contents of a file after torn power cuts with many seeds.
 fn torn(name: &str, change: impl Fn(&mut Disk)) -> BTreeSet<String> {
     let left = |seed| {
         let mut disk = Disk::new();
@@ -182,23 +182,22 @@ fn torn(name: &str, change: impl Fn(&mut Disk)) -> BTreeSet<String> {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         disk.unsynced.forget(Some(&mut rng)).unwrap();
         disk.text(name)
-            .map_or("none".to_owned(), |text| told(&text))
+            .map_or("none".to_owned(), |text| run_lengths(&text))
     };
     (0..64).map(left).collect()
 }
 
 const OLD: usize = 2000;
 
-/// A file of `A` that is synced.
+/// Creates a synced file filled with `A`.
 fn with_old(disk: &mut Disk) {
     disk.write("file", 0, &"A".repeat(OLD));
     disk.sync("file");
 }
 
-/// ext4's `auto_da_alloc`, "replace via truncate"; XFS writes a file that was emptied once it is
-/// closed.
+/// ext4's `auto_da_alloc`, "replace via truncate". XFS flushes a truncated file on close.
 #[test]
-fn a_file_that_was_emptied_and_written_again_holds_the_old_or_the_new() {
+fn replace_via_truncate_is_atomic() {
     for length in [900, 3000] {
         let left = torn("file", |disk| {
             with_old(disk);
@@ -208,9 +207,9 @@ fn a_file_that_was_emptied_and_written_again_holds_the_old_or_the_new() {
     }
 }
 
-/// Blocks that were cut off are not written to until that lasts (ext4 and XFS journal it).
+/// ext4 and XFS do not reuse truncated blocks until the truncation commits.
 #[test]
-fn a_file_that_was_emptied_and_is_still_written_never_mixes_old_and_new() {
+fn an_open_truncated_file_never_mixes_old_and_new_data() {
     let left = torn("file", |disk| {
         with_old(disk);
         let file = disk.open("file");
@@ -225,7 +224,7 @@ fn a_file_that_was_emptied_and_is_still_written_never_mixes_old_and_new() {
 
 /// ext4's `auto_da_alloc`, "replace via rename".
 #[test]
-fn a_file_renamed_over_another_leaves_the_old_or_the_new() {
+fn replace_via_rename_is_atomic() {
     let left = torn("file", |disk| {
         with_old(disk);
         disk.write("tmp", 0, &"B".repeat(700));
@@ -235,9 +234,9 @@ fn a_file_renamed_over_another_leaves_the_old_or_the_new() {
     assert_eq!(left, ["A2000", "B700"].map(str::to_owned).into());
 }
 
-/// The size on disk follows the data (ext4's delayed allocation; XFS's size of the inode).
+/// The on-disk size is updated after the data (ext4's delayed allocation; XFS's inode size).
 #[test]
-fn what_was_appended_lasts_up_to_some_point() {
+fn a_prefix_of_appended_data_survives() {
     let left = torn("file", |disk| {
         with_old(disk);
         disk.write("file", OLD as u64, &"B".repeat(1000));
@@ -247,9 +246,9 @@ fn what_was_appended_lasts_up_to_some_point() {
     assert!(left.len() > 30, "{left:?}");
 }
 
-/// The journal is one: a sync of any file has all sizes and names last.
+/// All files share one journal, so syncing any file commits all sizes and names.
 #[test]
-fn what_was_cut_off_stays_so_once_another_file_is_synced() {
+fn syncing_another_file_commits_a_truncation() {
     let mut disk = Disk::new();
     with_old(&mut disk);
     let file = disk.open("file");

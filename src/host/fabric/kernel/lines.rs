@@ -1,6 +1,6 @@
-//! Links with a rate: each is a class of the queue before its receiver's port.
+//! Rate limits. Each limited link is an HTB class on its receiver's port.
 //!
-//! A queue that was once needed stays, for what may still be in it when the rate is lifted.
+//! Queues are never removed, because they may still hold packets when the limit ends.
 
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
@@ -21,7 +21,7 @@ pub(super) struct Lines {
     socket: OwnedFd,
     /// The router's end of each node's port.
     interfaces: Vec<i32>,
-    /// Of the links that have, or had, a rate.
+    /// Links that have, or once had, a rate limit.
     lines: BTreeMap<Link, Line>,
 }
 
@@ -32,8 +32,7 @@ struct Line {
 }
 
 impl Line {
-    /// The line that a link with these conditions needs. Without a rate what still waits goes out
-    /// at once.
+    /// The class settings for these conditions. Without a rate limit, the queue drains immediately.
     fn of(conditions: &Conditions) -> Line {
         let bytes_per_s = conditions.rate_bits_per_s.map(|bits| (bits / 8).max(1));
         Line {
@@ -44,7 +43,7 @@ impl Line {
         }
     }
 
-    /// What is on its way when a link is cut does not arrive either.
+    /// The queue size; `None` for a cut link, which also drops its queued packets.
     fn waiting_bytes_max(self) -> Option<u32> {
         let bits = rate_queue_bits(u64::from(self.bytes_per_s) * 8);
         (!self.is_cut).then_some((bits / 8) as u32)
@@ -62,7 +61,7 @@ impl Lines {
         })
     }
 
-    pub(super) fn put_in_place(&mut self, impositions: &Impositions) -> Result<(), Refused> {
+    pub(super) fn install(&mut self, impositions: &Impositions) -> Result<(), Refused> {
         for (link, conditions) in impositions.all() {
             let had = self.lines.get(&link);
             let line = Line::of(conditions);
@@ -82,12 +81,12 @@ impl Lines {
         }
         let waiting = line.waiting_bytes_max();
         batch.line(interface, class(link), line.bytes_per_s, waiting);
-        batch.send(&self.socket, "a link has not its rate")?;
+        batch.send(&self.socket, "cannot set a link's rate limit")?;
         self.lines.insert(link, line);
         Ok(())
     }
 
-    /// What the line of a link did so far; nothing where it never had one.
+    /// The link's queue statistics; zero if it never had a rate limit.
     pub(super) fn passed(&self, link: Link) -> Result<Passed, Errno> {
         match self.lines.contains_key(&link) {
             true => Batch::read_line(&self.socket, self.interfaces[link.to.0], class(link)),

@@ -1,8 +1,8 @@
-//! Conditions as rules of netfilter: which packets of a link are dropped, and counted.
+//! Implements link conditions as netfilter rules that drop and count packets.
 //!
-//! Each sender has a chain, and there each of its links with conditions has its rules. They are all
-//! replaced at once, so a partition begins for every link with the same packet. Counters stay: what
-//! is counted between reading and replacing is not lost.
+//! Each sender has a chain with the rules for its links. All rules are replaced atomically, so a
+//! partition starts on every link at once. Counters are separate objects that survive the
+//! replacement, so no counts are lost.
 
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
@@ -23,8 +23,7 @@ use crate::node::NodeId;
 const TABLE: &str = "faultbench";
 const FORWARD: &str = "forward";
 
-/// All rules go to the kernel in one piece. Where every link of the largest cluster has each
-/// condition these are some megabytes.
+/// All rules are sent in one batch, which can take several megabytes for the largest cluster.
 const RULES_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Rules {
@@ -33,16 +32,16 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    /// In the namespace of the calling thread.
+    /// Creates the table in the calling thread's namespace.
     pub(super) fn new(links: &Links) -> Result<Rules, Refused> {
         let socket = netlink::socket(SockProtocol::NetlinkNetFilter)?;
-        // Beyond the host's limit if that is allowed, else up to it: then there are rules for some
-        // hundred links at a time.
+        // Exceed the host's buffer limit if permitted. Within the limit, a batch holds the rules of
+        // a few hundred links.
         let _ = setsockopt(&socket, sockopt::SndBufForce, &RULES_BYTES_MAX)
             .or_else(|_| setsockopt(&socket, sockopt::SndBuf, &RULES_BYTES_MAX));
         let nodes = links.nodes();
         let all: Vec<NodeId> = NodeId::all(nodes).collect();
-        let meaning = "no rules for packets";
+        let meaning = "cannot create the netfilter rules";
         let make = Batch::transaction(|batch| {
             batch.table(TABLE);
             batch.forward_chain(TABLE, FORWARD);
@@ -61,7 +60,7 @@ impl Rules {
         Ok(Rules { socket, nodes })
     }
 
-    pub(super) fn put_in_place(&self, impositions: &Impositions) -> Result<(), Refused> {
+    pub(super) fn install(&self, impositions: &Impositions) -> Result<(), Refused> {
         let all = impositions.all();
         let bad: Vec<_> = all.filter(|(_, met)| !met.are_none()).collect();
         let replace = Batch::transaction(|batch| {
@@ -74,15 +73,15 @@ impl Rules {
                 ];
                 batch.rule(TABLE, FORWARD, &steps);
                 for (link, conditions) in links {
-                    self.judge(batch, *link, conditions);
+                    self.add_link_rules(batch, *link, conditions);
                 }
             }
         });
-        replace.send(&self.socket, "links are not as they should be")
+        replace.send(&self.socket, "cannot apply the link conditions")
     }
 
-    /// The rules of one link: what drops packets, in the order of the user-space fabric.
-    fn judge(&self, batch: &mut Batch, link: Link, conditions: &Conditions) {
+    /// Adds a link's rules, in the order in which the user-space fabric applies conditions.
+    fn add_link_rules(&self, batch: &mut Batch, link: Link, conditions: &Conditions) {
         let chain = link.from.to_string();
         let mut rule = |steps: &[Step<'_>]| {
             let to = [Step::To(self.address(link.to))];
@@ -122,8 +121,8 @@ impl Rules {
     }
 }
 
-/// Rows of lost packets have lengths of 1, 2, 4 and so on. The row behind one may be lost too,
-/// which makes them longer on average.
+/// Burst lengths must be powers of two. Adjacent bursts merge, so the length is scaled down to
+/// compensate.
 fn chance(loss: Loss) -> Step<'static> {
     let share = loss.share.fraction();
     let row = f64::from(loss.burst) * (1.0 - share);
@@ -133,7 +132,7 @@ fn chance(loss: Loss) -> Step<'static> {
     }
 }
 
-/// The counters of a link: of all packets, those cut, those too big and those lost.
+/// The names of a link's counters.
 fn counters(link: Link) -> [String; 4] {
     let Link { from, to } = link;
     ["packets", "cut", "too-big", "lost"].map(|what| format!("{from}-{to}-{what}"))

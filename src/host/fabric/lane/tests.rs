@@ -1,4 +1,4 @@
-//! Lanes, with a clock of the test's own.
+//! Lane tests with a simulated clock.
 
 use super::*;
 use crate::link::Link;
@@ -51,7 +51,7 @@ impl Bench {
         }
     }
 
-    /// The numbers of the packets that have arrived since the last time.
+    /// The numbers of the packets delivered since the last call.
     fn arrived(&mut self, ms: u64) -> Vec<u64> {
         let now = self.at(ms);
         let next = || self.lane.next(now, &self.live);
@@ -66,7 +66,7 @@ impl Bench {
 }
 
 #[test]
-fn a_delay_is_waited_and_told() {
+fn delay_is_applied_and_counted() {
     let mut bench = Bench::new("delay=20ms");
     bench.send(5, 2);
     assert!(bench.arrived(24).is_empty());
@@ -84,7 +84,7 @@ fn jitter_keeps_the_order() {
 }
 
 #[test]
-fn what_is_on_its_way_is_lost_in_a_cut() {
+fn a_cut_drops_packets_in_flight() {
     let mut bench = Bench::new("delay=20ms");
     bench.send(0, 3);
     bench.change(10, "delay=20ms,cut");
@@ -94,7 +94,7 @@ fn what_is_on_its_way_is_lost_in_a_cut() {
 }
 
 #[test]
-fn a_lifted_delay_lets_all_go_in_order() {
+fn healing_a_delay_flushes_the_queue() {
     let mut bench = Bench::new("delay=10s,reorder=100%");
     bench.send(0, 5);
     bench.change(10, "none");
@@ -119,18 +119,18 @@ fn held_packets_arrive_in_order_once_lifted() {
 }
 
 #[test]
-fn a_rate_lets_through_what_it_says() {
-    // A packet a millisecond.
+fn rate_limit_is_enforced() {
+    // One packet per millisecond.
     let mut bench = Bench::new("rate=10mbit");
     bench.send(0, 200);
-    // What has begun to leave when the queue is full, and what waits 100 ms.
+    // 101 packets fit: one being transmitted, plus 100 ms of queue.
     assert_eq!(bench.counted().queue_full_packets, 99);
     assert_eq!(bench.arrived(50).len(), 50);
     assert_eq!(bench.arrived(1_000).len(), 51);
 }
 
 #[test]
-fn what_is_to_be_overtaken_waits_for_the_next_or_a_while() {
+fn a_reordered_packet_waits_for_the_next_packet_or_a_timeout() {
     let mut bench = Bench::new("reorder=100%");
     bench.send(0, 1);
     assert!(bench.arrived(9).is_empty());
@@ -156,7 +156,7 @@ fn duplicates_and_sizes() {
 }
 
 #[test]
-fn a_full_queue_loses_what_comes_next() {
+fn a_full_queue_drops_new_packets() {
     let mut bench = Bench::new("hold");
     let fit = (QUEUE_BYTES_MAX / 1250) as u64;
     bench.send(0, fit + 10);

@@ -1,5 +1,5 @@
-//! Leads the connections of a node's processes through its links: `connect(2)` is held until we
-//! have put the address of a gate in the place of another node's.
+//! Redirects a node's connections through the fabric. We intercept `connect(2)` and replace the
+//! other node's address with the address of a gate.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -21,14 +21,14 @@ use crate::host::listener::{self, Call, Installer, Listener};
 use crate::host::refused::Refused;
 use crate::node::NodeId;
 
-const MEANING: &str = "the connections of a node cannot be led through its links";
+const MEANING: &str = "cannot redirect a node's connections through the fabric";
 
-/// The way of a node's connections, for its processes to be started with.
+/// Redirects the connections of processes that are started with it.
 #[derive(Clone)]
 pub struct Diversion {
     pub(super) network: Arc<Network>,
     pub(super) node: NodeId,
-    /// The sockets that were led somewhere, by what /proc calls them.
+    /// The sockets already redirected, by their name in /proc.
     pub(super) led: Arc<Mutex<HashSet<PathBuf>>>,
 }
 
@@ -42,35 +42,35 @@ impl fmt::Debug for Diversion {
 pub(in crate::host) struct Diverted {
     diversion: Diversion,
     ours: OwnedFd,
-    childs: OwnedFd,
+    child_end: OwnedFd,
 }
 
 impl Diversion {
     pub(in crate::host) fn begin(&self) -> Result<Diverted, Refused> {
-        let (ours, childs) = listener::channel(MEANING)?;
+        let (ours, child_end) = listener::channel(MEANING)?;
         Ok(Diverted {
             diversion: self.clone(),
             ours,
-            childs,
+            child_end,
         })
     }
 
-    /// Answers a `connect(2)` of the node.
+    /// Handles an intercepted `connect(2)`.
     pub(in crate::host) fn answer(&self, call: Call, listener: &Listener) {
-        // If the answer does not arrive, whoever made the call is gone.
+        // Replying fails only if the caller is gone.
         let _ = match self.divert(call, listener) {
             Ok(()) => listener.let_pass(call),
             Err(error) => {
                 let errno = error.raw_os_error().map_or(Errno::EACCES, Errno::from_raw);
                 if errno != Errno::ECONNREFUSED {
-                    tracing::warn!("a connection of {} was refused: {error}", self.node);
+                    tracing::warn!("a connection from {} was refused: {error}", self.node);
                 }
                 listener.refuse(call, errno)
             }
         };
     }
 
-    /// Has the call go to a gate if it is for another node.
+    /// Rewrites the call's address to a gate if it belongs to another node.
     fn divert(&self, call: Call, listener: &Listener) -> io::Result<()> {
         let [fd, place, length, ..] = call.arguments;
         let path = format!("/proc/{}/mem", call.thread);
@@ -87,7 +87,7 @@ impl Diversion {
         let socket = fs::read_link(format!("/proc/{}/fd/{fd}", call.thread))?;
         let is_new = !lock(&self.led).contains(&socket);
         let to = address.value();
-        let led = self.network.lead(self.node, to, is_new)?;
+        let led = self.network.redirect(self.node, to, is_new)?;
         if led != to {
             lock(&self.led).insert(socket);
             address.set(led);
@@ -98,26 +98,24 @@ impl Diversion {
 }
 
 impl Diverted {
-    /// To be called in the child, last. `self` must live until then.
+    /// Run the installer last in the child. `self` must outlive that call.
     pub(in crate::host) fn installer(&self) -> Installer {
         Installer {
             program: PROGRAM.to_vec(),
-            parent: self.childs.as_raw_fd(),
+            parent: self.child_end.as_raw_fd(),
         }
     }
 
-    /// To be called once the first process has been started, or not.
-    ///
-    /// # Errors
-    /// It could not be diverted, and was not started.
+    /// Starts handling the tree's connections. Call this after spawning, even if spawning failed.
+    /// Fails if the child could not install the filter, in which case its program did not start.
     pub(in crate::host) fn answer_for(self) -> Result<(), Refused> {
         let Diverted {
             diversion,
             ours,
-            childs,
+            child_end,
         } = self;
-        // What is read next ends where the child has ended.
-        drop(childs);
+        // Close our copy, so that the next read sees EOF if the child exits.
+        drop(child_end);
         let Some(listener) = Listener::of_child(ours, MEANING).transpose()? else {
             return Ok(());
         };
@@ -139,7 +137,7 @@ const ARCHITECTURE: u32 = 0xc000_003e;
 #[cfg(target_arch = "aarch64")]
 const ARCHITECTURE: u32 = 0xc000_00b7;
 
-/// Holds `connect(2)`. Programs of other architectures number it otherwise, and are left alone.
+/// Intercepts `connect(2)`. Skips other architectures, whose system call numbers differ.
 const PROGRAM: [sock_filter; 6] = [
     load(4),
     jump(libc::BPF_JEQ, ARCHITECTURE, 0, 2),
@@ -149,12 +147,11 @@ const PROGRAM: [sock_filter; 6] = [
     end(SECCOMP_RET_USER_NOTIF),
 ];
 
-/// Others than streams are not for gates. Even `getaddrinfo(3)` connects datagram sockets, to see
-/// which addresses it can reach.
+/// Gates handle only TCP. UDP sockets connect too: `getaddrinfo(3)` uses them to test reachability.
 fn is_tcp(thread: i32, fd: u64) -> bool {
     let path = format!("/proc/{thread}/fd/{fd}\0");
     let mut name = [0_u8; 16];
-    // SAFETY: both strings end with a zero, and the kernel writes at most the bytes it is given.
+    // SAFETY: both strings are NUL-terminated, and the kernel writes at most `name.len()` bytes.
     let length = unsafe {
         libc::getxattr(
             path.as_ptr().cast(),
@@ -166,15 +163,15 @@ fn is_tcp(thread: i32, fd: u64) -> bool {
     length > 0 && name.starts_with(b"TCP")
 }
 
-/// A socket's address in the memory of a process: IPv4, or the same in the form of IPv6.
+/// An IPv4 or IPv4-mapped IPv6 socket address, read from another process's memory.
 struct Address {
     bytes: [u8; size_of::<libc::sockaddr_in6>()],
     length: usize,
-    /// Where the four bytes of the IPv4 address are.
+    /// Offset of the IPv4 address in `bytes`.
     ip: usize,
 }
 
-/// Where the port is in either form, in the order of the network.
+/// Offset of the big-endian port in both address formats.
 const PORT: usize = 2;
 
 impl Address {

@@ -1,8 +1,8 @@
-//! Where the connections of a link to a port of its far end come in.
+//! A gate is the proxy listener for one link and destination port.
 //!
-//! The server is connected to before the node's own connection is let in: if it refuses, the node
-//! is refused too. Over a cut link a node knocks in vain, and is let in when it knocks again after
-//! the cut.
+//! We connect to the server before accepting the node's connection, so that the node sees any
+//! refusal. While the link is cut, the node's SYNs are dropped. A retransmitted SYN succeeds after
+//! the link heals.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -26,17 +26,17 @@ use super::super::link::Port;
 use super::{Blocked, DISCARD_PORT, NET_PORT, Network, lane};
 use crate::link::Link;
 
-/// How long a server may take to answer before its silence is taken for that of a busy one.
+/// If a server neither accepts nor refuses within this time, assume that it is busy.
 const ANSWER_MS_MAX: u16 = 50;
-/// After connections could not be accepted, as when there are too many open files.
+/// Backoff after `accept` fails, for example because of too many open files.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Of `asm-generic/socket.h`, which libc lacks. What it tells is in `linux/sock_diag.h`: the
-/// packets dropped come last.
+/// From `asm-generic/socket.h`; libc lacks it. The last word of the result is the drop count
+/// (`linux/sock_diag.h`).
 const SO_MEMINFO: libc::c_int = 55;
 const MEMINFO_WORDS: usize = 9;
 
-/// What connections have in common: the link they are on and the port they are for.
+/// Identifies a gate: a link and a destination port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Way {
     pub link: Link,
@@ -47,17 +47,17 @@ pub(super) struct Gate {
     way: Way,
     pub address: SocketAddrV4,
     listener: TcpListener,
-    /// Connections to the server for those that are about to come in.
+    /// Server connections opened in advance for incoming connections.
     expecting: Mutex<VecDeque<net::TcpStream>>,
     state: Mutex<State>,
 }
 
-/// While a link is shut its gate hears nobody: the kernel drops who knocks where no room is left to
-/// wait in, and a connection of ours takes all there is.
+/// To block a link, we fill the listener's backlog with a connection of our own. The kernel then
+/// drops incoming SYNs.
 #[derive(Default)]
 struct State {
     shut: Option<Shut>,
-    /// Packets the kernel dropped that are counted already.
+    /// The kernel's drop count at the last reading.
     counted: u32,
 }
 
@@ -67,10 +67,10 @@ struct Shut {
 }
 
 impl Gate {
-    /// Lets connections in for as long as the network's threads run.
+    /// Creates a gate that accepts connections until the network's runtime stops.
     pub(super) fn open(way: Way, network: &Arc<Network>) -> io::Result<Arc<Gate>> {
         let [from, to] = [way.link.from, way.link.to].map(|node| node.0 as u8 + 1);
-        // Tells whoever looks at the host's connections which link this one is on.
+        // Encode the link in the address, so that it shows in the host's connection list.
         let address = Ipv4Addr::new(127, network.net, from, to);
         let listener = net::TcpListener::bind((address, 0))?;
         listener.set_nonblocking(true)?;
@@ -84,11 +84,11 @@ impl Gate {
             state: Mutex::default(),
         });
         gate.apply(network)?;
-        tokio::spawn(Arc::clone(&gate).let_in(Arc::clone(network)));
+        tokio::spawn(Arc::clone(&gate).accept_loop(Arc::clone(network)));
         Ok(gate)
     }
 
-    /// Shuts or opens the gate, as the conditions of the link and of its way back are.
+    /// Closes or opens the gate according to the link's conditions in both directions.
     pub(super) fn apply(&self, network: &Network) -> io::Result<()> {
         self.count(network);
         let mut state = lock(&self.state);
@@ -109,7 +109,7 @@ impl Gate {
         Ok(())
     }
 
-    /// Counts what the kernel dropped since the last time.
+    /// Adds newly dropped packets to the link's counters.
     pub(super) fn count(&self, network: &Network) {
         let mut state = lock(&self.state);
         let Ok(dropped) = dropped(&self.listener) else {
@@ -127,21 +127,18 @@ impl Gate {
         counter.fetch_add(new, Ordering::Relaxed);
     }
 
-    /// Prepares for a connection that comes in next.
-    ///
-    /// # Errors
-    /// The server refuses it.
+    /// Connects to the server ahead of an incoming connection. Fails if the server refuses.
     pub(super) fn expect(&self, network: &Network) -> io::Result<()> {
         let server = self.reach(network)?;
         lock(&self.expecting).push_back(server);
         Ok(())
     }
 
-    async fn let_in(self: Arc<Gate>, network: Arc<Network>) {
+    async fn accept_loop(self: Arc<Gate>, network: Arc<Network>) {
         let mut changes = network.changed.subscribe();
         let filler = network.address(Port::Hub);
         loop {
-            // Not while the gate is shut: the filler has to stay where it is.
+            // Do not accept while the gate is closed: the filler must stay in the backlog.
             let accept = poll_fn(|context| match lock(&self.state).shut {
                 Some(_) => Poll::Pending,
                 None => self.listener.poll_accept(context),
@@ -157,7 +154,7 @@ impl Gate {
         }
     }
 
-    /// Has a connection that came in carried to the server.
+    /// Starts proxying an accepted connection to the server.
     fn connect(&self, client: TcpStream, network: &Arc<Network>) {
         let expected = self.expected();
         let server = expected.map_or_else(|| self.reach(network), Ok);
@@ -166,12 +163,12 @@ impl Gate {
                 let link = self.way.link;
                 tokio::spawn(lane::carry([client, server], link, Arc::clone(network)));
             }
-            // Nobody knew when the node knocked.
+            // It is too late to refuse the connection, so reset it.
             Err(_) => drop(client.set_zero_linger()),
         }
     }
 
-    /// The connection prepared first that the server has not ended meanwhile.
+    /// The oldest prepared connection that the server has not closed.
     fn expected(&self) -> Option<net::TcpStream> {
         let mut expecting = lock(&self.expecting);
         loop {
@@ -195,7 +192,7 @@ impl Gate {
     }
 }
 
-/// Connects to where an answer comes at once, be it a refusal.
+/// Connects to a local address, waiting briefly for it to accept or refuse.
 fn connect_from(from: Ipv4Addr, to: SocketAddrV4) -> io::Result<net::TcpStream> {
     let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
     let socket = socket(AddressFamily::Inet, SockType::Stream, flags, None)?;
@@ -214,11 +211,11 @@ fn connect_from(from: Ipv4Addr, to: SocketAddrV4) -> io::Result<net::TcpStream> 
     }
 }
 
-/// How many packets for a listener the kernel dropped since it was made.
+/// The total number of packets that the kernel dropped for this listener.
 fn dropped(listener: &TcpListener) -> io::Result<u32> {
     let mut words = [0_u32; MEMINFO_WORDS];
     let mut bytes = size_of_val(&words) as libc::socklen_t;
-    // SAFETY: the kernel writes at most the bytes it is told there are.
+    // SAFETY: the kernel writes at most `bytes` bytes, which is the size of `words`.
     Errno::result(unsafe {
         libc::getsockopt(
             listener.as_raw_fd(),

@@ -1,5 +1,4 @@
-//! A connection in two halves, ours between them: what one end sends is carried to the other under
-//! the conditions of the link it takes.
+//! Proxies a TCP connection, applying link conditions to each direction.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -20,10 +19,10 @@ use crate::link::conditions::Conditions;
 use crate::link::counters::count;
 use crate::link::dice::{Dice, Rolls};
 
-/// What is read at once: as much as there is, or as a packet has where each is judged.
+/// Read sizes: large without conditions, and one packet at a time with conditions.
 const READ_BYTES: usize = 64 << 10;
 const PACKET_BYTES: usize = 1448;
-/// What may wait in a lane before its sender has to.
+/// The queue size at which the sender gets backpressure.
 const QUEUE_BYTES_MAX: usize = 4 << 20;
 
 /// One direction of a connection.
@@ -34,7 +33,7 @@ struct Lane<'a> {
     network: &'a Network,
     conditions: Conditions,
     dice: Dice,
-    /// When the rate will have let through all that was sent.
+    /// When the rate-limited link finishes transmitting the queued data.
     busy_until: Instant,
     queue: VecDeque<Waiting>,
     queue_bytes: usize,
@@ -47,11 +46,11 @@ struct Waiting {
     delayed: bool,
 }
 
-/// Carries both ways until both ends have said all they had to, or one breaks off.
+/// Forwards both directions until both reach EOF or either fails.
 pub(super) async fn carry(ends: [TcpStream; 2], link: Link, network: Arc<Network>) {
     let [client, server] = &ends;
     for end in &ends {
-        // Whoever sends in small pieces means them to arrive as such.
+        // Preserve small writes instead of coalescing them.
         let _ = end.set_nodelay(true);
     }
     let there = Lane::new(client, server, link, &network).run();
@@ -78,10 +77,7 @@ impl<'a> Lane<'a> {
         }
     }
 
-    /// Returns once the sender has said all.
-    ///
-    /// # Errors
-    /// One of the ends broke off, or the link did it for them.
+    /// Forwards data until EOF. Fails if either end or a reset fault aborts the connection.
     async fn run(mut self) -> io::Result<()> {
         let mut changes = self.network.changed.subscribe();
         let mut buffer = vec![0; READ_BYTES];
@@ -99,14 +95,13 @@ impl<'a> Lane<'a> {
                 },
             }
         }
-        // The end of a stream takes the same way as the stream.
+        // Like data, EOF cannot cross a blocked link.
         self.until_open(&mut changes).await;
         end.unwrap_or(Ok(()))?;
         Ok(shutdown(self.to.as_raw_fd(), Shutdown::Write)?)
     }
 
-    /// From now on other conditions hold. What waits already does so no longer than what is sent
-    /// now would.
+    /// Reloads the conditions. Queued data waits no longer than the new maximum delay.
     fn change(&mut self) {
         let conditions = self.network.conditions(self.link);
         let now = Instant::now();
@@ -147,7 +142,7 @@ impl<'a> Lane<'a> {
         }
     }
 
-    /// Judges what was sent.
+    /// Applies the conditions to a chunk and queues it.
     fn admit(&mut self, sent: &[u8]) -> io::Result<()> {
         let live = self.network.live(self.link);
         let index = live.packets.fetch_add(1, Ordering::Relaxed);
@@ -163,7 +158,7 @@ impl<'a> Lane<'a> {
             bytes[bit / 8] ^= 1 << (bit % 8);
             count(&live.tampered_packets);
         }
-        // A stream cannot lose what it took, so that a cut ends in its delivery, as a hold does.
+        // A stream cannot drop data that it has accepted, so a cut acts like a hold.
         if self.is_shut() {
             count(&live.held_packets);
         }
@@ -179,7 +174,7 @@ impl<'a> Lane<'a> {
         Ok(())
     }
 
-    /// When something is to arrive: nothing overtakes what was sent before.
+    /// A chunk's delivery time, which is never before the previous chunk's.
     fn due(&mut self, now: Instant, bytes: usize, rolls: &Rolls) -> Instant {
         let mut due = now;
         if let Some(rate) = self.conditions.rate_bits_per_s {
@@ -196,7 +191,7 @@ impl<'a> Lane<'a> {
     async fn head_is_due(&self) {
         match self.queue.front() {
             Some(head) if !self.is_shut() => {
-                // The timer would take a millisecond for no time at all.
+                // Even a zero-length sleep would take a millisecond.
                 if head.due > Instant::now() {
                     sleep_until(head.due).await;
                 }

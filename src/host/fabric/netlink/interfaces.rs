@@ -8,14 +8,14 @@ use nix::errno::Errno;
 use super::Batch;
 use crate::host::refused::Refused;
 
-/// IP packets of a port are as large as on an Ethernet, so that stores see what they see elsewhere.
+/// The Ethernet MTU, so that targets see realistic packet sizes.
 const MTU_BYTES: u32 = 1500;
 
 /// `struct veth_info` has one attribute, the other end (linux/veth.h).
 const VETH_INFO_PEER: u16 = 1;
 /// The fabric's network is a /24.
 const PREFIX_BITS: u8 = 24;
-/// Of an address in full.
+/// The prefix length of a single address.
 const HOST_BITS: u8 = 32;
 
 const CREATE: libc::c_int = libc::NLM_F_CREATE | libc::NLM_F_EXCL;
@@ -56,7 +56,7 @@ pub(in super::super) struct VethEnd<'a> {
     pub mac: [u8; 6],
 }
 
-/// `struct ifinfomsg`: family and padding, type and padding, index, flags, which of them count.
+/// `struct ifinfomsg`: family and padding, type and padding, index, flags, change mask.
 fn interface(index: i32, flags: libc::c_int) -> [u8; 16] {
     let mut header = [0; 16];
     header[4..8].copy_from_slice(&index.to_ne_bytes());
@@ -66,7 +66,7 @@ fn interface(index: i32, flags: libc::c_int) -> [u8; 16] {
 }
 
 impl Batch {
-    /// Sets an interface up, with the fabric's MTU unless it is the loopback's.
+    /// Brings an interface up. With `queue`, also sets its queue length and the fabric's MTU.
     pub(in super::super) fn link_up(&mut self, index: i32, flags: libc::c_int, queue: Option<u32>) {
         let header = interface(index, libc::IFF_UP | flags);
         let kind = (libc::RTM_NEWLINK, 0);
@@ -89,7 +89,7 @@ impl Batch {
         });
     }
 
-    /// Packets to this address leave by this interface.
+    /// Routes `address` through the interface.
     pub(in super::super) fn route(&mut self, address: Ipv4Addr, index: i32) {
         // struct rtmsg: family, bits of the destination and of the source, type of service; table,
         // protocol, scope, type; flags.
@@ -104,8 +104,8 @@ impl Batch {
         });
     }
 
-    /// A veth pair with one end here and the other in another namespace. Both are down: a peer
-    /// created up is not connected (ENOTCONN).
+    /// Creates a veth pair with the peer in `namespace`. Both ends start down, because creating the
+    /// peer in the up state fails with ENOTCONN.
     pub(in super::super) fn veth(
         &mut self,
         here: &VethEnd<'_>,

@@ -1,7 +1,7 @@
-//! Rules of netfilter, as `nft(8)` gives them to the kernel: tables, chains, rules, counters.
+//! Encodes nftables tables, chains, rules and counters, as `nft(8)` does.
 //!
-//! Messages and expressions are those of linux/netfilter/nf_tables.h. There the attributes of each
-//! are numbered from 1, so where several follow each other they are written in that order.
+//! Messages and expressions follow linux/netfilter/nf_tables.h. Attribute types are numbered from 1
+//! there, and this module writes consecutive attributes in that order.
 
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
@@ -10,17 +10,17 @@ use nix::errno::Errno;
 
 use super::{Batch, chunk, find};
 
-/// `struct nfgenmsg`: family, version, for whom, which only a transaction says.
+/// `struct nfgenmsg`: family, version and resource id. Only transaction markers set the id.
 const HEADER: [u8; 4] = [libc::AF_INET as u8, 0, 0, 0];
 
 const CREATE: libc::c_int = libc::NLM_F_CREATE;
 const APPEND: libc::c_int = libc::NLM_F_CREATE | libc::NLM_F_APPEND;
 
-/// The only register there is a use for, and the one that holds a verdict.
+/// The only data register we use, and the verdict register.
 const REGISTER: u32 = libc::NFT_REG_1 as u32;
 const VERDICT: u32 = libc::NFT_REG_VERDICT as u32;
 
-/// Fields of an IPv4 header: where they begin and how long they are.
+/// The offset and length of an IPv4 header field.
 type Field = [u32; 2];
 const TOTAL_LENGTH: Field = [2, 2];
 const SOURCE: Field = [12, 4];
@@ -29,31 +29,30 @@ const DESTINATION: Field = [16, 4];
 /// `NFT_OBJECT_COUNTER`, which libc lacks.
 const OBJECT_COUNTER: u32 = 1;
 
-/// Numbers that a rule draws are below this.
-const DRAWN_END: u32 = u32::MAX;
+/// Exclusive upper bound of a rule's random numbers.
+const RANDOM_END: u32 = u32::MAX;
 
-/// A part of a rule. Those that ask something end the rule where the answer is no.
+/// A match or action in a rule. A failed match skips the rest of the rule.
 #[derive(Debug, Clone, Copy)]
 pub(in super::super) enum Step<'a> {
     From(Ipv4Addr),
     To(Ipv4Addr),
-    /// Is the IP packet larger, in bytes?
+    /// Matches IP packets larger than this many bytes.
     Larger(u16),
-    /// Is chance against it? It is so for this share of the packets that come here, and decides
-    /// once for as many in a row: 2 to the power of `row_bits`.
+    /// Matches a random `share` of packets, in bursts of 2^`row_bits`.
     Chance {
         share: f64,
         row_bits: u32,
     },
     Count(&'a str),
-    /// Chooses a class of the queue the packet leaves by (`tc-htb(8)`).
+    /// Assigns the packet to a class of the outgoing queue (`tc-htb(8)`).
     Class(u32),
-    /// Goes on in another chain.
+    /// Jumps to another chain.
     Jump(&'a str),
     Drop,
 }
 
-/// What went by a counter.
+/// The value of a counter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in super::super) struct Counted {
     pub packets: u64,
@@ -61,7 +60,7 @@ pub(in super::super) struct Counted {
 }
 
 impl Batch {
-    /// Requests to netfilter that are carried out together or not at all.
+    /// An atomic batch of netfilter requests.
     pub(in super::super) fn transaction(requests: impl FnOnce(&mut Batch)) -> Batch {
         let subsystem = (libc::NFNL_SUBSYS_NFTABLES as u16).to_be_bytes();
         let header = [0, 0, subsystem[0], subsystem[1]];
@@ -89,7 +88,7 @@ impl Batch {
         self.ask_netfilter("NFT_MSG_NEWTABLE", kind, |to| to.text(1, table));
     }
 
-    /// A chain that others jump to.
+    /// Creates a chain for use as a jump target.
     pub(in super::super) fn chain(&mut self, table: &str, name: &str) {
         let kind = (libc::NFT_MSG_NEWCHAIN, CREATE);
         self.ask_netfilter("NFT_MSG_NEWCHAIN", kind, |to| {
@@ -98,7 +97,7 @@ impl Batch {
         });
     }
 
-    /// A chain that every packet passes that is forwarded from one interface to another.
+    /// Creates a base chain that sees every forwarded packet.
     pub(in super::super) fn forward_chain(&mut self, table: &str, name: &str) {
         let kind = (libc::NFT_MSG_NEWCHAIN, CREATE);
         self.ask_netfilter("NFT_MSG_NEWCHAIN(forward)", kind, |to| {
@@ -137,10 +136,7 @@ impl Batch {
         });
     }
 
-    /// What each of these counters has counted.
-    ///
-    /// # Errors
-    /// One of them is not there.
+    /// Reads the named counters. Fails if one does not exist.
     pub(in super::super) fn read_counters<const COUNTERS: usize>(
         socket: &OwnedFd,
         table: &str,
@@ -164,7 +160,7 @@ impl Batch {
         Ok(counted)
     }
 
-    /// Attributes that hold a number, the first of them of this kind.
+    /// Adds numeric attributes with consecutive types, starting at `first`.
     fn numbers(&mut self, first: u16, values: &[u32]) {
         for (kind, value) in (first..).zip(values) {
             self.attribute(kind, &value.to_be_bytes());
@@ -215,7 +211,7 @@ impl Batch {
         });
     }
 
-    /// Ends the rule unless what was read compares so with the value, as numbers in network order.
+    /// Ends the rule unless the register matches `value`, compared as big-endian numbers.
     fn compare(&mut self, how: libc::c_int, value: &[u8]) {
         self.expression("cmp", |to| {
             to.numbers(1, &[REGISTER, how as u32]);
@@ -223,10 +219,10 @@ impl Batch {
         });
     }
 
-    /// Numbers the packets, and draws from the hash of a row's number, which all in it have.
+    /// Numbers the packets and hashes each burst's number, so that a burst shares one random value.
     fn chance(&mut self, share: f64, row_bits: u32) {
         self.expression("numgen", |to| {
-            to.numbers(1, &[REGISTER, DRAWN_END, libc::NFT_NG_INCREMENTAL as u32]);
+            to.numbers(1, &[REGISTER, RANDOM_END, libc::NFT_NG_INCREMENTAL as u32]);
         });
         let row = u32::MAX.checked_shl(row_bits).unwrap_or(0);
         self.expression("bitwise", |to| {
@@ -236,13 +232,13 @@ impl Batch {
         });
         // Without a seed the kernel chooses one for each rule.
         self.expression("hash", |to| {
-            to.numbers(1, &[REGISTER, REGISTER, 4, DRAWN_END]);
+            to.numbers(1, &[REGISTER, REGISTER, 4, RANDOM_END]);
         });
         let order = libc::NFT_BYTEORDER_HTON as u32;
         self.expression("byteorder", |to| {
             to.numbers(1, &[REGISTER, REGISTER, order, 4, 4]);
         });
-        let least_spared = (f64::from(DRAWN_END) * share).round() as u32;
+        let least_spared = (f64::from(RANDOM_END) * share).round() as u32;
         self.compare(libc::NFT_CMP_LT, &least_spared.to_be_bytes());
     }
 

@@ -1,4 +1,4 @@
-//! Queues before a slow line: classes of `tc-htb(8)`, each with a queue of its own (`tc-bfifo(8)`).
+//! Rate limiting with `tc-htb(8)` classes, each with its own `tc-bfifo(8)` queue.
 
 use std::os::fd::OwnedFd;
 
@@ -6,41 +6,41 @@ use nix::errno::Errno;
 
 use super::{Batch, chunk, find};
 
-/// Bytes a second that nothing reaches here: the most the kernel takes in its plain form.
+/// The largest 32-bit rate in bytes per second, which is effectively unlimited.
 pub(in super::super) const RATE_MAX: u32 = u32::MAX;
 
 /// linux/pkt_sched.h
 const TC_H_ROOT: u32 = u32::MAX;
 const TCA_HTB_PARMS: u16 = 1;
 const TCA_HTB_INIT: u16 = 2;
-/// `struct tc_htb_glob` knows its version.
+/// The version field of `struct tc_htb_glob`.
 const HTB_VERSION: u32 = 3;
 /// linux/gen_stats.h
 const TCA_STATS_QUEUE: u16 = 3;
 
-/// The handle of the queue of an interface; its classes have it too, and a number below.
+/// The handle of an interface's root qdisc. Its classes add their number in the low 16 bits.
 const ROOT: u32 = 1 << 16;
 
-/// What a class sends in its turn, if several may: a packet.
+/// Competing classes take turns sending one packet each.
 const QUANTUM_BYTES: u32 = 1514;
 
-/// `struct tcmsg` has these bytes.
+/// The size of `struct tcmsg`.
 const HEADER_BYTES: usize = 20;
 
-/// What a class did with its packets.
+/// Statistics of a class.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in super::super) struct Passed {
-    /// How often the line was busy with a packet, so that the next had to wait.
+    /// How often a packet had to wait for the rate limit.
     pub busy: u32,
     pub dropped: u32,
 }
 
-/// The class of that number, as packets choose it by their priority.
+/// The handle of a class. A packet selects the class by having this priority.
 pub(in super::super) fn class(number: u16) -> u32 {
     ROOT | u32::from(number)
 }
 
-/// Family and padding, interface, handle, parent, more.
+/// `struct tcmsg`: family and padding, interface, handle, parent, info.
 fn header(interface: i32, handle: u32, parent: u32) -> Vec<u8> {
     let mut header = vec![0; 4];
     header.extend(interface.to_ne_bytes());
@@ -53,23 +53,22 @@ fn numbers(numbers: &[u32]) -> Vec<u8> {
 }
 
 impl Batch {
-    /// A queue for an interface that packets without a class pass at once.
+    /// Adds an HTB qdisc to an interface. Unclassified packets pass without delay.
     pub(in super::super) fn queue(&mut self, interface: i32) {
         let kind = (libc::RTM_NEWQDISC, libc::NLM_F_CREATE | libc::NLM_F_EXCL);
         let header = header(interface, ROOT, TC_H_ROOT);
         self.request("RTM_NEWQDISC(htb)", kind, &header, |queue| {
             queue.text(libc::TCA_KIND, "htb");
             queue.nested(libc::TCA_OPTIONS, |options| {
-                // The version, how quanta follow from rates, the class of what has none: 0, 0, 0.
+                // struct tc_htb_glob: version, rate2quantum, default class, debug, direct_pkts.
                 let glob = numbers(&[HTB_VERSION, 10, 0, 0, 0]);
                 options.attribute(TCA_HTB_INIT, &glob);
             });
         });
     }
 
-    /// A class of such a queue, or another rate for it, in bytes a second. While a packet is on the
-    /// line for as long as it takes, others wait, up to so many bytes. Where none may, those that
-    /// do are dropped.
+    /// Creates or updates a class with `rate` in bytes per second. Up to `waiting` bytes may queue.
+    /// With `None`, all queued packets are dropped.
     pub(in super::super) fn line(
         &mut self,
         interface: i32,
@@ -82,15 +81,16 @@ impl Batch {
         self.request("RTM_NEWTCLASS", kind, &of_class, |line| {
             line.text(libc::TCA_KIND, "htb");
             line.nested(libc::TCA_OPTIONS, |options| {
-                // struct tc_htb_opt: two of struct tc_ratespec, of which the last number is the
-                // rate; what may pass faster: nothing; the quantum, level and priority.
+                // struct tc_htb_opt: two tc_ratespec structs that each end with the rate, two burst
+                // sizes (zero), quantum, level and priority.
                 let spec = [0, 0, rate];
                 let rest = [0, 0, QUANTUM_BYTES, 0, 0];
                 let htb = [&spec[..], &spec, &rest].concat();
                 options.attribute(TCA_HTB_PARMS, &numbers(&htb));
             });
         });
-        // A queue of another kind replaces the one there is, one of the same kind only changes it.
+        // Switching the qdisc kind replaces the queue and drops its packets. The same kind only
+        // updates the limit.
         let fifo = if waiting.is_some() { "bfifo" } else { "pfifo" };
         let kind = (libc::RTM_NEWQDISC, libc::NLM_F_CREATE | libc::NLM_F_REPLACE);
         let of_queue = header(interface, 0, class);
@@ -101,10 +101,7 @@ impl Batch {
         });
     }
 
-    /// What a class did so far.
-    ///
-    /// # Errors
-    /// There is none.
+    /// Reads a class's statistics. Fails if the class does not exist.
     pub(in super::super) fn read_line(
         socket: &OwnedFd,
         interface: i32,
