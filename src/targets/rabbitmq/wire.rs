@@ -1,4 +1,7 @@
 //! RabbitMQ's client protocol, AMQP 0-9-1 (`rabbitmq.com/amqp-0-9-1-reference`).
+//!
+//! This client exists to keep the build small: `lapin` (4.13) would add about 25 crates, and the
+//! lighter `amqprs` (2.1) reports an acknowledgement as successful before writing it to the socket.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! Enough of Tarantool's protocol to run a Lua script that returns a string. Messages are
 //! length-prefixed MessagePack (`tarantool.io/en/doc/latest/reference`, "Binary protocol").
+//!
+//! The `tarantool-rs` crate (0.0.10) is not used because it requires Tarantool 2.10 and opens its
+//! own sockets, so it cannot connect from a node's side of a partition as [`Seat::dial`] does.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

@@ -1,5 +1,9 @@
 //! ZooKeeper's client protocol: length-prefixed records of big-endian integers and strings.
 //! `zookeeper.jute` in the ZooKeeper source defines the records.
+//!
+//! The `zookeeper-client` crate (0.11) is not used because it adds about 50 crates to the build and
+//! queues requests while it reconnects, so a request that was never sent would time out with an
+//! unknown outcome.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
