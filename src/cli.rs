@@ -1,5 +1,4 @@
-//! The command line: one file per subcommand. Each parses, calls the library, and ends with an
-//! exit code; none has logic of its own.
+//! The command line: argument parsing and dispatch, with one module per subcommand.
 
 mod check;
 #[cfg(target_os = "linux")]
@@ -108,18 +107,18 @@ enum Command {
     #[cfg(target_os = "linux")]
     #[command(hide = true)]
     Node(node::NodeArgs),
-    /// Print by how many nanoseconds the wall clock is ahead of the monotonic one
+    /// Print the wall clock's offset from the monotonic clock, in nanoseconds
     #[cfg(target_os = "linux")]
     #[command(hide = true)]
     Time,
 }
 
-/// The commands with their options, for those that describe them.
+/// The clap definition of all commands and options.
 pub fn command() -> clap::Command {
     Cli::command()
 }
 
-/// Parses `args` (the program's name first), does what they ask, and returns how to exit.
+/// Parses `args`, which start with the program name, and runs the subcommand.
 pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
     let args: Vec<OsString> = args.collect();
     if let Some(args) = elle_cli::asked(&args) {
@@ -129,7 +128,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Ok(cli) => cli,
         Err(error) => {
             let wrong = error.use_stderr();
-            // Nothing is left to tell whoever closed the stream.
+            // If the stream is closed, there is nowhere to report the error.
             let _ = error.print();
             return if wrong { Exit::Usage } else { Exit::Valid };
         }
@@ -174,10 +173,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
     })
 }
 
-/// The plan that `faultbench sim` has with these arguments and this seed.
-///
-/// # Errors
-/// What is wrong with the arguments.
+/// The plan that `faultbench sim` generates for these arguments and this seed.
 #[cfg(target_os = "linux")]
 pub fn simulated_plan(args: &[&str], seed: u64) -> Result<Plan, String> {
     let source = options::PlanSource::parse(args);
@@ -208,17 +204,16 @@ impl Failure {
     }
 }
 
-/// How a subcommand ends.
 type Ended = Result<Exit, Failure>;
 
-/// Writes plain data to standard output, as a line of JSON.
+/// Prints `data` as one line of JSON.
 #[cfg(target_os = "linux")]
 fn print_json(data: &impl Serialize) {
     let text = serde_json::to_string(data).expect("it is plain data");
     print(format!("{text}\n").as_bytes());
 }
 
-/// Writes what came of a command to standard output, as a line of JSON or in words.
+/// Prints a command's result as JSON or as text.
 #[cfg(target_os = "linux")]
 fn print_either<T: Serialize>(data: &T, json: bool, in_words: impl FnOnce(&T) -> String) {
     if json {
@@ -228,7 +223,7 @@ fn print_either<T: Serialize>(data: &T, json: bool, in_words: impl FnOnce(&T) ->
     }
 }
 
-/// Writes to standard output. A reader that went away (`| head`) is no error.
+/// Writes to standard output, ignoring errors such as a closed pipe (`| head`).
 fn print(bytes: &[u8]) {
     use std::io::Write;
     let mut out = std::io::stdout().lock();

@@ -1,5 +1,5 @@
-//! The same clients and the same faults against several stores: what each kept, and what that cost
-//! in latency, stale reads and availability.
+//! Compares stores under the same workload and faults: consistency, latency, stale reads and
+//! availability.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,22 +20,22 @@ use crate::results::Results;
 use crate::runner::faults::FaultRecord;
 use crate::store::RunDir;
 
-/// How one store did.
+/// The results of one store.
 #[derive(Debug, Serialize)]
 pub struct Row {
     pub target: String,
     pub nodes: usize,
-    /// Enough happened for a violation to show; otherwise no model counts as kept.
+    /// Whether the run had enough coverage to reveal a violation. If not, `kept` is empty.
     pub is_covered: bool,
-    /// The strongest consistency models that all answers keep; empty if none is kept for sure.
+    /// The strongest consistency models known to hold in this run.
     pub kept: Vec<&'static str>,
-    /// Those there was no answer about within the budget.
+    /// Models that could not be decided within the budget.
     pub undecided: Vec<&'static str>,
-    /// Of registers: how many reads missed writes that had been acknowledged before.
+    /// Register reads that missed previously acknowledged writes.
     pub stale: Option<Stale>,
-    /// What became of the calls of the load, in the order of [`Situation`].
+    /// Statistics of the load phase, in the order of [`Situation`].
     pub calls: [Calls; 3],
-    /// What is held against the store or the run, beside what was read.
+    /// Liveness, harness and coverage problems.
     pub problems: Vec<String>,
     /// Where the run is stored.
     pub dir: String,
@@ -48,23 +48,22 @@ pub struct Calls {
     pub functions: Vec<FunctionStatistics>,
 }
 
-/// What the node asked could do when a call was made. Calls under a fault that nothing showed to be
-/// in place are in none.
+/// The state of a node when it was called. Calls made while only unobserved faults were active are
+/// not counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Situation {
-    /// No fault was in place.
+    /// No fault was active.
     Calm,
-    /// Under a fault, of a node that heard a majority.
+    /// A fault was active, but the node was not cut off from the majority.
     Majority,
-    /// Under a partition, of a node that heard none.
+    /// A partition cut the node off from the majority.
     Minority,
 }
 
 impl Situation {
     const ALL: [Situation; 3] = [Situation::Calm, Situation::Majority, Situation::Minority];
 
-    /// That of a node at a time.
     fn at(time: i64, node: &str, faults: &[FaultRecord]) -> Option<Situation> {
         let is_in_place = |fault: &&FaultRecord| {
             let begun = fault.begin_ns.is_some_and(|begin| begin <= time);
@@ -85,10 +84,7 @@ impl Situation {
 }
 
 impl Row {
-    /// Of a run that was judged by every model there is an answer about.
-    ///
-    /// # Errors
-    /// Its history cannot be read again.
+    /// Summarizes a run that checked all applicable models. Fails if its history is unreadable.
     pub fn of(results: &Results) -> Result<Row, String> {
         let claims = results.report.iter().flat_map(|report| &report.claims);
         let judged = |validity| -> ModelSet {
@@ -133,7 +129,7 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
         .find(|phase| phase.name == Phase::Load.name());
     let is_load = |op: &Op| load.is_some_and(|load| load.begin <= op.time && op.time < load.end);
     let mut pairing = Pairing::default();
-    // By process: its open call of the load, and the situation in which it was made.
+    // For each process, the situation and start time of its pending call.
     let mut open: BTreeMap<i64, (Option<Situation>, i64)> = BTreeMap::new();
     let mut counted = Situation::ALL.map(|_| Collector::new());
     let mut service = Service::new(&results.faults);
@@ -176,13 +172,13 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
     }))
 }
 
-/// For how much of the clients' time a store served, by situation and function.
+/// The share of client time in which a store was available, by situation and function.
 struct Service<'a> {
     faults: &'a [FaultRecord],
     /// When a fault began or ended, in order.
     changes: Vec<i64>,
     clients: ClientTime,
-    /// Nanoseconds in all, and those served.
+    /// Total and served time, in nanoseconds.
     times: BTreeMap<(usize, String), (u64, u64)>,
 }
 
@@ -201,7 +197,7 @@ impl Service<'_> {
         }
     }
 
-    /// Since when the call stands for its client's time.
+    /// Returns the start of the client time attributed to this call.
     fn begin(&mut self, op: &Op, process: i64) -> i64 {
         let time = op.time.unwrap_or_default();
         self.clients.begin(process, time, number(op))
@@ -231,7 +227,7 @@ impl Service<'_> {
     }
 }
 
-/// That of the operation's node.
+/// The index of the operation's node.
 fn number(op: &Op) -> Option<u32> {
     let node: NodeId = op.node.as_deref()?.parse().ok()?;
     u32::try_from(node.0).ok()

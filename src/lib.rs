@@ -1,11 +1,10 @@
 //! faultbench: property-based fault injection for distributed stores.
 //!
-//! A [`plan`] (a seed made data) becomes a cluster of real processes; the [`runner`] drives clients
-//! and faults through it into a history; checkers turn that into a [`verdict`]; a [`report`] shows
-//! it. `ARCHITECTURE.md` tells which room is which.
+//! A seed generates a [`plan`]. The [`runner`] applies the plan's operations and faults to a
+//! cluster of real processes and records a history. Checkers turn the history into a [`verdict`],
+//! which a [`report`] presents. See `ARCHITECTURE.md` for a map of the modules.
 //!
-//! What starts processes works on Linux only. Plans, the runner and the analysis of recorded
-//! histories build anywhere.
+//! Modules that start processes require Linux. Plans, the runner and history analysis are portable.
 #![deny(unsafe_code)]
 
 #[macro_use]

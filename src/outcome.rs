@@ -1,4 +1,4 @@
-//! What a run comes to: its history judged, and all that is known of it told in its directory.
+//! Finishes a run: checks its history and writes the results to its directory.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -24,27 +24,26 @@ use crate::runner::RunFacts;
 use crate::store::RunDir;
 use crate::verdict::{self, Findings, clients, coverage, judge};
 
-/// What came of driving a cluster, beside the history.
+/// Everything recorded about a run except its history.
 pub struct Ran {
     pub facts: RunFacts,
-    /// How nodes ended by themselves.
+    /// Unexpected node exits.
     pub crashes: Vec<String>,
-    /// What the harness failed at.
+    /// Harness errors.
     pub harness: Vec<String>,
     pub network: String,
     pub target_version: Option<String>,
     pub times: Times,
 }
 
-/// A history as it was recorded.
 pub struct Recording {
     pub input: Box<dyn BufRead + Send>,
-    /// Where it comes from, for errors.
+    /// The history's name in error messages.
     pub source: String,
 }
 
 impl Times {
-    /// Of a run whose cluster took that long to come up, in a process that began then.
+    /// `ready` is the cluster's startup time, and `begun` is when this process started.
     pub fn of(facts: &RunFacts, ready: Option<Duration>, begun: Instant) -> Times {
         let until = |first: Instant| millis(first.saturating_duration_since(begun));
         Times {
@@ -58,7 +57,7 @@ impl Times {
 }
 
 impl Ran {
-    /// Has the history judged, and surveyed for a page.
+    /// Checks the history and fills `survey` for the report page.
     pub fn judge(
         mut self,
         setting: Setting,
@@ -70,7 +69,7 @@ impl Ran {
         let begun = Instant::now();
         let analysis = self.analyse(&setting, history, limits, survey);
         let analysis = analysis.unwrap_or_else(|error| {
-            let problem = format!("the recorded history cannot be judged: {error}");
+            let problem = format!("cannot check the recorded history: {error}");
             self.harness.push(problem);
             None
         });
@@ -117,8 +116,7 @@ impl Ran {
         results
     }
 
-    /// `None` if the history tells nothing of the store, which did not start or was spoken to by a
-    /// broken client.
+    /// Returns `None` if the store did not start or the client was broken.
     fn analyse(
         &self,
         setting: &Setting,
@@ -130,7 +128,7 @@ impl Ran {
         let Recording { input, source } = history;
         if self.facts.first_op.is_none() || self.facts.client_broken.is_some() {
             if let Err(error) = survey.read(input, &source, request.read, &mut Pairing::default()) {
-                tracing::info!("nothing of it can be drawn: {error}");
+                tracing::info!("cannot read the history for the report page: {error}");
             }
             return Ok(None);
         }
@@ -140,14 +138,11 @@ impl Ran {
     }
 }
 
-/// Makes a run's directory with the plan in it.
-///
-/// # Errors
-/// Something of it cannot be written.
+/// Creates the run directory and saves the plan in it.
 pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, String> {
     let dir = RunDir::create(store, &plan.setting, started).map_err(|error| {
         format!(
-            "cannot make a run directory in {}: {error}",
+            "cannot create a run directory in {}: {error}",
             store.display()
         )
     })?;
@@ -155,10 +150,7 @@ pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, S
     Ok(dir)
 }
 
-/// Writes results to the run's directory, with what people look at.
-///
-/// # Errors
-/// A file cannot be written.
+/// Writes the results and the report page to the run directory.
 pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, String> {
     let mut results = Results {
         dir: dir.path().display().to_string(),

@@ -1,4 +1,4 @@
-//! What a person sees: the summary of a run or a check, and the progress of work under way.
+//! Human-readable output: terminal summaries, report pages and progress.
 
 #[cfg(target_os = "linux")]
 pub mod compare;

@@ -1,6 +1,6 @@
-//! `results.json`: everything known about a run when it is over, for programs.
+//! `results.json`: the machine-readable results of a run.
 //!
-//! `docs/results.schema.json` describes it; a test holds the two together.
+//! A test checks the format against `docs/results.schema.json`.
 
 use std::io;
 use std::path::Path;
@@ -17,7 +17,6 @@ use crate::verdict::Verdict;
 /// The version of the document's format.
 pub const RESULTS_VERSION: u32 = 1;
 
-/// The document.
 #[derive(Serialize)]
 pub struct Results {
     pub version: u32,
@@ -37,14 +36,14 @@ pub struct Results {
     pub statistics: Option<Statistics>,
     pub warnings: Vec<String>,
     pub faults: Vec<FaultRecord>,
-    /// The load was ended before its time.
+    /// Whether the load phase was stopped early.
     pub interrupted: bool,
     /// How each node's packets reached the others: `tun`, `packet-socket`, `kernel` or `loopback`;
     /// `simulated` if there were none.
     pub network: String,
     /// The machine it ran on: kernel, architecture, cores and memory.
     pub machine: String,
-    /// What the system under test says its version is, if it is asked.
+    /// The version reported by the target, if queried.
     pub target_version: Option<String>,
     pub times_ms: Times,
     /// Where the run is stored.
@@ -56,10 +55,10 @@ pub struct Results {
 pub struct Times {
     /// From the start of faultbench to the first operation.
     pub first_op: Option<u64>,
-    /// From the start of the nodes until all agreed who leads.
+    /// From node startup until all nodes agreed on the leader.
     pub ready: Option<u64>,
     pub load: u64,
-    /// From the lifting of the last fault until every node served; `None` if one never did.
+    /// From healing the last fault until every node served; `None` if a node never recovered.
     pub recovery: Option<u64>,
     pub analysis: u64,
 }

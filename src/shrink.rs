@@ -1,14 +1,12 @@
-//! Shrinking: from a plan that fails to the smallest found that still does.
+//! Minimizes a failing plan.
 //!
-//! Times are absolute and every call has its own value, so what is left out changes nothing of the
-//! rest: a smaller plan is the same run with less in it. First the shortest beginning that still
-//! fails is looked for, then faults are left out, then calls in chunks, large ones first (delta
-//! debugging: Zeller & Hildebrandt, *Simplifying and isolating failure-inducing input*, IEEE TSE
-//! 2002), then the steps of transactions and the nodes. What remains is made shorter and milder.
-//! All of it is done again until nothing changes, since what one thing needed may have gone after
-//! it.
+//! Times are absolute and each call carries its own value, so removing one event leaves the others
+//! unchanged. The search first finds the shortest failing prefix. It then removes faults, chunks of
+//! calls, transaction steps and nodes (delta debugging: Zeller & Hildebrandt, *Simplifying and
+//! isolating failure-inducing input*, IEEE TSE 2002), and shortens and weakens the remaining
+//! faults. One removal can enable another, so these passes repeat until nothing changes.
 //!
-//! Nothing here knows how a plan is tried, nor what it means to fail: that is a [`Trial`].
+//! A [`Trial`] runs each candidate and decides whether it fails.
 
 pub mod example;
 pub mod odds;
@@ -36,8 +34,7 @@ const GAPS_MS: [u64; 3] = [200, 1500, u64::MAX];
 
 /// Tries plans.
 pub trait Trial {
-    /// Whether this plan fails in the way that is looked for; `None` to end the search with what
-    /// was found by then.
+    /// Whether the plan reproduces the failure. `None` stops the search at the best plan so far.
     fn still_fails(&mut self, plan: &Plan) -> Option<bool>;
 }
 
@@ -47,19 +44,20 @@ impl<F: FnMut(&Plan) -> Option<bool>> Trial for F {
     }
 }
 
-/// What a search came to.
+/// The result of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Smallest {
     /// The smallest plan that failed when it was tried.
     pub plan: Plan,
-    /// No call, fault or node can be left out; else the search was ended before that was known.
+    /// True if no call, fault or node can be removed; false if the search stopped early.
     pub is_least: bool,
 }
 
-/// Shrinks the first of these plans that fails; `None` if none did before the trial ended it.
+/// Shrinks the first failing plan in `starts`. Returns `None` if none failed before the trial
+/// stopped.
 ///
-/// The last one is the plan that something was found with. Those before it are guesses, such as the
-/// calls alone that a checker named: one that is right saves most of the search.
+/// The last plan is the original. Earlier plans are guesses, such as only the calls in a finding. A
+/// correct guess saves most of the search.
 pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
     let mut starts = starts.iter();
     let start = loop {
@@ -73,14 +71,14 @@ pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
         rejected: HashSet::new(),
         trial,
     };
-    let ended = search.reach_the_least();
+    let ended = search.minimize();
     Some(Smallest {
         plan: search.best,
         is_least: ended.is_some(),
     })
 }
 
-/// A search under way. Its steps return `None` once the trial ended it.
+/// Search state. Each step returns `None` once the trial stops the search.
 struct Search<'a> {
     /// The smallest plan that failed so far.
     best: Plan,
@@ -90,10 +88,10 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn reach_the_least(&mut self) -> Option<()> {
-        self.takes(smaller::with_room(&self.best))?;
+    fn minimize(&mut self) -> Option<()> {
+        self.adopt(smaller::with_room(&self.best))?;
         self.without_idling()?;
-        self.shortest_beginning()?;
+        self.shortest_prefix()?;
         loop {
             let before = self.best.clone();
             self.fewer_faults()?;
@@ -109,8 +107,8 @@ impl Search<'_> {
         }
     }
 
-    /// Goes on with a candidate if it still fails, and tells whether it does.
-    fn takes(&mut self, candidate: Plan) -> Option<bool> {
+    /// Adopts the candidate if it still fails, and returns whether it was adopted.
+    fn adopt(&mut self, candidate: Plan) -> Option<bool> {
         if candidate == self.best {
             return Some(false);
         }
@@ -127,23 +125,23 @@ impl Search<'_> {
         Some(fails)
     }
 
-    /// Cuts the time in which nothing happens: whatever is tried next takes less of it.
+    /// Removes idle time, which speeds up later trials.
     fn without_idling(&mut self) -> Option<()> {
         for gap_ms in GAPS_MS {
-            if self.takes(smaller::without_idling(&self.best, gap_ms))? {
+            if self.adopt(smaller::without_idling(&self.best, gap_ms))? {
                 break;
             }
         }
         Some(())
     }
 
-    /// Bisects for the fewest calls from the beginning, with the faults that had begun by then.
-    fn shortest_beginning(&mut self) -> Option<()> {
+    /// Bisects for the shortest failing prefix.
+    fn shortest_prefix(&mut self) -> Option<()> {
         let whole = self.best.clone();
         let (mut fine, mut fails) = (0, whole.ops.len());
         while fails - fine > 1 {
             let middle = fine + (fails - fine) / 2;
-            match self.takes(smaller::beginning(&whole, middle))? {
+            match self.adopt(smaller::beginning(&whole, middle))? {
                 true => fails = middle,
                 false => fine = middle,
             }
@@ -151,14 +149,14 @@ impl Search<'_> {
         Some(())
     }
 
-    /// Leaves out all there is of something at once, else as much as can go.
+    /// Tries removing all items at once, then falls back to delta debugging.
     fn fewer<T: Clone>(&mut self, all: Vec<T>, with: impl Fn(&Plan, &[T]) -> Plan) -> Option<()> {
         let whole = self.best.clone();
-        if all.is_empty() || self.takes(with(&whole, &[]))? {
+        if all.is_empty() || self.adopt(with(&whole, &[]))? {
             return Some(());
         }
         let mut kept = all;
-        least(&mut kept, &mut |kept| self.takes(with(&whole, kept)))
+        least(&mut kept, &mut |kept| self.adopt(with(&whole, kept)))
     }
 
     fn fewer_faults(&mut self) -> Option<()> {
@@ -169,33 +167,33 @@ impl Search<'_> {
         self.fewer(self.best.ops.clone(), smaller::with_ops)
     }
 
-    /// Leaves out steps of transactions, on all keys alike.
+    /// Removes transaction steps, regardless of key.
     fn fewer_steps(&mut self) -> Option<()> {
         self.fewer(smaller::steps(&self.best), smaller::with_steps)
     }
 
-    /// Leaves out nodes that no call is made to, the last ones first.
+    /// Removes nodes that receive no calls, starting with the last node.
     fn fewer_nodes(&mut self) -> Option<()> {
         for node in (0..self.best.setting.nodes).rev() {
             if let Some(candidate) = smaller::without_node(&self.best, NodeId(node)) {
-                self.takes(candidate)?;
+                self.adopt(candidate)?;
             }
         }
         Some(())
     }
 
     fn shorter_and_milder(&mut self) -> Option<()> {
-        self.takes(smaller::on_a_good_network(&self.best))?;
+        self.adopt(smaller::on_a_good_network(&self.best))?;
         for n in 0..self.best.faults.len() {
-            self.as_often_as_it_fails(|plan| smaller::with_shorter_fault(plan, n))?;
-            self.as_often_as_it_fails(|plan| smaller::with_milder_fault(plan, n))?;
+            self.repeat_while_failing(|plan| smaller::with_shorter_fault(plan, n))?;
+            self.repeat_while_failing(|plan| smaller::with_milder_fault(plan, n))?;
         }
         Some(())
     }
 
-    fn as_often_as_it_fails(&mut self, next: impl Fn(&Plan) -> Option<Plan>) -> Option<()> {
+    fn repeat_while_failing(&mut self, next: impl Fn(&Plan) -> Option<Plan>) -> Option<()> {
         while let Some(candidate) = next(&self.best) {
-            if !self.takes(candidate)? {
+            if !self.adopt(candidate)? {
                 break;
             }
         }
@@ -206,7 +204,7 @@ impl Search<'_> {
 fn hash(plan: &Plan) -> u64 {
     let mut bytes = Vec::new();
     let written = plan.write(&mut bytes);
-    written.expect("memory takes all that is written to it");
+    written.expect("writing to a Vec cannot fail");
     let mut hasher = DefaultHasher::new();
     hasher.write(&bytes);
     hasher.finish()

@@ -1,10 +1,9 @@
-//! Golden tests of the command line: each file in `tests/cli` shows commands and what they print, as
-//! does the text beside each history in `fixtures/histories`.
+//! Golden tests of the commands and output in `tests/cli` and `fixtures/histories`.
 //!
-//! `TRYCMD=overwrite cargo test --test cli` rewrites them; read the difference before keeping it.
+//! Regenerate them with `TRYCMD=overwrite cargo test --test cli`, then review the diff.
 
 #[test]
-fn commands_print_what_they_did() {
+fn output_matches_golden_files() {
     trycmd::TestCases::new()
         .case("tests/cli/*.trycmd")
         .case("fixtures/histories/*.md")

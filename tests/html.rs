@@ -1,4 +1,4 @@
-//! The page of a history, the list of runs and their server, and what a browser makes of them.
+//! Tests of the report page, the run index and the server, some in a real browser.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ fn check(args: &[&str]) -> Output {
         .expect("faultbench runs")
 }
 
-/// The page of a history, which `check` must be able to judge.
+/// Runs `check --html` and returns the page's path and contents.
 fn page_of(history: &str, dir: &TempDir) -> (PathBuf, String) {
     let path = dir.path().join("page.html");
     let output = check(&[history, "--html", path.to_str().expect("a UTF-8 path")]);
@@ -35,7 +35,7 @@ fn page_of(history: &str, dir: &TempDir) -> (PathBuf, String) {
 }
 
 #[test]
-fn every_history_becomes_a_page_that_needs_nothing_else() {
+fn pages_are_self_contained() {
     let dir = TempDir::new().expect("a directory");
     for history in [
         "bank-torn-transfer.edn",
@@ -97,11 +97,11 @@ fn one_page_is_for_one_history() {
     assert!(told.contains("cannot write the page"), "{told}");
 }
 
-/// The page in a browser after its script and then `acts` ran, or `None` without a browser.
+/// The DOM after the page's script and `acts` have run, or `None` if there is no browser.
 fn drawn(page: &Path, acts: &str) -> Option<String> {
     let profile = TempDir::new().expect("a directory");
     let dom = profile.path().join("dom.html");
-    // Beside the page, so that its links lead where they did.
+    // Use the same directory so that relative links still work.
     let acted = page.with_extension("acted.html");
     let script = format!("<script type=\"module\" nonce=\"faultbench\">{acts}</script></body>");
     let text = std::fs::read_to_string(page).expect("a page");
@@ -141,8 +141,8 @@ fn drawn(page: &Path, acts: &str) -> Option<String> {
     Some(std::fs::read_to_string(dom).expect("a document"))
 }
 
-/// A hostile value is in the function, the value, the key and the error, and one of its calls is
-/// chosen at once, so every way to show it is gone through.
+/// Keys and values contain markup. The page selects the failing call on load, so this also tests
+/// the details card.
 #[test]
 fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
     let dir = TempDir::new().expect("a directory");
@@ -159,7 +159,7 @@ fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
     let (path, page) = page_of(history.to_str().expect("a UTF-8 path"), &dir);
     assert!(!page.contains("<img"));
     let Some(dom) = drawn(&path, "") else {
-        println!("skipped: chromium is not there");
+        println!("skipped: chromium is not installed");
         return;
     };
     assert!(
@@ -174,7 +174,7 @@ fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
     assert!(!dom.contains("<img"), "a value became markup");
 }
 
-/// Two registers under a pause of their node, one of which shows an old value at its end.
+/// A history of two registers with a node pause, ending in a stale read.
 fn paused() -> String {
     let mut lines = Vec::new();
     let mut at = |ms: u64, line: &str| {
@@ -213,7 +213,7 @@ fn paused() -> String {
     lines.join("\n") + "\n"
 }
 
-/// What a reader does, by mouse and keys; each step leaves its trace in the document.
+/// Simulates mouse and keyboard input, and records each step's result in the DOM.
 #[test]
 fn a_reader_finds_errors_faults_and_calls() {
     let dir = TempDir::new().expect("a directory");
@@ -253,7 +253,7 @@ fn a_reader_finds_errors_faults_and_calls() {
         }, 500);
     "#;
     let Some(dom) = drawn(&path, acts) else {
-        println!("skipped: chromium is not there");
+        println!("skipped: chromium is not installed");
         return;
     };
     let (_, steps) = dom
@@ -266,13 +266,13 @@ fn a_reader_finds_errors_faults_and_calls() {
         "longest outage899 ms",
         "filtered: &quot;x&quot;: read 4",
         "zoomed: true",
-        "calls a second",
+        "calls per second",
     ] {
         assert!(steps.contains(told), "no {told:?} in {steps:.2000}");
     }
 }
 
-/// A store with one run, which was killed but for its page.
+/// A store directory with one aborted run that has a report page.
 fn store_of_one(dir: &TempDir) -> PathBuf {
     let store = dir.path().join("store");
     let run = store.join("raft-register/20260101T000000Z-7");
@@ -302,7 +302,7 @@ fn a_link_of_the_list_leads_to_the_page_of_its_run() {
         .status();
     assert!(index.expect("faultbench runs").success());
     let text = std::fs::read_to_string(&list).expect("a page");
-    assert!(text.contains("broken off"), "{text}");
+    assert!(text.contains("aborted"), "{text}");
     let acts = r##"
         const find = document.getElementById("find");
         find.value = "raft seed-that-is-not-there";
@@ -312,11 +312,11 @@ fn a_link_of_the_list_leads_to_the_page_of_its_run() {
     "##;
     match drawn(&list, acts) {
         Some(dom) => assert!(dom.contains("Jump to first error"), "{dom:.3000}"),
-        None => println!("skipped: chromium is not there"),
+        None => println!("skipped: chromium is not installed"),
     }
 }
 
-/// What a server answers to a request for `path` that was meant for `host`.
+/// Sends a GET request with the given `Host` header and returns the response.
 fn answer(server: &str, host: &str, path: &str) -> Vec<u8> {
     let mut stream = std::net::TcpStream::connect(server).expect("it listens");
     let asked = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");

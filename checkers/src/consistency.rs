@@ -12,11 +12,9 @@ use std::sync::LazyLock;
 pub use anomalies::{ANOMALIES, Anomaly, AnomalyKind};
 pub use models::{MODELS, Model, ModelKind};
 
-/// A set of anomalies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AnomalySet(u128);
 
-/// A set of models.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ModelSet(u64);
 
@@ -129,7 +127,7 @@ impl FromIterator<Model> for ModelSet {
     }
 }
 
-/// By anomaly: itself and every anomaly it implies.
+/// For each anomaly, the anomalies it implies, including itself.
 static IMPLIED: LazyLock<Vec<AnomalySet>> = LazyLock::new(|| {
     let reached = |kind: &AnomalyKind| reach(kind.anomaly, |anomaly| anomaly.kind().implies);
     ANOMALIES
@@ -138,13 +136,13 @@ static IMPLIED: LazyLock<Vec<AnomalySet>> = LazyLock::new(|| {
         .collect()
 });
 
-/// By model: itself and every model it implies.
+/// For each model, the models it implies, including itself.
 static WEAKER: LazyLock<Vec<ModelSet>> = LazyLock::new(|| {
     let reached = |kind: &ModelKind| reach(kind.model, |model| model.kind().weaker);
     MODELS.iter().map(|kind| reached(kind).collect()).collect()
 });
 
-/// By model: all that it and weaker ones forbid.
+/// For each model, the anomalies forbidden by it or by a weaker model.
 static FORBIDDEN: LazyLock<Vec<AnomalySet>> = LazyLock::new(|| {
     let weaker = |kind: &ModelKind| weaker_or_equal(kind.model).iter();
     let forbidden = |kind| weaker(kind).flat_map(|model| model.kind().forbids.iter().copied());
@@ -154,7 +152,7 @@ static FORBIDDEN: LazyLock<Vec<AnomalySet>> = LazyLock::new(|| {
         .collect()
 });
 
-/// What is reached from `first` by rows of a table.
+/// The transitive closure of `next`, starting with `first`.
 fn reach<T: Copy + PartialEq + 'static>(
     first: T,
     next: impl Fn(T) -> &'static [T],
@@ -175,8 +173,8 @@ pub fn weaker_or_equal(model: Model) -> ModelSet {
     WEAKER[model as usize]
 }
 
-/// Everything the model forbids, that of weaker models included. Anomalies which merely imply one
-/// of these are not listed: see [`ruled_out`].
+/// The anomalies forbidden by the model or by a weaker one. Excludes anomalies that only imply a
+/// forbidden anomaly; see [`ruled_out`].
 pub fn forbidden(model: Model) -> AnomalySet {
     FORBIDDEN[model as usize]
 }

@@ -1,4 +1,4 @@
-//! `faultbench check`: judges recorded histories.
+//! `faultbench check`: checks recorded histories.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,10 +23,10 @@ use crate::report::reading::Reading;
 use crate::report::{sentence, text};
 use crate::verdict::{Exit, Verdict};
 
-/// Check recorded histories: EDN or JSON, of Jepsen, of faultbench, or of others
+/// Check histories recorded by faultbench, Jepsen or other tools
 ///
-/// Format and model are found out from the first operations unless given. With several files the
-/// exit code is that of the worst.
+/// By default, the format and the model are detected from the first operations. With several files,
+/// the worst verdict determines the exit code.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -40,21 +40,21 @@ Examples:
   faultbench check registers.edn --witness --json | jq .report.witness
   zcat history.edn.gz | faultbench check --model cas-register --init 0 -")]
 pub struct CheckArgs {
-    /// History files, run directories, directories of many of them, or - for standard input
+    /// History files, run directories, directories to search, or - for standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 
-    /// What the operations mean
+    /// The data model of the operations; see `faultbench list checkers`
     #[arg(long, short, value_parser = PossibleValuesParser::new(MODELS.iter().map(|m| m.name)))]
     model: Option<String>,
 
-    /// The consistency models the store promised, each judged; by default strict-serializable for
-    /// transactions and linearizable for single objects
+    /// Consistency models to check [default: strict-serializable for transactions, linearizable for
+    /// single objects]
     #[arg(long, value_delimiter = ',', value_name = "MODEL", value_parser = typed::consistency)]
     consistency: Vec<Consistency>,
 
-    /// What the store is known to do with single registers, to tell which of two values is newer:
-    /// linearizable-writes and one-order for session guarantees, the others for transactions
+    /// Guarantees to assume when deciding which of two values of a register is newer.
+    /// linearizable-writes and one-order apply to session guarantees, the rest to transactions
     #[arg(long, value_delimiter = ',',
           value_parser = PossibleValuesParser::new(Assume::NAMES))]
     assume: Vec<String>,
@@ -63,66 +63,64 @@ pub struct CheckArgs {
     #[arg(long, value_parser = PossibleValuesParser::new(FORMATS.iter().map(|f| f.name)))]
     format: Option<String>,
 
-    /// The value of a register before any write, `unknown` for what was first read of each; for
-    /// bank, the total of all accounts
+    /// The initial value of each register, or `unknown` to use the first value read. For bank, the
+    /// total of all accounts
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     init: Option<String>,
 
-    /// Whether values are pairs of an independent key and its value; found out unless given
+    /// Treat values as [key, value] pairs with independent keys [default: detect]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     independent: Option<bool>,
 
-    /// Whether "4" is the number 4; found out unless given
+    /// Treat strings such as "4" as numbers [default: detect]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     numbers_in_text: Option<bool>,
 
-    /// The unit of the times; found out unless given
+    /// The unit of timestamps [default: detect]
     #[arg(long, value_name = "UNIT",
           value_parser = PossibleValuesParser::new(TIME_UNITS.iter().map(|unit| unit.name)))]
     time_unit: Option<String>,
 
-    /// A read that returned nil tells nothing, as in Knossos, instead of having found nil
+    /// Treat a read of nil as an unknown result, as Knossos does
     #[arg(long)]
     nil_read_is_unknown: bool,
 
-    /// A failed compare-and-set proves that the register did not hold what was expected; only
-    /// sound where a store answers failures as consistently as reads
+    /// Treat a failed compare-and-set as proof that the register did not hold the expected value.
+    /// Sound only if the store's failures are as consistent as its reads
     #[arg(long)]
     failed_cas_informs: bool,
 
-    /// The history has no times: the order of each session is all there is, and part of every model
-    /// of transactions; always so of plume, awdit, dbcop, dbcop-yaml
-    /// and cobra
+    /// Ignore real time, and require session order in every transactional model. Always on for the
+    /// formats plume, awdit, dbcop, dbcop-yaml and cobra
     #[arg(long)]
     sessions_only: bool,
 
-    /// If the answer is valid, say an order of the operations that explains it; with --json, whole
+    /// For a valid history, print an order of operations that explains it (in full with --json)
     #[arg(long)]
     witness: bool,
 
-    /// Measure how stale reads of registers are: by how many writes and how much time, for each
-    /// node and fault
+    /// Measure the staleness of register reads, in writes and in time, per node and per fault
     #[arg(long)]
     staleness: bool,
 
-    /// Take the options, print the output and exit as another tool does, whose options follow
+    /// Emulate another tool's options, output and exit codes; give that tool's options next
     #[arg(long = "as", value_name = "TOOL", value_parser = ["elle-cli"])]
     tool: Option<String>,
 
-    /// How long the analysis of one file may take; then the answer is unknown
+    /// Time limit for checking each file; if it runs out, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
           value_parser = crate::duration::parse)]
     budget: Duration,
 
-    /// Count and report lines that cannot be read; the answer is then at best unknown
+    /// Skip and report unreadable lines; if any are skipped, the verdict is at best unknown
     #[arg(long)]
     skip_bad_lines: bool,
 
-    /// Leave out a last line that was cut off, as in the log of a run that was killed
+    /// Ignore a truncated last line, such as a killed run may leave
     #[arg(long)]
     drop_torn_line: bool,
 
-    /// Take operations without a process, and completions without an invocation
+    /// Accept operations without a process, and completions without an invocation
     #[arg(long)]
     lenient: bool,
 
@@ -134,11 +132,11 @@ pub struct CheckArgs {
     #[arg(long, short)]
     verbose: bool,
 
-    /// Write pictures of the cycles found and of the consistency models, as SVG and as DOT
+    /// Write SVG and DOT diagrams of dependency cycles and consistency models
     #[arg(long, value_name = "DIR")]
     pictures: Option<PathBuf>,
 
-    /// Write a page that shows the history and the findings, for any browser
+    /// Write an HTML report page with the history and the findings
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }
@@ -173,7 +171,7 @@ pub fn main(args: &CheckArgs) -> Ended {
     })
 }
 
-/// Judges one history and prints what is asked for; what could not be drawn is a failure.
+/// Checks one history and prints the result. Adds page and diagram errors to `failures`.
 fn check(
     args: &CheckArgs,
     file: &Path,
@@ -200,7 +198,7 @@ fn check(
         failures.extend(draw(path, &source, &analysis, &explanations, collector).err());
     }
     if !args.witness {
-        // It was for the picture.
+        // Only the report page needed the witness.
         analysis.report.witness.clear();
     }
     print_analysis(args, &source, &analysis, &explanations, &verdict);
@@ -296,10 +294,6 @@ fn parse_init(text: &str) -> Value {
     }
 }
 
-/// Writes the page.
-///
-/// # Errors
-/// A sentence about the file that could not be written.
 fn draw(
     path: &Path,
     source: &str,
@@ -323,15 +317,12 @@ fn draw(
         .map_err(|error| format!("{}: cannot write the page: {error}", path.display()))
 }
 
-/// Writes the pictures, and says on standard error what there was nothing to draw of.
-///
-/// # Errors
-/// A sentence about what could not be written.
+/// Writes the diagrams, or notes on standard error that there are none.
 fn pictures(dir: &Path, analysis: &Analysis) -> Result<(), String> {
     let written = diagram::write(dir, &analysis.report);
     let written = written.map_err(|error| format!("cannot write the pictures: {error}"))?;
     if written.is_empty() {
-        errln!("no cycle was found and no consistency model judged: nothing to draw");
+        errln!("nothing to draw: no cycle was found and no consistency model was checked");
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `faultbench list`: what there is to choose from.
+//! `faultbench list`: prints the available targets, workloads, faults and other choices.
 
 use clap::{Args, ValueEnum};
 use faultbench_checkers::consistency::{self, Model};
@@ -27,7 +27,7 @@ Examples:
   faultbench list nemeses
   faultbench list --json | jq -r '.[] | select(.kind == \"bug\").name'")]
 pub struct ListArgs {
-    /// Only this kind
+    /// List only this kind
     kind: Option<Kind>,
 
     /// Print JSON
@@ -57,10 +57,10 @@ struct Row {
     about: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     definition: Option<&'static str>,
-    /// The command that shows a bug.
+    /// The command that reproduces a bug.
     #[serde(skip_serializing_if = "Option::is_none")]
     command: Option<String>,
-    /// Of a target: the versions it was tried with.
+    /// The versions of a target that were tested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
 }
@@ -136,7 +136,7 @@ fn bug_rows(target: &TargetKind) -> Vec<Row> {
     target.bugs().iter().map(row).collect()
 }
 
-/// What can be chosen of a target with `--with`.
+/// A target's `--with` options.
 fn option_rows(target: &TargetKind) -> Vec<Row> {
     let description = targets::describe(target.name);
     let options = description.map_or_else(|_| Default::default(), |target| target.options);
@@ -145,19 +145,19 @@ fn option_rows(target: &TargetKind) -> Vec<Row> {
             [] => String::new(),
             choices => format!(" ({})", choices.join(", ")),
         };
-        let about = format!("{}{choices}; by default {}", option.about, option.default);
+        let about = format!("{}{choices}; default: {}", option.about, option.default);
         Row::new("option", format!("{}:{name}", target.name), about)
     };
     options.into_iter().map(row).collect()
 }
 
-/// What targets promise of workloads, where it is not what these claim by themselves.
+/// The promises with which a target overrides the workloads' defaults.
 fn promise_rows(target: &TargetKind) -> Vec<Row> {
     let description = targets::describe(target.name);
     let promises = description.map_or_else(|_| Default::default(), |target| target.promises);
     let row = |(workload, models): (String, Vec<String>)| {
         let about = match models.as_slice() {
-            [] => "nothing: say by which model to judge with --consistency".to_owned(),
+            [] => "none; choose a model to check with --consistency".to_owned(),
             models => models.join(", "),
         };
         Row::new("promise", format!("{}:{workload}", target.name), about)
@@ -168,11 +168,11 @@ fn promise_rows(target: &TargetKind) -> Vec<Row> {
 fn consistency_row(kind: &consistency::models::ModelKind) -> Row {
     let weaker: Vec<&str> = kind.weaker.iter().copied().map(Model::name).collect();
     let mut about = match weaker.as_slice() {
-        [] => "implies no other".to_owned(),
+        [] => "implies no other model".to_owned(),
         weaker => format!("implies {}", weaker.join(", ")),
     };
     if !kind.aliases.is_empty() {
-        about += &format!("; also {}", kind.aliases.join(", "));
+        about += &format!("; also called {}", kind.aliases.join(", "));
     }
     Row {
         definition: Some(glossary::model(kind.model).definition),
@@ -204,7 +204,7 @@ pub fn main(args: &ListArgs) -> Ended {
         text += &format!("{heading}\n");
         for row in group {
             let tried =
-                (!row.tried.is_empty()).then(|| format!("tried with {}", row.tried.join(", ")));
+                (!row.tried.is_empty()).then(|| format!("tested with {}", row.tried.join(", ")));
             let lines = [
                 row.definition.map(str::to_owned),
                 Some(row.about),

@@ -1,4 +1,4 @@
-//! `faultbench shrink`: from a run that broke its promise to the smallest plan that does.
+//! `faultbench shrink`: minimizes the plan of a run that found a violation.
 
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
@@ -19,15 +19,15 @@ use crate::shrink::reruns::Settings;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// Runs at the same time, for each core: a small plan mostly waits.
+/// More than one run fits on a core because small plans are mostly idle.
 const RUNS_PER_CORE: usize = 2;
 
-/// Find the smallest plan that still breaks the promise a run broke
+/// Find the smallest plan that reproduces a run's violation
 ///
-/// Runs smaller and smaller plans against the same target: fewer operations, faults and nodes,
-/// shorter and milder faults. What happens between processes is not planned, so each is run until
-/// it is clear whether it shows the same anomaly often enough, and how often the smallest one does
-/// is measured. Ctrl-C ends the search with the smallest found so far.
+/// Reruns the target with fewer operations, faults and nodes, and with shorter and milder faults.
+/// Timing varies between runs, so each candidate plan is repeated until it is clear whether it
+/// reproduces the anomaly reliably. The smallest plan's failure rate is then measured. Ctrl-C stops
+/// the search and keeps the smallest plan found so far.
 ///
 /// The plan is written to smallest.json in the run's directory.
 #[derive(Args)]
@@ -38,14 +38,17 @@ Examples:
   faultbench replay store/raft-set/20260101T120000Z-7/smallest.json
   faultbench run --workload set --bug ack-before-commit --nemesis partition:leader --shrink
 
-Exit codes: 0 there is a smaller plan, 2 the anomaly did not come again, or not in time, 254 there
-is no such run or it broke no promise, 255 runs fail for reasons of their own.")]
+Exit codes:
+  0    a smaller plan was found
+  2    the anomaly did not reproduce reliably, or time ran out first
+  254  the run does not exist or has no violation
+  255  the harness failed")]
 pub struct ShrinkArgs {
     /// A run's directory, or `latest`
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// How long it may take
+    /// Time limit for the search
     #[arg(long, default_value = "3m", value_name = "TIME",
           value_parser = crate::duration::parse)]
     within: Duration,
@@ -53,15 +56,15 @@ pub struct ShrinkArgs {
     #[command(flatten)]
     store: StoreDir,
 
-    /// What carries packets between nodes [default: as of run]
+    /// The network fabric between nodes [default: same as for `faultbench run`]
     #[arg(long, value_enum, value_name = "KIND")]
     fabric: Option<Wanted>,
 
-    /// Print the answer as JSON
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
 
-    /// Say nothing while it searches
+    /// Do not show progress
     #[arg(long, short)]
     quiet: bool,
 }
@@ -70,7 +73,7 @@ pub fn main(args: &ShrinkArgs) -> Ended {
     let run = RunDir::named(&args.run, &args.store);
     let is_simulated = Plan::load(&run.plan()).is_ok_and(|plan| plan.setting.simulated);
     if !is_simulated {
-        // With the sandbox ends whatever runs in it, however this process ends.
+        // The sandbox stops all child processes when this process exits or is killed.
         enter_sandbox(args.fabric)?;
         log::init(0);
     }
@@ -83,7 +86,7 @@ pub fn main(args: &ShrinkArgs) -> Ended {
     how.shrink(run.path())
 }
 
-/// How a plan is made small and told of.
+/// Search and output options.
 pub struct How {
     pub within: Duration,
     pub fabric: Option<Wanted>,
@@ -92,15 +95,15 @@ pub struct How {
 }
 
 impl How {
-    /// Makes the plan of a run small, and tells of it. The calling process must be a sandbox's
-    /// controller, unless the run was simulated.
+    /// Shrinks a run's plan and prints the result. Unless the run was simulated, the calling
+    /// process must be a sandbox controller.
     pub fn shrink(&self, run: &Path) -> Ended {
         let shrunk = self.find(run)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&shrunk::text(shrunk)));
         Ok(Exit::Valid)
     }
 
-    /// As [`shrink`](How::shrink), but says it only on the run's page.
+    /// Like [`shrink`](How::shrink), but updates the report page without printing the result.
     pub fn find(&self, run: &Path) -> Result<Shrunk, Failure> {
         let missing = |error| {
             let run = run.display();
@@ -108,7 +111,7 @@ impl How {
                 "{run}: {error}; give the directory of a run, or latest"
             ))
         };
-        // `latest` is soon another run.
+        // Resolve `latest` first, because the next run will move the link.
         let run = RunDir::open(&run.canonicalize().map_err(missing)?);
         let fabric = self.fabric.and_then(|fabric| fabric.to_possible_value());
         let fabric = fabric.map(|value| format!("--fabric={}", value.get_name()));

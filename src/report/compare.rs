@@ -1,4 +1,4 @@
-//! Stores side by side on the terminal: a line for each and each situation.
+//! The terminal output of `faultbench compare`.
 
 pub mod page;
 
@@ -11,7 +11,7 @@ use super::layout::field;
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use crate::compare::{Row, Situation};
 
-/// Columns of one function: how much was served, and the latencies of that.
+/// Width of one function's availability and latency columns.
 const FUNCTION_WIDTH: usize = 34;
 
 /// All stores, in the order they were named.
@@ -22,14 +22,14 @@ pub fn table(rows: &[Row]) -> String {
     let functions: BTreeSet<&str> = all.map(|function| function.f.as_str()).collect();
     for row in rows {
         let (style, kept) = match row.kept.as_slice() {
-            [] if !row.is_covered => (DOUBT, "unknown: too little happened".to_owned()),
-            [] if !row.undecided.is_empty() => (DOUBT, "none for sure".to_owned()),
-            [] => (BAD, "no consistency model it was tried by".to_owned()),
-            kept => (GOOD, kept.join(", ")),
+            [] if !row.is_covered => (DOUBT, "unknown: too little coverage".to_owned()),
+            [] if !row.undecided.is_empty() => (DOUBT, "no model confirmed".to_owned()),
+            [] => (BAD, "kept none of the checked models".to_owned()),
+            kept => (GOOD, format!("kept {}", kept.join(", "))),
         };
         let _ = writeln!(
             out,
-            "{}  {DIM}{} nodes{DIM:#}  kept {style}{kept}{style:#}",
+            "{}  {DIM}{} nodes{DIM:#}  {style}{kept}{style:#} in this run",
             row.target, row.nodes
         );
         if !row.undecided.is_empty() {
@@ -37,7 +37,7 @@ pub fn table(rows: &[Row]) -> String {
             field(
                 &mut out,
                 "undecided",
-                &format!("{models}; give a longer --budget"),
+                &format!("{models}; increase --budget"),
             );
         }
         if let Some(stale) = &row.stale {
@@ -75,7 +75,7 @@ fn name(situation: Situation) -> &'static str {
     }
 }
 
-/// What is told of a function that a store has not.
+/// Shown for a function that the store does not support.
 const DECLINED: &str = "always declined";
 
 fn is_declined(function: &FunctionStatistics) -> bool {

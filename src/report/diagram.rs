@@ -1,8 +1,7 @@
-//! Pictures that say what a checker found: the cycle of a violation and the lattice of models, as
-//! SVG with a layout of our own and as DOT for those who have another.
+//! SVG and DOT diagrams of dependency cycles and of the lattice of consistency models.
 //!
-//! An SVG stands in a page or in a file by itself: it uses the ink of its surroundings, and colours
-//! that are told apart on light and dark paper. Marks say the same as colours.
+//! An SVG works inline or as a file. It inherits the text colour and is legible on light and dark
+//! backgrounds. Symbols repeat the information that colours carry.
 
 pub mod cycle;
 mod dot;
@@ -17,14 +16,11 @@ use faultbench_checkers::check::report::Report;
 use cycle::Cycle;
 use lattice::Standing;
 
-/// Cycles drawn of one report.
+/// Maximum number of cycles drawn per report.
 pub const CYCLES_MAX: usize = 16;
 
-/// Writes `cycle-N.svg` and `cycle-N.dot` for each cycle that was found, and `lattice.svg` and
-/// `lattice.dot` where consistency models were judged. Makes the directory. Returns what it wrote.
-///
-/// # Errors
-/// A file or the directory that cannot be written, by name.
+/// Creates `dir` and writes `cycle-N.{svg,dot}` for each cycle, plus `lattice.{svg,dot}` if
+/// consistency models were checked. Returns the paths written.
 pub fn write(dir: &Path, report: &Report) -> io::Result<Vec<PathBuf>> {
     let named = |path: &Path, error: io::Error| {
         io::Error::new(error.kind(), format!("{}: {error}", path.display()))

@@ -1,11 +1,11 @@
-//! What a host can do, for the terminal.
+//! The terminal output of `faultbench doctor`.
 
 use std::fmt::Write;
 
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use crate::host::abilities::{Abilities, State};
 
-/// A line for each ability; where something is missing, why and the way round.
+/// One line per capability, with a reason and a workaround if it is missing.
 pub fn text(found: &Abilities) -> String {
     let mut out = String::new();
     let width = found
@@ -33,7 +33,7 @@ pub fn text(found: &Abilities) -> String {
     let fabric = &found.fabric;
     let _ = writeln!(
         out,
-        "\nnetwork between nodes, if none is asked for: --fabric {}, by {} ({})",
+        "\ndefault network between nodes: --fabric {}, using {} ({})",
         fabric.backend.asked_for(),
         fabric.backend,
         fabric.why

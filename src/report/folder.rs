@@ -1,4 +1,4 @@
-//! Many histories that were judged, in a line each and in a table.
+//! The terminal output for checking a directory of histories.
 
 use std::fmt::Write;
 
@@ -8,11 +8,11 @@ use super::text::{plain_word, tally, word};
 use crate::analysis::{Analysis, AnalysisError};
 use crate::verdict::Exit;
 
-/// What became of one history.
+/// The result for one history.
 pub struct Row {
     pub source: String,
     pub exit: Exit,
-    /// The model it was judged by; nothing where it could not be.
+    /// Empty if the history could not be checked.
     model: &'static str,
     ok_ops: u64,
     sentence: String,
@@ -47,7 +47,7 @@ pub fn line(row: &Row) -> String {
     format!("{}: {}", word(row.exit), row.sentence)
 }
 
-/// All of them, the worst first, and how many there are of each.
+/// Lists the results, worst first, and counts each verdict.
 pub fn table(rows: &[Row]) -> String {
     let mut sorted: Vec<&Row> = rows.iter().collect();
     sorted.sort_by_key(|row| (row.exit.rank(), &row.source));

@@ -1,4 +1,4 @@
-//! A gate on the terminal: a line for each run, and the surprises at the end.
+//! The terminal output of a gate: one line per run, then the unexpected results.
 
 use std::fmt::Write;
 
@@ -10,7 +10,7 @@ use crate::gate::conduct::Ended;
 use crate::gate::service::Service;
 use crate::gate::summary::{CaseOutcome, Summary};
 
-/// Of each run that ended.
+/// The progress line for a finished run.
 pub fn ended(ended: &Ended<'_>) -> Option<String> {
     let Ended::Run { run, again } = ended else {
         return None;
@@ -20,7 +20,7 @@ pub fn ended(ended: &Ended<'_>) -> Option<String> {
         None => (GOOD, "as expected"),
         Some(_) => (BAD, "UNEXPECTED"),
     };
-    let from = if *again { ", carried out before" } else { "" };
+    let from = if *again { " (reused result)" } else { "" };
     let mut told = format!(
         "{style}{judged}{style:#} {}, seed {}{from}: {}: {}",
         record.case,
@@ -42,7 +42,6 @@ pub fn ended(ended: &Ended<'_>) -> Option<String> {
     Some(told)
 }
 
-/// The whole gate.
 pub fn summary(summary: &Summary) -> String {
     let mut out = String::new();
     let exit = summary.exit();
@@ -65,8 +64,7 @@ pub fn summary(summary: &Summary) -> String {
     out
 }
 
-/// What was unexpected of a case, once for each kind of surprise, with the command of the run that
-/// has the smallest seed.
+/// Prints each kind of unexpected result once, with the command for its lowest seed.
 pub(super) fn surprises(out: &mut String, case: &CaseOutcome) {
     for class in classes(&case.runs) {
         let record = &class.first.record;

@@ -1,10 +1,8 @@
-//! A checked history as one page that needs nothing else: the verdict, the findings in words, the
-//! picture, the statistics.
+//! The self-contained report page: verdict, findings, timeline and statistics.
 //!
-//! The page holds its data as columns ([`data`]) and draws what is visible of them on a canvas, as
-//! Porcupine's and Knossos' pictures cannot once a history has more than some hundred operations.
-//! It fetches nothing and says so to the browser (`Content-Security-Policy`), which then runs no
-//! script but the page's own, whatever a value in the history looks like.
+//! The page stores its data in columns ([`data`]) and draws only the visible part on a canvas, so
+//! it scales to long histories. It fetches nothing, and its `Content-Security-Policy` allows only
+//! the page's own script.
 
 pub mod collect;
 mod data;
@@ -38,18 +36,16 @@ use crate::report::{sentence, text};
 use crate::results::Results;
 use crate::verdict::{Exit, Verdict};
 
-/// Bytes of a page at the most: a browser opens it at once, and it fits into a mail.
+/// Small enough to open quickly and to send by email.
 pub const PAGE_BYTES_MAX: usize = 16 << 20;
-/// Calls a page holds at the most, unless those of its findings alone are more.
+/// Calls that belong to findings are included even beyond this limit.
 pub const PAGE_CALLS_MAX: usize = 200_000;
-/// Warnings and problems listed.
 const NOTES_MAX: usize = 50;
-/// Characters of the history's name.
 const SOURCE_CHARS_MAX: usize = 300;
 
 const TEMPLATE: &str = include_str!("html/page.html");
 pub(super) const STYLE: &str = include_str!("html/page.css");
-/// One module to the browser, in the order in which its parts build on each other.
+/// Concatenated into one module, in dependency order.
 const SCRIPTS: [&str; 9] = [
     include_str!("html/columns.js"),
     include_str!("html/view.js"),
@@ -62,27 +58,25 @@ const SCRIPTS: [&str; 9] = [
     include_str!("html/page.js"),
 ];
 
-/// What a page tells in words.
+/// The text content of a page.
 pub struct Story<'a> {
-    /// What it is about, in a few words.
     pub title: &'a str,
     /// The verdict in one sentence.
     pub sentence: &'a str,
-    /// `None` while the run goes on.
+    /// `None` while the run is in progress.
     pub verdict: Option<&'a Verdict>,
-    /// `None` if there was nothing to judge.
+    /// `None` if there was nothing to check.
     pub report: Option<&'a Report>,
     pub explanations: &'a [Explanation],
     pub statistics: Option<&'a Statistics>,
     pub warnings: &'a [String],
-    /// What was asked for; `None` for a history from elsewhere.
+    /// `None` for an imported history.
     pub setting: Option<&'a Setting>,
     /// The run, once it has ended.
     pub run: Option<&'a Results>,
 }
 
 impl<'a> Story<'a> {
-    /// Of a run.
     pub fn of_run(title: &'a str, results: &'a Results) -> Story<'a> {
         let report = results.report.as_ref();
         Story {
@@ -98,7 +92,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// Of a run that nobody can judge yet.
+    /// The content for a run in progress.
     pub fn going_on(title: &'a str, sentence: &'a str, setting: &'a Setting) -> Story<'a> {
         Story {
             title,
@@ -113,7 +107,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// The verdict in a word, and the class that gives it its colour.
+    /// The verdict word and its CSS class.
     fn word(&self) -> (&'static str, &'static str) {
         match self.verdict.map(Verdict::exit) {
             Some(exit) => (text::plain_word(exit), class(exit)),
@@ -122,20 +116,13 @@ impl<'a> Story<'a> {
     }
 }
 
-/// Writes the page of a history that was collected.
-///
-/// # Errors
-/// The file cannot be written.
 pub fn write(path: &Path, story: &Story<'_>, collector: Collector) -> io::Result<()> {
     std::fs::write(path, page(story, collector))
 }
 
-/// Puts the smallest plan, found when the page was there already, into its section.
-///
-/// # Errors
-/// The page cannot be read or written, or has no such section.
+/// Inserts the smallest plan into an existing page. Fails if the page has no section for it.
 pub fn add_smallest(path: &Path, section: &str) -> io::Result<()> {
-    // No value of a history can look like it: all are escaped.
+    // History values are escaped, so they cannot match this marker.
     const BEGIN: &str = "<section id=\"smallest\">";
     const END: &str = "</section>";
     let page = std::fs::read_to_string(path)?;
@@ -145,16 +132,16 @@ pub fn add_smallest(path: &Path, section: &str) -> io::Result<()> {
     std::fs::write(path, [before, BEGIN, "\n", section, END, after].concat())
 }
 
-/// The page of a history that was collected, of at most [`PAGE_BYTES_MAX`] bytes.
+/// Renders a page of at most [`PAGE_BYTES_MAX`] bytes.
 pub fn page(story: &Story<'_>, collector: Collector) -> String {
     let mut picture = collector.finish(story.report);
-    picture.tell_faults(story);
+    picture.annotate_faults(story);
     sized(story, &picture, PAGE_CALLS_MAX, PAGE_BYTES_MAX)
 }
 
 impl Picture {
-    /// Adds what is known of faults beside the history.
-    fn tell_faults(&mut self, story: &Story<'_>) {
+    /// Adds outages and evidence to the faults.
+    fn annotate_faults(&mut self, story: &Story<'_>) {
         let outages = story
             .statistics
             .map_or(&[][..], |statistics| &statistics.outages);
@@ -173,7 +160,7 @@ impl Picture {
     }
 }
 
-/// The page with as many calls as fit into both limits, halving until they do.
+/// Halves the number of calls until the page fits both limits.
 fn sized(story: &Story<'_>, picture: &Picture, calls_max: usize, bytes_max: usize) -> String {
     let mut calls_max = calls_max.min(picture.ops.len());
     loop {
@@ -223,7 +210,7 @@ pub(super) fn class(exit: Exit) -> &'static str {
     }
 }
 
-/// What stands beside the findings: problems of the other parts, warnings.
+/// Liveness, harness and coverage problems, followed by warnings.
 fn problems(story: &Story<'_>) -> Vec<String> {
     let verdict = story.verdict.into_iter();
     let parts =
@@ -238,15 +225,15 @@ fn problems(story: &Story<'_>) -> Vec<String> {
     notes
 }
 
-/// What the picture does not hold of the history.
+/// A note about the calls omitted from the timeline, if any.
 fn left_out(picture: &Picture, window: &Window) -> Vec<String> {
     let held = picture.ops.len() as u64 - window.left_out;
     if held == picture.calls {
         return Vec::new();
     }
     vec![format!(
-        "The lanes hold {held} of {} calls, those that tell most: all would make the page too \
-         large. Hatched stretches stand for what is left out.",
+        "The timeline shows {held} of {} calls to keep the page small. Hatched areas mark the \
+         omitted calls.",
         picture.calls
     )]
 }

@@ -1,5 +1,5 @@
-//! All runs of a store on one page: which systems kept their promises under which faults, a list to
-//! search, two runs side by side, and how figures changed from run to run.
+//! The index page of stored runs: a verdict matrix, a searchable list, a comparison of two runs,
+//! and trends.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -10,22 +10,22 @@ use super::text::plain_word;
 use crate::store::listing::{Entry, State};
 use crate::verdict::Exit;
 
-/// Runs listed; the newest.
+/// Only the newest runs are listed.
 const RUNS_MAX: usize = 5000;
-/// Kinds of faults with a column of their own.
+/// Maximum number of fault columns in the matrix.
 const COLUMNS_MAX: usize = 16;
-/// Characters of what is said beside a verdict.
+/// Maximum length of the note beside a verdict.
 const WHAT_CHARS_MAX: usize = 160;
 
 const TEMPLATE: &str = include_str!("index/page.html");
 const OWN_STYLE: &str = include_str!("index/index.css");
 const SCRIPT: &str = include_str!("index/index.js");
 
-/// Where the page is seen.
+/// The page's location, which determines its links.
 pub struct Place<'a> {
-    /// Leads from the page to the store: empty, or with a slash at its end.
+    /// The path from the page to the store directory. Empty or ends with a slash.
     pub store: &'a str,
-    /// A server answers, which packs runs and shows those that go on.
+    /// Whether `faultbench serve` provides downloads and live pages.
     pub is_served: bool,
 }
 
@@ -58,7 +58,7 @@ fn left_out(runs: usize) -> String {
     }
 }
 
-/// The state of a run in a word, and the class that gives it its colour.
+/// The state's label and CSS class.
 fn word(state: State) -> (&'static str, &'static str) {
     match state {
         State::Ended(code) => {
@@ -66,15 +66,15 @@ fn word(state: State) -> (&'static str, &'static str) {
             (plain_word(exit), class(exit))
         }
         State::GoingOn => ("running", "doubt"),
-        State::BrokenOff => ("broken off", "doubt"),
+        State::BrokenOff => ("aborted", "doubt"),
         State::Unreadable => ("unreadable", "doubt"),
     }
 }
 
-/// How often each word was the verdict.
+/// The number of runs per verdict.
 type Counts = BTreeMap<(&'static str, &'static str), usize>;
 
-/// Systems with their workloads by faults. The script makes its numbers filter the list.
+/// Verdict counts by system, workload and fault. The script turns each count into a filter.
 fn matrix(runs: &[Entry]) -> String {
     let mut rows: BTreeMap<(&str, &str), BTreeMap<&str, Counts>> = BTreeMap::new();
     let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
@@ -86,7 +86,7 @@ fn matrix(runs: &[Entry]) -> String {
     }
     if rows.is_empty() {
         return "<p>There are no runs yet: <code>faultbench run --workload bank --nemesis \
-                partition</code> makes one.</p>\n"
+                partition</code> starts one.</p>\n"
             .to_owned();
     }
     let mut columns: Vec<(&str, usize)> = columns.into_iter().collect();
@@ -117,7 +117,7 @@ fn matrix(runs: &[Entry]) -> String {
     if hidden > 0 {
         let _ = writeln!(
             out,
-            "<p>… and {hidden} more kinds of faults, in the list</p>"
+            "<p>… and {hidden} more kinds of faults; see the list below</p>"
         );
     }
     out.push_str("</section>\n");
@@ -150,7 +150,7 @@ fn table(runs: &[Entry], place: &Place<'_>) -> String {
     out
 }
 
-/// What is to be said beside the verdict: names of what was found, else why it is not valid.
+/// The note beside a verdict: the anomalies found, or why the run is not valid.
 fn what(run: &Entry) -> String {
     match run.state {
         State::Ended(0) => String::new(),
@@ -204,7 +204,7 @@ fn row(out: &mut String, run: &Entry, place: &Place<'_>) {
     out.push_str("</tr>\n");
 }
 
-/// A path as it stands in an address: a name may have any character.
+/// Percent-encodes a path for a URL.
 pub fn encoded(path: &str) -> String {
     let mut out = String::with_capacity(path.len());
     for byte in path.bytes() {

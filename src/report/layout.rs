@@ -1,4 +1,4 @@
-//! Text laid out for a terminal: lines are broken between words and go on below their field.
+//! Terminal layout: labelled fields and word wrapping.
 
 use std::fmt::Write;
 use std::io;
@@ -7,11 +7,11 @@ use terminal_size::{Width, terminal_size_of};
 
 use super::style::DIM;
 
-/// Where a line goes on: below the text of a field.
+/// Aligns continuation lines with a field's text.
 const INDENT: usize = 16;
-/// A narrower terminal breaks lines as it likes.
+/// Narrower terminals do their own wrapping.
 const WIDTH_MIN: usize = 60;
-/// Fields to be copied in one piece.
+/// Fields that are never wrapped, so that users can copy them.
 const UNBROKEN: [&str; 4] = ["again", "next", "page", "plan"];
 
 /// Appends one named line.
@@ -31,7 +31,7 @@ pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The text as it fits standard output; unchanged if that is no terminal.
+/// Wraps text to the terminal's width, if standard output is a terminal.
 pub fn fitted(text: &str) -> String {
     match terminal_size_of(io::stdout()) {
         Some((Width(width), _)) if usize::from(width) >= WIDTH_MIN => fit(text, width.into()),
@@ -47,19 +47,19 @@ fn fit(text: &str, width: usize) -> String {
         if UNBROKEN.contains(&name) {
             out.push_str(line);
         } else {
-            broken(&mut out, line, width);
+            wrap(&mut out, line, width);
         }
         out.push('\n');
     }
     out
 }
 
-/// Adds a line in pieces of at most `width` columns, if its words are no longer.
-fn broken(out: &mut String, line: &str, width: usize) {
+/// Appends `line`, wrapped at `width` columns. Never splits a word.
+fn wrap(out: &mut String, line: &str, width: usize) {
     let indent = if line.starts_with(' ') { INDENT } else { 0 };
     let mut column = 0;
     for (n, word) in line.split(' ').enumerate() {
-        // Escape sequences take no room.
+        // Escape sequences have no width.
         let length = anstream::adapter::strip_str(word)
             .to_string()
             .chars()
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_go_on_below_their_field() {
+    fn continuation_lines_are_indented() {
         let text = "  found         one two \u{1b}[2mthree\u{1b}[0m four\n  page          a b c d e f g h\n";
         let fitted = "  found         one two \u{1b}[2mthree\u{1b}[0m\n                four\n\
                       \u{20} page          a b c d e f g h\n";

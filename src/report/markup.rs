@@ -1,6 +1,6 @@
-//! Pages out of templates, into which nothing gets as markup that was meant as text.
+//! HTML templates and escaping.
 
-/// Text as HTML: nothing in it is markup any more, in elements and in quoted attributes.
+/// Escapes text for HTML elements and quoted attributes.
 pub fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -16,7 +16,7 @@ pub fn escape(text: &str) -> String {
     out
 }
 
-/// JSON in which no character means anything to HTML; it reads back as the same values.
+/// Escapes JSON for embedding in HTML without changing its values.
 pub fn inert(json: &str) -> String {
     let mut out = String::with_capacity(json.len() + json.len() / 64);
     let mut rest = json;
@@ -31,8 +31,7 @@ pub fn inert(json: &str) -> String {
     out
 }
 
-/// Replaces each `{{name}}` of the template. What is put in is not looked at again, so a value
-/// that looks like a placeholder stays what it is.
+/// Replaces each `{{name}}` in the template. Placeholders in inserted values are not expanded.
 pub fn fill(template: &str, part: impl Fn(&str) -> String) -> String {
     let mut out = String::new();
     let mut rest = template;
@@ -51,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_means_the_same_and_nothing_to_html() {
+    fn escaped_json_round_trips() {
         let value = serde_json::json!(["</script>", "a\u{2028}b & c", "x"]);
         let text = inert(&value.to_string());
         assert!(!text.contains(['<', '&', '\u{2028}']), "{text}");

@@ -1,31 +1,30 @@
-//! The longest time without service, in words.
+//! Formats the longest outage.
 
 pub use faultbench_checkers::statistics::outages::{Outage, Outages};
 
-/// Nodes told by name.
-const NODES_TOLD_MAX: usize = 3;
-/// A node is told if its clients waited this many times as long as all together, and this long.
+const NODES_SHOWN_MAX: usize = 3;
+/// A node is listed if its outage is this multiple of the overall outage and at least `WORSE_NS`.
 const WORSE_TIMES: u64 = 2;
 const WORSE_NS: u64 = 100_000_000;
 
-/// `1.24 s (clients of n1 5.00 s)`: of all clients, and of the nodes that were away much longer.
+/// The overall outage and any much longer per-node outages: `1.24 s (clients of n1 5.00 s)`.
 pub fn longest(outages: &Outages) -> String {
     let Some(all) = &outages.all else {
-        return "nothing was asked for".to_owned();
+        return "no requests".to_owned();
     };
     let is_worse = |outage: &Outage| outage.ns() >= (all.ns() * WORSE_TIMES).max(WORSE_NS);
     let worse = outages.nodes.iter().filter(|(_, outage)| is_worse(outage));
     let worse: Vec<String> = worse
         .map(|(node, outage)| format!("{node} {}", outage.text()))
         .collect();
-    let more = match worse.len().saturating_sub(NODES_TOLD_MAX) {
+    let more = match worse.len().saturating_sub(NODES_SHOWN_MAX) {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
     match worse.is_empty() {
         true => all.text(),
         false => {
-            let told = worse[..worse.len().min(NODES_TOLD_MAX)].join(", ");
+            let told = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
             format!("{} (clients of {told}{more})", all.text())
         }
     }
@@ -36,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_that_were_away_longer_are_told() {
+    fn lists_nodes_with_longer_outages() {
         let outage = |ms: i64| Outage {
             begin: 0,
             end: ms * 1_000_000,

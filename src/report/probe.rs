@@ -1,4 +1,4 @@
-//! The text of `faultbench probe`: what was asked and answered, workload by workload.
+//! The terminal output of `faultbench probe`.
 
 use std::fmt::Write;
 
@@ -10,14 +10,14 @@ use super::text::{problems, word};
 use crate::probe::Probed;
 use crate::verdict::{Exit, Verdict};
 
-/// Characters shown of an answer; `--json` has all.
+/// Longer answers are truncated, except with `--json`.
 const ANSWER_CHARS_MAX: usize = 300;
 
-/// What a contradiction says where nothing was struck and nobody else asked.
-const MORE_LIKELY_THE_CLIENT: &str = "the client first: one client made these calls in turn, without \
-                                      faults, which few stores get wrong";
+/// The hint shown when a probe finds a violation.
+const MORE_LIKELY_THE_CLIENT: &str = "the client first: these calls ran one at a time and without \
+ faults, so a bug in the store is unlikely";
 
-/// Questions with their answers, and what became of them together.
+/// One workload's calls and answers, followed by the verdict unless it is valid.
 pub fn text(probed: &Probed, verdict: &Verdict) -> String {
     let mut out = format!("{}\n", probed.workload);
     for call in &probed.calls {

@@ -9,10 +9,9 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::runner::{LoadSoFar, Progress};
 
-/// Between two plain lines during the load.
+/// The interval between plain progress lines.
 const PLAIN_EVERY: Duration = Duration::from_secs(5);
 
-/// The progress for whatever standard error is.
 pub fn for_stderr() -> Box<dyn Progress> {
     if std::io::stderr().is_terminal() {
         Box::new(Bar::new())
@@ -21,7 +20,7 @@ pub fn for_stderr() -> Box<dyn Progress> {
     }
 }
 
-/// The progress of one of many runs, which have a line each when they end: nothing but a bar.
+/// Progress for one run of a series. Silent unless standard error is a terminal.
 pub fn bar_on_terminal() -> Box<dyn Progress> {
     if std::io::stderr().is_terminal() {
         Box::new(Bar::new())
@@ -30,7 +29,7 @@ pub fn bar_on_terminal() -> Box<dyn Progress> {
     }
 }
 
-/// How many of these seeds were simulated, on a terminal.
+/// A progress bar that counts simulated seeds, on a terminal only.
 pub fn of_seeds(count: usize) -> ProgressBar {
     if count == 1 || !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
@@ -44,7 +43,6 @@ pub fn of_seeds(count: usize) -> ProgressBar {
     bar
 }
 
-/// Says nothing.
 pub struct Silent;
 
 impl Progress for Silent {

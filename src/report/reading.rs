@@ -1,12 +1,10 @@
-//! Progress of work on a recorded history on standard error: what is read, judged or left of it. On
-//! a terminal only.
+//! Spinners for reading, checking and shrinking a history. Shown only on a terminal.
 
 use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// Redraws while nothing is read.
 const TICK_EVERY: Duration = Duration::from_millis(200);
 
 pub(super) fn spinner(template: &str) -> ProgressBar {
@@ -19,37 +17,36 @@ pub(super) fn spinner(template: &str) -> ProgressBar {
     bar
 }
 
-/// What is shown of one history; gone when it is dropped.
+/// The spinner for one history, cleared on drop.
 pub struct Reading {
     bar: ProgressBar,
 }
 
 impl Reading {
-    /// Of the history `name`.
     pub fn begin(name: &str) -> Reading {
         let bar = spinner("{spinner} {msg} {bytes} {elapsed}");
         bar.set_message(format!("reading {name}"));
         Reading { bar }
     }
 
-    /// Says that a violation was found, when that is called: the rest is for its examples.
+    /// Returns a callback that announces a violation while its example is still being minimized.
     pub fn on_violation(&self) -> Box<dyn Fn() + Send + Sync> {
-        const FOUND: &str = "a violation was found; making an example of it smaller";
+        const FOUND: &str = "found a violation; minimizing the example";
         let bar = self.bar.clone();
         Box::new(move || bar.set_message(FOUND))
     }
 
-    /// `input`, which shows how much of it was read; at its end the history is judged.
+    /// Wraps `input` to show the bytes read. At end of input, the message changes to "checking".
     pub fn watch<R: Read>(&self, input: R, name: &str) -> Watched<R> {
         Watched {
             input,
             bar: self.bar.clone(),
-            then: format!("judging {name}"),
+            then: format!("checking {name}"),
         }
     }
 }
 
-/// What is shown while a history is made smaller; gone when it is dropped.
+/// The spinner for shrinking a history, cleared on drop.
 pub struct Shrinking {
     bar: ProgressBar,
 }
@@ -63,7 +60,7 @@ impl Shrinking {
 
     pub fn tell(&self, left: usize) {
         self.bar
-            .set_message(format!("made smaller: {left} operations are left"));
+            .set_message(format!("shrinking: {left} operations left"));
     }
 }
 
@@ -79,7 +76,7 @@ impl Drop for Reading {
     }
 }
 
-/// An input that is watched.
+/// A reader that reports its progress.
 pub struct Watched<R> {
     input: R,
     bar: ProgressBar,
@@ -102,13 +99,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_watched_is_read_as_it_is() {
+    fn watching_leaves_input_unchanged() {
         let reading = Reading::begin("a history");
         let mut text = String::new();
         let mut input = reading.watch(&b"twelve bytes"[..], "a history");
         input.read_to_string(&mut text).unwrap();
         assert_eq!(text, "twelve bytes");
         assert_eq!(reading.bar.position(), 12);
-        assert_eq!(reading.bar.message(), "judging a history");
+        assert_eq!(reading.bar.message(), "checking a history");
     }
 }

@@ -1,5 +1,5 @@
-//! Progress of the search for a smaller plan on standard error: what is tried on a terminal, a line
-//! for each plan that still fails elsewhere.
+//! Shrinking progress on standard error: a spinner on a terminal, otherwise one line per smaller
+//! failing plan.
 
 use std::cell::RefCell;
 use std::io::{self, IsTerminal};
@@ -11,12 +11,12 @@ use super::reading::spinner;
 use crate::plan::Plan;
 use crate::shrink::reruns::{Reproduction, Watch};
 
-/// What is shown; gone when it is dropped.
+/// The progress display, cleared on drop.
 pub struct Searching {
     bar: ProgressBar,
-    /// Nobody sees the bar, so that lines are written instead.
+    /// Print lines because standard error is not a terminal.
     in_lines: bool,
-    /// The smallest plan that failed, in words.
+    /// The size of the smallest failing plan.
     smallest: RefCell<String>,
 }
 
@@ -28,7 +28,7 @@ impl Searching {
                 false => spinner("{spinner} {elapsed} {msg}"),
             },
             in_lines: !quiet && !io::stderr().is_terminal(),
-            smallest: RefCell::new("nothing yet".to_owned()),
+            smallest: RefCell::new("none yet".to_owned()),
         }
     }
 }
@@ -38,20 +38,24 @@ impl Watch for Searching {
         let (runs, smallest) = (counted(runs, "run"), self.smallest.borrow());
         let trying = size(plan);
         self.bar
-            .set_message(format!("{runs}; it takes {smallest}; trying {trying}"));
+            .set_message(format!("{runs}; smallest: {smallest}; trying {trying}"));
     }
 
     fn smaller(&self, plan: &Plan, runs: usize) {
         *self.smallest.borrow_mut() = size(plan);
         if self.in_lines {
-            errln!("{} show it, after {}", size(plan), counted(runs, "run"));
+            errln!(
+                "reproduced with {} after {}",
+                size(plan),
+                counted(runs, "run")
+            );
         }
     }
 
     fn measuring(&self, seen: &Reproduction) {
         let (shown, runs) = (seen.shown, counted(seen.runs, "run"));
         self.bar
-            .set_message(format!("measuring how often it shows: {shown} of {runs}"));
+            .set_message(format!("measuring the failure rate: {shown} of {runs}"));
     }
 }
 

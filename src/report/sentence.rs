@@ -192,7 +192,7 @@ fn names(models: impl IntoIterator<Item = Model>, separator: &str) -> Option<Str
     (!names.is_empty()).then(|| names.join(separator))
 }
 
-/// The first thing held against a part, without what logs say of it, and how many there are.
+/// The first problem without its log excerpt, and a count of the others.
 fn first_problem(part: &Part) -> String {
     let first = part.problems.first().map_or("", String::as_str);
     let first = first.lines().next().unwrap_or_default();
@@ -210,7 +210,7 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts) -> String {
     };
     let mut kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
     if kinds.is_empty() {
-        // A plan that was made small has faults that nobody asked for by name.
+        // A shrunk plan can have faults but no `--nemesis` setting.
         kinds.extend(facts.faults.iter().map(|fault| fault.family.to_owned()));
         kinds.dedup();
     }

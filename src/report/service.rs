@@ -1,4 +1,4 @@
-//! How clients were served, in a few lines: overall, and under each fault.
+//! Summarizes availability and latency, overall and per fault.
 
 use std::cmp::Reverse;
 
@@ -9,18 +9,18 @@ use super::style::DIM;
 use crate::results::Results;
 use crate::runner::faults::FaultRecord;
 
-/// Faults told one by one, unless all are asked for: those with the longest outages.
+/// Without `-v`, only this many faults are listed: unobserved ones first, then by longest outage.
 const FAULTS_SHOWN: usize = 8;
 
-/// `served 98.3 % of the time, 4011 of 4025 calls; p99 of read 11.7 ms, write 24.5 ms`, and what
-/// reads of registers missed.
+/// Lines such as `served 98.3 % of the time, 4011 of 4025 calls; p99 of read 11.7 ms`, followed by
+/// staleness statistics.
 pub fn lines(statistics: &Statistics) -> Vec<String> {
     let all = &statistics.overall.availability;
     let mut text = match (all.invoked, all.client_ns) {
-        (0, _) => "nothing was asked for".to_owned(),
+        (0, _) => "no requests".to_owned(),
         (invoked, _) if all.is_lower_bound => format!("all {invoked} calls served"),
         (invoked, 0) => format!("{} of {invoked} calls served", all.served),
-        // Not rounded up to all.
+        // Never round up to 100 %.
         (invoked, _) => format!(
             "served {:.1} % of the time, {} of {invoked} calls",
             (100.0 * all.share()).min(99.9),
@@ -48,23 +48,23 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
     lines
 }
 
-/// A line for each fault, with its name: when it was in place, whom it struck, and the longest time
-/// without service; `all` of them with what they were seen to do, else those that tell most.
+/// A label and a line per fault, with its interval, nodes and longest outage. `all` lists every
+/// fault and adds its observed effect.
 pub fn faults(results: &Results, all: bool) -> Vec<(String, String)> {
-    let mut told: Vec<&FaultRecord> = results.faults.iter().collect();
-    if !all && told.len() > FAULTS_SHOWN {
-        told.sort_by_key(|fault| Reverse((!fault.observed(), away_ns(results, fault))));
-        told.truncate(FAULTS_SHOWN);
-        told.sort_by_key(|fault| fault.id);
+    let mut shown: Vec<&FaultRecord> = results.faults.iter().collect();
+    if !all && shown.len() > FAULTS_SHOWN {
+        shown.sort_by_key(|fault| Reverse((!fault.observed(), outage_ns(results, fault))));
+        shown.truncate(FAULTS_SHOWN);
+        shown.sort_by_key(|fault| fault.id);
     }
     let line = |fault: &&FaultRecord| {
         let name = format!("fault {}", fault.id);
         (name, line(results, fault, all))
     };
-    let mut lines: Vec<(String, String)> = told.iter().map(line).collect();
-    let more = results.faults.len() - told.len();
+    let mut lines: Vec<(String, String)> = shown.iter().map(line).collect();
+    let more = results.faults.len() - shown.len();
     if more > 0 {
-        let text = format!("… and {more} more faults with shorter outages; -v tells all");
+        let text = format!("… and {more} more faults with shorter outages; -v shows all");
         lines.push((String::new(), text));
     }
     lines
@@ -74,7 +74,7 @@ fn line(results: &Results, fault: &FaultRecord, all: bool) -> String {
     let seconds = |ns: i64| ns as f64 / 1e9;
     let window = match (fault.begin_ns, fault.end_ns) {
         (Some(begin), Some(end)) => format!("{:6.2}–{:5.2} s", seconds(begin), seconds(end)),
-        _ => "never in place".to_owned(),
+        _ => "not injected".to_owned(),
     };
     let mut text = format!("{window}  {}", fault.what);
     if let Some((statistics, at)) = measured(results, fault) {
@@ -84,14 +84,14 @@ fn line(results: &Results, fault: &FaultRecord, all: bool) -> String {
             text += &format!(", {after} took over from {before}");
         }
     }
-    // What was seen matters to those who doubt it; that nothing was seen, to all.
+    // Always report when a fault had no observed effect.
     if all || !fault.observed() {
         text += &format!("  {DIM}{}{DIM:#}", fault.evidence.reason());
     }
     text
 }
 
-fn away_ns(results: &Results, fault: &FaultRecord) -> u64 {
+fn outage_ns(results: &Results, fault: &FaultRecord) -> u64 {
     let longest = measured(results, fault).and_then(|(statistics, at)| statistics.outages[at].all);
     longest.map_or(0, |outage| outage.ns())
 }

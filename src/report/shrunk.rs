@@ -1,5 +1,4 @@
-//! What a run came to when its plan was made small: who does what and when, what is cut meanwhile,
-//! and how to have it again.
+//! Presents a shrunk plan: its operations and faults, and how to rerun it.
 
 use std::fmt::Write;
 
@@ -14,10 +13,10 @@ use crate::shrink::of_run::Shrunk;
 use crate::shrink::reruns::Reproduction;
 use crate::store::SMALLEST;
 
-/// Runs of the case for a gate. One that shows nothing is no surprise, none of them would be.
+/// Seeds of the suggested gate case. One run may miss the anomaly, but all three should not.
 const GATE_SEEDS: &str = "1-3";
 
-/// The smallest plan in words.
+/// The result for the terminal.
 pub fn text(shrunk: &Shrunk) -> String {
     let mut out = format!("{}\n\n", sizes(shrunk));
     explanation::write(&mut out, &shrunk.example);
@@ -28,7 +27,7 @@ pub fn text(shrunk: &Shrunk) -> String {
     out
 }
 
-/// The same as a section of the run's page.
+/// The result as a section of the report page.
 pub fn section(shrunk: &Shrunk) -> String {
     let row = |name: &str, what: &str| {
         let (name, what) = (escape(name), escape(what));
@@ -62,16 +61,16 @@ fn sizes(shrunk: &Shrunk) -> String {
         size(shrunk.calls, shrunk.faults)
     );
     if shrunk.calls > CALLS_MAX {
-        text += &format!(" The table shows the first {CALLS_MAX} operations and the finding's.");
+        text += &format!(" The table shows the finding and the first {CALLS_MAX} operations.");
     }
     text
 }
 
-/// What is known of the plan, and how to run it again.
+/// Labelled details of the plan and the search.
 fn known(shrunk: &Shrunk) -> [(&'static str, String); 4] {
     let least = match shrunk.is_least {
-        true => "no operation, fault or node can be left out",
-        false => "more could perhaps be left out",
+        true => "no operation, fault or node can be removed",
+        false => "a smaller plan may exist",
     };
     let took = counted(shrunk.runs, "run");
     [
@@ -107,7 +106,7 @@ fn cluster(plan: &Plan) -> String {
 
 fn shown_by(seen: &Reproduction) -> String {
     match seen.runs {
-        0 => "not measured: the search was ended before".to_owned(),
+        0 => "not measured: the search stopped early".to_owned(),
         runs => {
             let percent = 100.0 * seen.share();
             format!(
@@ -119,7 +118,7 @@ fn shown_by(seen: &Reproduction) -> String {
     }
 }
 
-/// The case of a gate file that runs the plan and expects what it shows, line by line.
+/// The lines of a gate case that runs the plan and expects its anomalies.
 fn gate_case(shrunk: &Shrunk) -> [String; 5] {
     let mut anomalies = shrunk.reproduction.anomalies.clone();
     anomalies.insert(shrunk.violation.anomaly.clone());
@@ -200,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_case_is_one_of_a_gate_file() {
+    fn suggested_gate_case_parses() {
         let case = gate_case(&shrunk()).join("\n");
         let cases = crate::gate::file::parse(&case).unwrap().cases;
         assert_eq!(cases[0].option("plan"), Some("store/run/smallest.json"));

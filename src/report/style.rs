@@ -1,4 +1,4 @@
-//! Colours; `anstream` leaves them out where they do not belong.
+//! Terminal colours. `anstream` strips them if the output does not support colour.
 
 use anstyle::{AnsiColor, Style};
 

@@ -1,4 +1,4 @@
-//! Text for the terminal: one sentence first, then the evidence, then where it is all kept.
+//! Terminal summaries: the verdict, the evidence, and the path of the report page.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -20,22 +20,21 @@ use crate::verdict::{Exit, Verdict};
 
 /// Findings shown; the JSON output has more.
 pub const FINDINGS_SHOWN: usize = 5;
-/// Orders of operations shown, and operations of each.
+/// Limits on the number and length of printed witness orders.
 const WITNESSES_SHOWN: usize = 10;
 const WITNESS_OPS_SHOWN: usize = 100;
 
-/// What matters of a run: the verdict, the findings, how clients were served under faults, and
-/// where the page is that has the rest.
+/// The default summary of a run: verdict, first finding, availability and report page.
 pub fn summary(results: &Results) -> String {
-    told(results, false)
+    summarize(results, false)
 }
 
-/// All there is to say of a run.
+/// The verbose summary of a run.
 pub fn summary_in_full(results: &Results) -> String {
-    told(results, true)
+    summarize(results, true)
 }
 
-fn told(results: &Results, in_full: bool) -> String {
+fn summarize(results: &Results, in_full: bool) -> String {
     let mut out = String::new();
     headline(
         &mut out,
@@ -93,10 +92,10 @@ pub fn line(results: &Results) -> String {
     )
 }
 
-/// How a series of runs ended.
+/// Counts the verdicts of a series of runs.
 pub fn tally(exits: &[Exit]) -> String {
     if exits.is_empty() {
-        return "no run".to_owned();
+        return "no runs".to_owned();
     }
     let counts = Exit::TABLE.iter().filter_map(|(exit, _)| {
         let count = exits.iter().filter(|e| *e == exit).count();
@@ -110,7 +109,7 @@ pub fn tally(exits: &[Exit]) -> String {
     )
 }
 
-/// The answer about one recorded history: what matters, or all there is to say.
+/// The summary of a checked history. `in_full` makes it verbose.
 pub fn checked(
     source: &str,
     analysis: &Analysis,
@@ -197,7 +196,7 @@ fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: b
     }
 }
 
-/// The answer about each of several claims, and what was taken for granted for them.
+/// Prints the assumptions and, if several models were checked, each model's verdict.
 fn claims(out: &mut String, report: &Report) {
     if !report.assumed.is_empty() {
         field(out, "assumed", &report.assumed.join(", "));
@@ -211,7 +210,7 @@ fn claims(out: &mut String, report: &Report) {
     }
 }
 
-/// The orders that explain a history, as far as they are short.
+/// Prints the witness orders, truncating long ones.
 fn witness(out: &mut String, report: &Report) {
     for witness in report.witness.iter().take(WITNESSES_SHOWN) {
         let shown = witness.ops.iter().take(WITNESS_OPS_SHOWN);
@@ -236,7 +235,7 @@ fn witness(out: &mut String, report: &Report) {
     }
 }
 
-/// What the checker counted, for those who want to know how it came to its answer.
+/// Prints the checker's counters in verbose mode.
 fn figures(out: &mut String, report: &Report, in_full: bool) {
     if !in_full {
         return;
@@ -265,13 +264,13 @@ fn measures(out: &mut String, statistics: &Statistics, in_full: bool) {
 fn recovery(out: &mut String, results: &Results) {
     let times = &results.times_ms;
     if let Some(ms) = times.recovery {
-        let text = format!("every node served {ms} ms after the last fault was lifted");
+        let text = format!("all nodes were serving {ms} ms after the last fault healed");
         field(out, "recovery", &text);
     }
 }
 
-/// What is held against each part. Of the part that is `headline`, the first was told there: only
-/// what logs say of it is left.
+/// Prints liveness, harness and coverage problems. For the problem already in the headline, prints
+/// only the log excerpt.
 pub(super) fn problems(out: &mut String, verdict: &Verdict, headline: Option<Exit>) {
     let parts = [
         ("liveness", &verdict.liveness, Exit::Liveness),
@@ -282,7 +281,7 @@ pub(super) fn problems(out: &mut String, verdict: &Verdict, headline: Option<Exi
         for (n, problem) in part.problems.iter().enumerate() {
             match problem.split_once('\n') {
                 _ if n > 0 || headline != Some(exit) => field(out, name, problem),
-                Some((_, logs)) => field(out, name, &format!("the above; its log says\n{logs}")),
+                Some((_, logs)) => field(out, name, &format!("see above; the log says\n{logs}")),
                 None => {}
             }
         }

@@ -1,20 +1,20 @@
-//! Whether a plan shows a violation often enough, found out in as few runs as that takes.
+//! Decides in as few runs as possible whether a plan reproduces a violation reliably.
 //!
-//! What happens between real processes is not planned, so one run proves little. After each run
-//! Wald's sequential test (*Sequential Tests of Statistical Hypotheses*, 1945) weighs how much
-//! likelier the runs so far are if the plan shows it [`OFTEN`] than if it shows it [`SELDOM`].
+//! Real processes are nondeterministic, so one run proves little. After each run, Wald's test
+//! (*Sequential Tests of Statistical Hypotheses*, 1945) compares the likelihood of the reproduction
+//! rates [`OFTEN`] and [`SELDOM`].
 
-/// The share of runs that show it, of a plan to be kept.
+/// The reproduction rate of a plan that should be kept.
 pub const OFTEN: f64 = 0.95;
-/// The share of runs that show it, of a plan to be dropped.
+/// The reproduction rate of a plan that should be dropped.
 pub const SELDOM: f64 = 0.5;
-/// How likely either is taken for the other.
+/// The probability of mistaking one rate for the other.
 pub const ERROR: f64 = 0.1;
 
-/// Runs of one plan, and what they say.
+/// The state of the test for one plan.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Odds {
-    /// The logarithm of how much likelier they are of a plan that shows it often.
+    /// The log-likelihood ratio of [`OFTEN`] to [`SELDOM`].
     log_ratio: f64,
 }
 
@@ -26,12 +26,12 @@ impl Odds {
         };
     }
 
-    /// Whether the plan shows it often; `None` while that takes more runs.
+    /// Whether to keep the plan, or `None` if more runs are needed.
     pub fn answer(self) -> Option<bool> {
         (self.log_ratio.abs() >= bound()).then_some(self.log_ratio > 0.0)
     }
 
-    /// How many more runs it takes if all of them show it.
+    /// The number of runs still needed if all of them reproduce the violation.
     pub fn runs_left(self) -> usize {
         let left = (bound() - self.log_ratio) / (OFTEN / SELDOM).ln();
         left.ceil().max(0.0) as usize
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn four_runs_that_show_it_are_enough_and_one_that_does_not() {
+    fn four_hits_accept_and_one_miss_rejects() {
         let mut odds = Odds::default();
         assert_eq!(odds.runs_left(), 4);
         for _ in 0..4 {
@@ -63,9 +63,9 @@ mod tests {
         assert_eq!(odds.answer(), Some(false));
     }
 
-    /// Wald's bounds leave a little more than the stated error, since a run is a large step.
+    /// Wald's bounds are approximate because each run is a large step, so allow some slack.
     #[test]
-    fn it_is_as_seldom_wrong_as_stated() {
+    fn error_rate_is_within_bounds() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut kept = |share: f64| {
             let tests = (0..10_000).filter(|_| {

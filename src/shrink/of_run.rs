@@ -18,14 +18,14 @@ use crate::plan::Plan;
 use crate::plan::origin::Maker;
 use crate::store::RunDir;
 
-/// Runs by which it is measured how often the smallest plan shows the violation.
+/// The number of runs used to measure the reproduction rate.
 const MEASURED_RUNS: usize = 20;
-/// The least share of them that has to; where fewer do, the next larger plan is measured.
+/// Below this reproduction rate, the next larger plan is measured.
 const SHARE_MIN: f64 = 0.8;
-/// The part of the time that is left for that, in percent.
+/// The share of the time limit reserved for measuring.
 const MEASURING_PERCENT: u32 = 15;
 
-/// A plan that was made small.
+/// A minimized plan.
 #[derive(Debug, Clone, Serialize)]
 pub struct Shrunk {
     /// The directory of the run.
@@ -37,15 +37,15 @@ pub struct Shrunk {
     pub violation: Violation,
     /// One failing run of the plan, with the answer to each call.
     pub example: Explanation,
-    /// Of the run: its calls, and the faults that were in place.
+    /// The numbers of calls and injected faults in the original run.
     pub calls_before: usize,
     pub faults_before: usize,
     pub calls: usize,
     pub faults: usize,
     pub reproduction: Reproduction,
-    /// No call, fault or node can be left out; else the time was up before that was known.
+    /// Whether the search established that no call, fault or node can be removed.
     pub is_least: bool,
-    /// Runs it took.
+    /// The number of runs in the search.
     pub runs: usize,
     pub seconds: f64,
 }
@@ -56,19 +56,16 @@ pub enum ShrinkError {
     /// There is no such run, or it broke no promise.
     #[error("{0}")]
     Unfit(String),
-    #[error("{violation} was not shown again by most runs of the same plan, {runs} runs in all")]
+    #[error("could not reproduce {violation} reliably in {runs} runs")]
     Rare { violation: Violation, runs: usize },
-    #[error("it was ended after {runs} runs, before {violation} had been shown again")]
+    #[error("the search stopped after {runs} runs, before it reproduced {violation} reliably")]
     TooSoon { violation: Violation, runs: usize },
-    /// Runs fail for reasons of their own.
+    /// Runs failed for reasons unrelated to the violation.
     #[error("{0}")]
     Broken(String),
 }
 
-/// Shrinks the plan of a run within this time, and writes the smallest to the run's directory.
-///
-/// # Errors
-/// See [`ShrinkError`].
+/// Shrinks a run's plan within the time limit and saves the result in the run directory.
 pub fn shrink(
     run: &RunDir,
     within: Duration,
@@ -78,17 +75,17 @@ pub fn shrink(
     let started = Instant::now();
     if run.is_going_on() {
         let run = run.path().display();
-        let problem = format!("{run} is not over, or its plan is being made small already");
+        let problem = format!("{run} is still running or is already being shrunk");
         return Err(ShrinkError::Unfit(problem));
     }
-    // Where files cannot be locked two searches disturb each other.
+    // Without file locking, concurrent searches may interfere with each other.
     let _held = run.hold();
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
     let violation = Violation::of(&report).ok_or_else(|| {
         let (run, validity) = (run.path().display(), report.validity.name());
         ShrinkError::Unfit(format!(
-            "{run}: its history is {validity}, no promise is broken"
+            "{run}: its history is {validity}, so there is no violation to shrink"
         ))
     })?;
     let same = report.findings.iter();
@@ -99,7 +96,7 @@ pub fn shrink(
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
     if plan.setting.simulated {
-        // As it was drawn it is the same run again, whatever the others come to.
+        // Simulation is deterministic, so the original plan fails even if no guess does.
         starts.push(plan.clone());
     }
     let until = started + within;
@@ -134,7 +131,6 @@ pub fn shrink(
     })
 }
 
-/// The smallest plan, and what is known of it.
 struct Found {
     plan: Plan,
     example: Explanation,
@@ -143,7 +139,7 @@ struct Found {
     runs: usize,
 }
 
-/// Simulates every plan once: it would be the same run again.
+/// Simulation is deterministic, so each candidate runs only once.
 fn by_simulation(
     starts: &[Plan],
     violation: &Violation,
@@ -172,8 +168,7 @@ fn by_simulation(
     }
 }
 
-/// Runs every plan until it is clear whether it shows the violation, and measures how often the
-/// smallest does.
+/// Repeats each candidate until the result is clear, then measures the reproduction rate.
 fn by_running(
     starts: &[Plan],
     violation: &Violation,
@@ -193,7 +188,7 @@ fn by_running(
             None => ShrinkError::Rare { violation, runs },
         });
     };
-    let (best, reproduction) = surest(&mut reruns, until);
+    let (best, reproduction) = smallest_reliable(&mut reruns, until);
     let (plan, example) = reruns.failed[best].clone();
     Ok(Found {
         is_least: is_least && best + 1 == reruns.failed.len(),
@@ -204,7 +199,7 @@ fn by_running(
     })
 }
 
-/// What the run showed.
+/// Checks the run's history again.
 fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String> {
     let limits = Limits {
         wall: within,
@@ -221,9 +216,9 @@ fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String>
         .map_err(|error| error.to_string())
 }
 
-/// The smallest of the plans that failed that does so often enough, as measured; else the one that
-/// did most often. Where the user ended the search, it is the smallest, and not measured.
-fn surest(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
+/// Picks the smallest plan that fails often enough, or else the plan that fails most often. After
+/// an interrupt, picks the smallest plan without measuring.
+fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
     let mut smallest_first = (0..reruns.failed.len()).rev();
     if reruns.ended == Some(Ended::Interrupted) {
         let smallest = smallest_first.next().expect("a plan failed");
@@ -248,7 +243,7 @@ fn surest(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
     best.expect("a plan failed")
 }
 
-/// The same with its clients counted from 1.
+/// Renumbers the clients from 1.
 fn with_clients_from_one(mut plan: Plan) -> Plan {
     let mut clients: Vec<Maker> = plan.ops.iter().filter_map(|op| op.by).collect();
     clients.sort_unstable();

@@ -1,7 +1,7 @@
-//! The plan of a run as it happened: which client made which call, when, and who led.
+//! Reconstructs the plan that a run actually followed, including clients, times and leaders.
 //!
-//! A drawn plan leaves to chance which client is free for a call. That is fixed here, and calls
-//! that were never made are left out: a run of this plan is as close to the recorded one as can be.
+//! A generated plan gives each call to whichever client is free. The reconstructed plan pins the
+//! client and drops calls that were never made, so a replay closely matches the recorded run.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
@@ -20,25 +20,23 @@ use crate::plan::origin::{Maker, Origin};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 
-/// Findings that are tried each alone, since any may come again more surely than the others.
+/// Findings are tried separately, because some reproduce more reliably than others.
 const FINDINGS_TRIED_MAX: usize = 4;
 
-/// Faults of which each is tried alone, with some calls.
+/// The number of faults to try individually, each with a sample of calls.
 const FAULTS_TRIED_MAX: usize = 3;
-/// How many calls that is.
-const SOME: usize = 50;
-/// The time before a fault and after it that belongs to it, in nanoseconds.
-const ABOUT_NS: i64 = 300_000_000;
+const SAMPLED_CALLS: usize = 50;
+/// Calls within this margin of a fault count as related to it.
+const FAULT_MARGIN_NS: i64 = 300_000_000;
 
-/// A plan with what is known of each of its calls.
+/// A reconstructed plan with the recorded times of its events.
 pub struct Recorded {
-    /// As it happened.
     pub plan: Plan,
-    /// Of each call, its events and when they were.
+    /// Parallel to `plan.ops`.
     calls: Vec<Events>,
-    /// Of each fault, when it was in place: putting it there and lifting it take time.
+    /// When each fault was active. Differs from the plan because injecting and healing take time.
     in_place: Vec<Range<i64>>,
-    /// Who began to lead, and when.
+    /// Leader changes.
     leaders: Vec<(i64, NodeId)>,
     load_begin: i64,
 }
@@ -50,8 +48,7 @@ struct Events {
     end: i64,
 }
 
-/// What findings are about: the places of their calls, and the time from the first of them until it
-/// was known.
+/// The positions of a finding's calls, and the interval from the first call to the violation.
 struct Story {
     calls: Vec<usize>,
     begin: i64,
@@ -59,8 +56,7 @@ struct Story {
 }
 
 impl Recorded {
-    /// # Errors
-    /// The history is not that of a run of this plan, or it had no load.
+    /// Fails if the history does not match the plan or has no load phase.
     pub fn of(plan: &Plan, history: &[Op]) -> Result<Recorded, String> {
         let mut timeline = Timeline::default();
         let mut leaders = Vec::new();
@@ -74,9 +70,9 @@ impl Recorded {
                 .find(|(entered, _)| *entered == phase)
                 .map(|(_, at)| *at)
         };
-        let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load")?;
+        let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
         let load_end = begin_of(Phase::Heal).unwrap_or(i64::MAX);
-        // As the run was made, where its plan came from another.
+        // A derived plan was adapted to the actual leader when it ran; do the same here.
         let plan = plan.clone();
         let plan = match leaders.first() {
             Some((_, leader)) => plan.led_by(*leader),
@@ -109,7 +105,7 @@ impl Recorded {
         Ok(recorded)
     }
 
-    /// Takes the calls that were made in the load.
+    /// Replaces the planned calls with the calls recorded in the load phase.
     fn take_calls(&mut self, history: &[Op], load: Range<i64>) -> Result<(), String> {
         let planned = self.plan.ops.iter();
         let known = planned.map(|PlannedOp { call, .. }| {
@@ -135,7 +131,7 @@ impl Recorded {
                     known.get(&signature(op.f.clone(), op.key.clone(), op.value.clone()));
                 let (Some(call_made), Some(by)) = (call_made, maker(op)) else {
                     let f = &op.f;
-                    return Err(format!("operation {} ({f}) is not of its plan", op.index));
+                    return Err(format!("operation {} ({f}) is not in the plan", op.index));
                 };
                 places.insert(call.number, self.calls.len());
                 self.plan.ops.push(PlannedOp {
@@ -154,7 +150,7 @@ impl Recorded {
         Ok(())
     }
 
-    /// Smaller plans that may show what these findings do, and the whole one last.
+    /// Small plans likely to reproduce the findings, followed by the full plan.
     pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
         let mut starts = Vec::new();
         for finding in findings.iter().take(FINDINGS_TRIED_MAX) {
@@ -164,7 +160,7 @@ impl Recorded {
         let first = findings.first().map(|first| self.story(&[first]));
         starts.extend(first.map(|first| self.after_faults(&self.on_its_keys(&first))));
         let faults = self.plan.faults.iter().take(FAULTS_TRIED_MAX);
-        starts.extend(faults.map(|fault| self.after_faults(&self.some_during(fault))));
+        starts.extend(faults.map(|fault| self.after_faults(&self.sample_around(fault))));
         starts.push(self.plan.clone());
         starts.retain(|plan| !plan.ops.is_empty());
         starts.dedup();
@@ -185,15 +181,15 @@ impl Recorded {
         }
     }
 
-    /// All calls on the same keys since shortly before the faults that were in place: findings need
-    /// not name who wrote what was read.
+    /// All calls on the same keys, from shortly before the overlapping faults. A finding does not
+    /// always name the writes that its reads observed.
     fn on_its_keys(&self, story: &Story) -> Story {
         let key = |n: &usize| self.plan.ops[*n].call.key();
         let keys: Vec<_> = story.calls.iter().map(key).collect();
         let met = self.in_place.iter();
         let met = met.filter(|fault| fault.start < story.end && fault.end > story.begin);
         let begin = met.map(|fault| fault.start).min().unwrap_or(story.begin);
-        let begin = begin.min(story.begin).saturating_sub(ABOUT_NS);
+        let begin = begin.min(story.begin).saturating_sub(FAULT_MARGIN_NS);
         let is_part = |n: &usize| {
             (begin..story.end).contains(&self.calls[*n].begin) && keys.contains(&key(n))
         };
@@ -204,25 +200,25 @@ impl Recorded {
         }
     }
 
-    /// Some of the calls made about the time of a fault. What needs many calls at once is mostly a
-    /// race, and hardly comes again; few of them show what the fault alone does.
-    fn some_during(&self, fault: &PlannedFault) -> Story {
-        let begin = self.time(fault.start_ms) - ABOUT_NS;
-        let end = self.time(fault.end_ms) + ABOUT_NS;
+    /// Samples the calls around a fault. A failure that needs many concurrent calls is usually a
+    /// race and rarely reproduces, whereas a few calls show the effect of the fault itself.
+    fn sample_around(&self, fault: &PlannedFault) -> Story {
+        let begin = self.time(fault.start_ms) - FAULT_MARGIN_NS;
+        let end = self.time(fault.end_ms) + FAULT_MARGIN_NS;
         let calls = 0..self.calls.len();
         let calls = calls.filter(|n| (begin..end).contains(&self.calls[*n].begin));
         let all: Vec<usize> = calls.collect();
-        let some = 0..all.len().min(SOME);
+        let some = 0..all.len().min(SAMPLED_CALLS);
         Story {
             calls: some
-                .map(|n| all[n * all.len() / all.len().min(SOME)])
+                .map(|n| all[n * all.len() / all.len().min(SAMPLED_CALLS)])
                 .collect(),
             begin,
             end,
         }
     }
 
-    /// Its calls as the plan has them, and the faults that were in place meanwhile.
+    /// Keeps only the story's calls and the faults that overlap them.
     fn only(&self, plan: &Plan, story: &Story) -> Plan {
         let faults = plan.faults.iter().zip(&self.in_place);
         let faults = faults.filter(|(fault, in_place)| {
@@ -232,7 +228,7 @@ impl Recorded {
         let mut ops: Vec<_> = story.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
         let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
-        // Faults that came before may have made another lead, and they are left out.
+        // The removed earlier faults may have changed the leader.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
             origin.leader = self.leader_at(starts.min().unwrap_or(story.begin));
@@ -240,8 +236,8 @@ impl Recorded {
         smaller::without_idling(&small, u64::MAX)
     }
 
-    /// The same, but that a call is made after a fault was put in place or lifted, if that was
-    /// under way: which of them came first was chance.
+    /// Like `only`, but if a call raced with injecting or healing a fault, moves it after that
+    /// event.
     fn after_faults(&self, story: &Story) -> Plan {
         let faults = self.plan.faults.iter().zip(&self.in_place);
         let changes = faults.flat_map(|(fault, in_place)| {
@@ -263,19 +259,19 @@ impl Recorded {
         smaller::with_room(&self.only(&plan, story))
     }
 
-    /// When that was in the history.
+    /// Converts plan time to history time.
     fn time(&self, ms: u64) -> i64 {
         self.load_begin + ms as i64 * 1_000_000
     }
 
-    /// Who led then, or was the first to.
+    /// The leader at `time`, or the first leader if there was none yet.
     fn leader_at(&self, time: i64) -> Option<NodeId> {
         let before = self.leaders.iter().rev().find(|(since, _)| *since <= time);
         before.or(self.leaders.first()).map(|(_, leader)| *leader)
     }
 }
 
-/// What a history records of a call when it is made, as it is written there.
+/// The serialized invocation, used to match recorded calls to planned calls.
 fn signature(f: Cow<'static, str>, key: Option<Value>, value: Value) -> Vec<u8> {
     let op = Op {
         index: 0,
@@ -318,8 +314,8 @@ mod tests {
     use crate::plan::Setting;
     use crate::plan::tests::setting;
 
-    /// Three adds, of which the second is under way when the partition begins and is lost, and the
-    /// third was never made.
+    /// Three adds are planned. The second races with the partition and is lost; the third never
+    /// runs.
     const HISTORY: &str = r#"
 {"index":0,"time":1000000000,"type":"info","process":"harness","f":"phase","value":{"phase":"load"}}
 {"index":1,"time":1001000000,"type":"info","process":"harness","f":"leader","value":{"node":"n2","leads":true}}

@@ -1,8 +1,7 @@
-//! Plans tried on real processes: each run is a `faultbench replay` of its own, several at once.
+//! Tries plans on real processes, with several `faultbench replay` commands in parallel.
 //!
-//! A small plan leaves a machine nearly idle: most of a run is waiting. Clusters are not used
-//! again, since a new one serves within a fraction of the shortest run, and nothing of an earlier
-//! plan can be left in it.
+//! Small plans are mostly idle. Each run gets a new cluster, which starts quickly and carries no
+//! state from earlier plans.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -25,16 +24,15 @@ use crate::plan::Plan;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// Runs that fail for reasons of their own, in a row, after which there is no use in going on.
+/// Give up after this many consecutive harness failures.
 const BROKEN_MAX: usize = 3;
 
-/// What is told while plans are tried.
+/// Receives progress updates. `runs` is the number of runs so far.
 pub trait Watch {
-    /// A plan is tried, after so many runs.
     fn trying(&self, plan: &Plan, runs: usize);
-    /// It still fails.
+    /// Called when a candidate still fails.
     fn smaller(&self, plan: &Plan, runs: usize);
-    /// It is measured how often a plan shows the violation.
+    /// Called while the reproduction rate is being measured.
     fn measuring(&self, seen: &Reproduction);
 }
 
@@ -43,17 +41,16 @@ pub trait Watch {
 pub enum Ended {
     TimeIsUp,
     Interrupted,
-    /// Runs fail for reasons of their own.
+    /// Runs failed for reasons unrelated to the violation.
     Broken(String),
 }
 
-/// How runs are made.
 pub struct Settings {
-    /// Runs at the same time.
+    /// The number of parallel runs.
     pub at_once: usize,
-    /// More arguments of `faultbench replay`.
+    /// Extra arguments for `faultbench replay`.
     pub args: Vec<String>,
-    /// Where the runs are kept while they last.
+    /// A temporary directory for the runs.
     pub scratch: PathBuf,
 }
 
@@ -62,7 +59,7 @@ pub struct Settings {
 pub struct Reproduction {
     pub shown: usize,
     pub runs: usize,
-    /// All that they showed, each once.
+    /// All anomalies found in these runs.
     pub anomalies: BTreeSet<String>,
 }
 
@@ -80,7 +77,6 @@ pub struct Reruns<'a> {
     watch: &'a dyn Watch,
     runtime: Runtime,
     signals: [Signal; 3],
-    /// When to end.
     pub until: Instant,
     /// Runs so far.
     pub runs: usize,
@@ -90,8 +86,7 @@ pub struct Reruns<'a> {
 }
 
 impl<'a> Reruns<'a> {
-    /// # Errors
-    /// There is no place for the runs, or signals cannot be listened for.
+    /// Creates the scratch directory and installs signal handlers.
     pub fn new(
         violation: &'a Violation,
         settings: Settings,
@@ -102,8 +97,9 @@ impl<'a> Reruns<'a> {
         // A search that was killed may have left runs there.
         let _ = std::fs::remove_dir_all(scratch);
         std::fs::create_dir_all(scratch)
-            .map_err(|error| format!("cannot make {}: {error}", scratch.display()))?;
-        let cannot_listen = |error| format!("cannot run plans and listen for signals: {error}");
+            .map_err(|error| format!("cannot create {}: {error}", scratch.display()))?;
+        let cannot_listen =
+            |error| format!("cannot set up the runtime or signal handlers: {error}");
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
@@ -129,7 +125,7 @@ impl<'a> Reruns<'a> {
         })
     }
 
-    /// Runs a plan so many times, or until `is_enough`.
+    /// Runs a plan `runs` times, or until `is_enough` returns true.
     pub fn measure(
         &mut self,
         plan: &Plan,
@@ -152,8 +148,8 @@ impl<'a> Reruns<'a> {
         seen
     }
 
-    /// Runs a plan `wanted` times, or as many more as `note` says when it is told of one. `None` if
-    /// it was ended before.
+    /// Runs a plan `wanted` times. After each run, `note` returns the updated number of remaining
+    /// runs. Returns `None` if the search stopped early.
     fn run(
         &mut self,
         plan: &Plan,
@@ -190,7 +186,7 @@ impl<'a> Reruns<'a> {
             }
             None
         });
-        // Those that run still are killed with their tasks.
+        // Aborting the tasks kills the remaining child processes.
         self.runtime.block_on(running.shutdown());
         self.ended = ended;
         self.ended.is_none().then_some(())
@@ -223,7 +219,7 @@ impl Trial for Reruns<'_> {
 
 impl Drop for Reruns<'_> {
     fn drop(&mut self) {
-        // A run that was killed may write for another moment; what is left then is only files.
+        // Retry, because a killed run may keep writing files for a moment.
         for _ in 0..20 {
             match std::fs::remove_dir_all(&self.settings.scratch) {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -300,12 +296,12 @@ impl Results {
     }
 }
 
-/// Makes one run. A plan that its target cannot have shows nothing.
+/// Runs one replay. A plan that the target rejects counts as not failing.
 async fn replay(mut command: Command) -> Result<Results, String> {
     let ended = command
         .output()
         .await
-        .map_err(|error| format!("no run could start: {error}"))?;
+        .map_err(|error| format!("cannot start a run: {error}"))?;
     let code = ended.status.code().and_then(|code| u8::try_from(code).ok());
     match code.and_then(Exit::from_code) {
         Some(Exit::Usage) => return Ok(Results::default()),

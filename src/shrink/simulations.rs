@@ -1,4 +1,4 @@
-//! Plans tried in simulations: one each tells for certain.
+//! Tries plans in deterministic simulation, where one run per plan is conclusive.
 
 use std::collections::BTreeSet;
 use std::io::Cursor;
@@ -16,14 +16,13 @@ use crate::explanation::{Context, Explanation};
 use crate::plan::Plan;
 use crate::simulation::judged::Judged;
 
-/// Tries plans by simulating them.
 pub struct Simulations<'a> {
     violation: &'a Violation,
     until: Instant,
     watch: &'a dyn Watch,
     /// Simulations so far.
     pub runs: usize,
-    /// What the last plan that failed showed.
+    /// The anomalies of the last failing plan.
     pub anomalies: BTreeSet<String>,
 }
 
@@ -49,7 +48,7 @@ impl Trial for Simulations<'_> {
             examples: Examples::Unseen,
             ..Limits::default()
         };
-        // One that cannot be simulated shows nothing.
+        // A plan that cannot be simulated counts as not failing.
         let report = Judged::of(plan.clone(), limits).ok();
         let report = report.and_then(|judged| judged.results.report);
         let Some(report) = report.filter(|report| self.violation.is_in(report)) else {

@@ -7,10 +7,10 @@ use crate::node::NodeId;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 
-/// A fault is made no shorter than this: what it does has to be seen.
+/// A shorter fault might have no observable effect.
 const FAULT_MS_MIN: u64 = 100;
 
-/// Between a call and a fault: enough for the one to be over, and for the other to be in place.
+/// Enough time for a call to complete or for a fault to be injected.
 const ROOM_US: u64 = 100_000;
 
 /// The first `count` calls, and the faults that began before the next one was due.
@@ -21,7 +21,7 @@ pub fn beginning(plan: &Plan, count: usize) -> Plan {
     with_ops(&with_faults(plan, &faults), &plan.ops[..count])
 }
 
-/// These faults alone.
+/// Keeps only these faults.
 pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
     let mut plan = Plan {
         faults: faults.to_vec(),
@@ -37,7 +37,7 @@ pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
     ending_with_its_last_event(plan)
 }
 
-/// These calls alone.
+/// Keeps only these calls.
 pub fn with_ops(plan: &Plan, ops: &[PlannedOp]) -> Plan {
     ending_with_its_last_event(Plan {
         ops: ops.to_vec(),
@@ -45,7 +45,7 @@ pub fn with_ops(plan: &Plan, ops: &[PlannedOp]) -> Plan {
     })
 }
 
-/// A step of a transaction: the places of the call and of the step.
+/// The index of a call and the index of a step in its transaction.
 pub type StepAt = (usize, usize);
 
 /// The steps of all transactions that have several.
@@ -57,7 +57,7 @@ pub fn steps(plan: &Plan) -> Vec<StepAt> {
     plan.ops.iter().enumerate().flat_map(of).collect()
 }
 
-/// These steps alone of all that [`steps`] named. A transaction without any is left out.
+/// Keeps only the `kept` subset of [`steps`], and drops transactions that become empty.
 pub fn with_steps(plan: &Plan, kept: &[StepAt]) -> Plan {
     let part = |(at, op): (usize, &PlannedOp)| {
         let mut op = op.clone();
@@ -76,8 +76,8 @@ pub fn with_steps(plan: &Plan, kept: &[StepAt]) -> Plan {
     with_ops(plan, &ops)
 }
 
-/// The same in a cluster without this node; those after it move up. `None` where a client needs it,
-/// or nothing would be left of a fault or of the cluster.
+/// Removes a node and renumbers the rest. Returns `None` if the node is the leader or a client uses
+/// it, or if a fault or the cluster would have no nodes left.
 pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
     let mut plan = plan.clone();
     plan.setting.nodes = plan.setting.nodes.checked_sub(1).filter(|left| *left > 0)?;
@@ -100,15 +100,14 @@ pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
     Some(plan)
 }
 
-/// The same with nothing between the nodes but the faults.
+/// Removes the background network conditions.
 pub fn on_a_good_network(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     plan.setting.network = Conditions::default();
     plan
 }
 
-/// The same without the time before anything happens, and with at most `gap_ms` between one thing
-/// that happens and the next.
+/// Removes initial idle time and limits the gap between events to `gap_ms`.
 pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
     let faults = plan.faults.iter();
     let faults_us = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);
@@ -120,7 +119,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
         .collect();
     events_us.sort_unstable();
     let (mut before_us, mut gap_max_us, mut cut_us) = (0, 0, 0);
-    // From each event on, by how much it is sooner: whole milliseconds, as faults have.
+    // How much earlier each event moves. Fault times require whole milliseconds.
     let cuts = events_us.iter().map(|at_us| {
         let idle_us = (at_us - before_us).saturating_sub(gap_max_us);
         cut_us += idle_us / 1000 * 1000;
@@ -133,8 +132,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
     })
 }
 
-/// The same with some time between each call and the next begin or end of a fault, so that chance
-/// does not decide which comes first.
+/// Separates calls from the starts and ends of faults, so that they do not race.
 pub fn with_room(plan: &Plan) -> Plan {
     let faults = plan.faults.iter();
     let faults_us = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);
@@ -160,7 +158,7 @@ pub fn with_room(plan: &Plan) -> Plan {
     })
 }
 
-/// The same with one fault lifted after half of its time.
+/// Halves the duration of fault `n`.
 pub fn with_shorter_fault(plan: &Plan, n: usize) -> Option<Plan> {
     let mut plan = plan.clone();
     let fault = &mut plan.faults[n];
@@ -169,7 +167,7 @@ pub fn with_shorter_fault(plan: &Plan, n: usize) -> Option<Plan> {
     (half_ms >= FAULT_MS_MIN).then(|| ending_with_its_last_event(plan))
 }
 
-/// The same with one fault of half its strength, if it has one.
+/// Halves the strength of fault `n`, if it has a strength.
 pub fn with_milder_fault(plan: &Plan, n: usize) -> Option<Plan> {
     let mut plan = plan.clone();
     let planned = &mut plan.faults[n];

@@ -1,4 +1,4 @@
-//! Plans in which only some things matter: exactly those must be left.
+//! Tests that shrinking keeps exactly the parts of a plan that cause the failure.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -19,7 +19,7 @@ fn added(plan: &Plan) -> BTreeSet<i64> {
     plan.ops.iter().filter_map(|op| element(&op.call)).collect()
 }
 
-fn drawn(seed: u64, workload: &str) -> Plan {
+fn generated(seed: u64, workload: &str) -> Plan {
     let setting = Setting {
         seed,
         workload: workload.into(),
@@ -32,13 +32,13 @@ fn drawn(seed: u64, workload: &str) -> Plan {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(256))]
 
-    /// It fails if some elements are added and some faults happen, whatever else does.
+    /// The plan fails whenever it contains the chosen elements and faults.
     #[test]
-    fn what_matters_is_left_and_nothing_else(
+    fn keeps_only_required_calls_and_faults(
         elements in prop::sample::subsequence((0..160).collect::<Vec<usize>>(), 1..6),
         faults in prop::sample::subsequence((0..3).collect::<Vec<usize>>(), 0..3),
     ) {
-        static WHOLE: LazyLock<Plan> = LazyLock::new(|| drawn(7, "set"));
+        static WHOLE: LazyLock<Plan> = LazyLock::new(|| generated(7, "set"));
         let whole = &*WHOLE;
         let all: Vec<i64> = added(whole).into_iter().collect();
         let needed: BTreeSet<i64> = elements.iter().map(|n| all[n % all.len()]).collect();
@@ -66,7 +66,7 @@ proptest! {
 
 #[test]
 fn a_right_guess_saves_the_search() {
-    let whole = drawn(1, "set");
+    let whole = generated(1, "set");
     let needed = BTreeSet::from([added(&whole).into_iter().nth(80).unwrap()]);
     let is_needed = |op: &&crate::plan::PlannedOp| match op.call {
         Call::Add { element } => needed.contains(&element),
@@ -94,7 +94,7 @@ fn a_right_guess_saves_the_search() {
 
 #[test]
 fn steps_and_nodes_that_do_not_matter_go() {
-    let whole = drawn(3, "list-append");
+    let whole = generated(3, "list-append");
     let appended = |plan: &Plan| -> Vec<i64> {
         let steps = plan.ops.iter().flat_map(|op| match &op.call {
             Call::Txn { ops } => ops.clone(),
@@ -140,8 +140,8 @@ fn faults_get_shorter_and_milder_as_long_as_they_suffice() {
 }
 
 #[test]
-fn what_was_found_is_kept_when_the_search_is_ended() {
-    let whole = drawn(1, "set");
+fn stopping_early_keeps_the_best_plan() {
+    let whole = generated(1, "set");
     let needed = added(&whole).into_iter().nth(20).unwrap();
     let mut left = 12;
     let mut failed = whole.clone();
@@ -160,11 +160,11 @@ fn what_was_found_is_kept_when_the_search_is_ended() {
 
 #[test]
 fn nothing_is_found_where_nothing_fails() {
-    let whole = drawn(1, "set");
+    let whole = generated(1, "set");
     assert_eq!(smallest(&[whole], &mut |_: &Plan| Some(false)), None);
 }
 
-/// When calls, and begins and ends of faults, happen, in microseconds, in the plan's order.
+/// Call times, and fault start and end times, in microseconds and in plan order.
 fn times(plan: &Plan) -> (Vec<u64>, Vec<u64>) {
     let faults = plan.faults.iter();
     let faults = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);
@@ -175,8 +175,8 @@ fn times(plan: &Plan) -> (Vec<u64>, Vec<u64>) {
 }
 
 #[test]
-fn idle_time_goes_and_what_happens_stays_in_order() {
-    let whole = drawn(7, "set");
+fn removing_idle_time_preserves_order() {
+    let whole = generated(7, "set");
     let few: Vec<_> = whole.ops.iter().step_by(37).cloned().collect();
     let few = smaller::with_ops(&whole, &few);
     let short = smaller::without_idling(&few, 200);
@@ -203,7 +203,7 @@ fn idle_time_goes_and_what_happens_stays_in_order() {
 
 #[test]
 fn calls_get_room_between_faults() {
-    let whole = drawn(7, "set");
+    let whole = generated(7, "set");
     let roomy = smaller::with_room(&whole);
     let (calls, faults) = times(&roomy);
     assert!(calls.is_sorted() && faults.is_sorted());

@@ -1,22 +1,21 @@
-//! What a plan must go on to show while it shrinks.
+//! The violation that shrinking must preserve.
 
 use std::fmt;
 
 use faultbench_checkers::check::report::{Report, Validity};
 use serde::Serialize;
 
-/// A class of violations: which checker found what. A smaller plan that fails in another way has
-/// found something else.
+/// Identifies a violation by checker and anomaly. Other failures do not count as reproductions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Violation {
-    /// The checker that answered, as `linearizable`.
+    /// For example, `linearizable`.
     pub checker: String,
-    /// The anomaly it named, as `lost`.
+    /// For example, `lost`.
     pub anomaly: String,
 }
 
 impl Violation {
-    /// The most telling one of a report; `None` where no promise was broken.
+    /// The report's first violation, if any.
     pub fn of(report: &Report) -> Option<Violation> {
         let finding = report.findings.first();
         let finding = finding.filter(|_| report.validity == Validity::Invalid)?;
@@ -26,13 +25,13 @@ impl Violation {
         })
     }
 
-    /// Whether a report shows this one, be it beside others.
+    /// Whether any finding of the report matches this violation.
     pub fn is_in(&self, report: &Report) -> bool {
         let anomalies = report.findings.iter().map(|finding| finding.anomaly);
         report.validity == Validity::Invalid && self.is_among(report.checker, anomalies)
     }
 
-    /// Whether it is one of these, which that checker found.
+    /// Whether `checker` and one of `anomalies` match this violation.
     pub fn is_among<'a>(
         &self,
         checker: &str,

@@ -1,4 +1,4 @@
-//! The anomalies as data: names of the literature, and which anomaly is an instance of which.
+//! The table of anomalies: their names in the literature, and which anomalies each implies.
 //!
 //! Phenomena G0 to G2 after Adya, *Weak Consistency* (1999), and Adya, Liskov & O'Neil (2000);
 //! lost update and cursor stability after the same; fractured reads after Bailis et al. (2014);
@@ -10,7 +10,7 @@
 
 use Anomaly::*;
 
-/// Something a history shows that some consistency model forbids.
+/// A pattern in a history that some consistency model forbids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Anomaly {
@@ -94,7 +94,7 @@ pub struct AnomalyKind {
     pub anomaly: Anomaly,
     /// The name in reports.
     pub name: &'static str,
-    /// A history that shows this one shows these as well.
+    /// Every history with this anomaly also has these anomalies.
     pub implies: &'static [Anomaly],
 }
 
@@ -191,7 +191,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     row(WriteSkew, "write-skew", &[G2]),
     row(PredicateReadMiss, "predicate-read-miss", &[]),
     row(Internal, "internal", &[]),
-    // As an anomaly of its own where it is one at every level: see Plume (OOPSLA 2024), AWDIT.
+    // Reported separately when every isolation level forbids it; see Plume (OOPSLA 2024), AWDIT.
     row(UnseenOwnWrite, "unseen-own-write", &[Internal]),
     // Whichever of the two versions came first, the other was written while the transaction ran.
     row(
@@ -205,9 +205,9 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     row(CyclicVersions, "cyclic-versions", &[]),
     row(IncompatibleOrder, "incompatible-order", &[G1a]),
     row(DirtyUpdate, "dirty-update", &[G1a]),
-    // What no committed transaction wrote is no committed value.
+    // A value that no committed transaction wrote counts as uncommitted.
     row(GarbageRead, "garbage-read", &[G1a]),
-    // No order of the versions is without a cycle, though none is in what is known of it.
+    // The known dependencies are acyclic, but every possible version order creates a cycle.
     row(
         Nonserializable,
         "nonserializable",
@@ -227,7 +227,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     ),
     row(NonsnapshotRealtime, "nonsnapshot-realtime", &[]),
     row(Nonprefix, "nonprefix", &[]),
-    // The axioms of Biswas & Enea (OOPSLA 2019): no order of commits has what each read demands.
+    // The axioms of Biswas & Enea (OOPSLA 2019): no commit order satisfies all reads.
     row(Noncausal, "noncausal", &[]),
     row(Noncommitted, "noncommitted", &[]),
     row(NonatomicView, "nonatomic-view", &[]),

@@ -1,14 +1,14 @@
 //! The consistency models as data: names, what each is stronger than, and what each forbids.
 //!
-//! The order and the forbidden phenomena after Adya (1999) for the portable levels, Bailis et al.,
+//! The order and forbidden phenomena follow Adya (1999) for the portable levels, Bailis et al.,
 //! *Highly Available Transactions* (2013), for monotonic atomic view and cursor stability, Cerone,
 //! Bernardi & Gotsman (2015) and Cerone & Gotsman (2016) for the models of atomic visibility,
 //! Daudjee & Salem (2004, 2006) for the strong and strong-session variants, Liu et al. (ROLA, 2018)
 //! for update atomicity, Viotti & Vukolić (2016) for the models of single objects, and Bouajjani,
 //! Enea, Guerraoui & Hamza (2017) for the three causal ones.
 //!
-//! Every weaker model's anomalies are forbidden as well and not listed again. The models of atomic
-//! visibility here know no sessions, as in the paper of 2015; `causal` and what is below it do.
+//! A model also forbids the anomalies of all weaker models; rows do not repeat them. As in the 2015
+//! paper, the atomic visibility models ignore sessions. `causal` and weaker models do not.
 
 use super::anomalies::Anomaly::{self, *};
 use Model::*;
@@ -64,10 +64,10 @@ pub struct ModelKind {
     pub aliases: &'static [&'static str],
     /// Directly weaker models.
     pub weaker: &'static [Model],
-    /// What it forbids beyond the weaker models.
+    /// Anomalies forbidden in addition to the weaker models' anomalies.
     pub forbids: &'static [Anomaly],
-    /// Whether the anomalies listed are all it takes to break it, and all of them are looked for.
-    /// Where not, the absence of them proves nothing: axioms or a stronger model do.
+    /// Whether the absence of the listed anomalies proves that the model holds. If not, the proof
+    /// must come from the model's axioms or from a stronger model.
     pub complete: bool,
 }
 
@@ -113,7 +113,7 @@ pub const MODELS: &[ModelKind] = &[
         StrongSessionSerializable,
         "strong-session-serializable",
         &[],
-        // With one operation a transaction, a serial order that keeps sessions is a sequential one.
+        // With one operation per transaction, a serial order that respects sessions is sequential.
         &[Serializable, StrongSessionSnapshotIsolation, Sequential],
         &[G1Process, G2Process, NonserializableProcess],
     ),
@@ -169,7 +169,7 @@ pub const MODELS: &[ModelKind] = &[
         "repeatable-read",
         &["PL-2.99"],
         &[CursorStability, MonotonicAtomicView],
-        // Where there are no predicates, an order without G1 and G2-item is a serial one.
+        // Without predicates, a history free of G1 and G2-item is serializable.
         &[G1, G2Item, LostUpdate, Nonserializable],
     ),
     incomplete(row(
@@ -269,7 +269,7 @@ pub const MODELS: &[ModelKind] = &[
         "read-committed",
         &["PL-2", "RC"],
         &[ReadUncommitted],
-        // The latter two only where it is taken as Biswas & Enea (OOPSLA 2019) define it.
+        // The last two apply only under the definition of Biswas & Enea (OOPSLA 2019).
         &[G1, Noncommitted, UnseenOwnWrite],
     ),
     row(
@@ -325,8 +325,8 @@ pub const MODELS: &[ModelKind] = &[
         Causal,
         "causal",
         &["causal-consistency", "CC"],
-        // Neither PRAM nor monotonic reads: each read may be explained by an order of its own, two
-        // reads of a session by different ones.
+        // Implies neither PRAM nor monotonic reads, because different orders may explain two reads
+        // of the same session.
         &[WritesFollowReads, MonotonicWrites, ReadYourWrites],
         &[CyclicCo, WriteCoInitRead, ThinAirRead, WriteCoRead],
     ),
@@ -376,7 +376,7 @@ impl Model {
         self.kind().name
     }
 
-    /// Whether it is stronger than some model for the order of real time.
+    /// Whether this is the real-time variant of a transactional model.
     pub fn keeps_real_time(self) -> bool {
         matches!(
             self,
@@ -392,7 +392,7 @@ impl Model {
         self < Model::Linearizable
     }
 
-    /// Looks a model up by name or alias, whatever the case.
+    /// Looks up a model by name or alias, ignoring case.
     pub fn from_name(name: &str) -> Option<Model> {
         MODELS
             .iter()

@@ -1,4 +1,4 @@
-//! The tables are well formed and closed as the papers have them.
+//! Checks that the tables are well formed and agree with the literature.
 
 use super::*;
 use Anomaly::*;
@@ -13,7 +13,7 @@ fn weakest_ruled_out(anomaly: Anomaly) -> Vec<&'static str> {
 }
 
 #[test]
-fn rows_stand_in_the_order_of_the_enums() {
+fn rows_match_enum_order() {
     for (at, kind) in MODELS.iter().enumerate() {
         assert_eq!(kind.model as usize, at, "{}", kind.name);
         assert_eq!(Model::from_name(kind.name), Some(kind.model));
@@ -42,7 +42,7 @@ fn no_model_is_stronger_than_itself() {
 }
 
 #[test]
-fn what_breaks_a_model_breaks_every_stronger_one() {
+fn breaking_a_model_breaks_all_stronger_models() {
     for anomaly in ANOMALIES {
         let out = ruled_out([anomaly.anomaly].into_iter().collect());
         for kind in MODELS {

@@ -1,5 +1,4 @@
-//! Stores side by side as one page that needs nothing else: for each function and situation how
-//! much was served, and between which latencies.
+//! A self-contained page that compares availability and latency by function and situation.
 
 use faultbench_checkers::statistics::FunctionStatistics;
 use svg::Document;
@@ -10,20 +9,20 @@ use crate::compare::{Row, Situation};
 use crate::report::diagram::ink;
 use crate::report::markup::{escape, fill};
 
-/// Pixels from the left to the bars of what was served, to the latencies, and to the end.
+/// X coordinates of the availability bars, the latency axis and the right edge, in pixels.
 const BARS: f64 = 190.0;
 const LATENCIES: f64 = 400.0;
 const WIDTH: f64 = 900.0;
-/// Pixels of a bar that is full.
+/// Width of a 100 % bar, in pixels.
 const BAR: f64 = 120.0;
 const MARGIN: f64 = 12.0;
-/// Of the axis of latencies the first, 0.1 ms, and how often it grows tenfold.
+/// The logarithmic latency axis starts at 0.1 ms.
 const FASTEST_NS: f64 = 1e5;
 const DECADES: u32 = 5;
 
 const TEMPLATE: &str = include_str!("page.html");
 
-/// The page; `title` says what the stores were put through.
+/// Renders the page. `title` describes the test.
 pub fn page(title: &str, rows: &[Row]) -> String {
     let told = anstream::adapter::strip_str(&table(rows)).to_string();
     fill(TEMPLATE, |name| match name {
@@ -65,7 +64,7 @@ fn picture(title: &str, rows: &[Row]) -> Document {
     document
 }
 
-/// Lines that say what a place among the latencies means.
+/// Grid lines and labels of the latency axis.
 fn axis(height: f64) -> Group {
     (0..=DECADES).fold(Group::new(), |group, decade| {
         let ns = FASTEST_NS * 10_f64.powi(decade as i32);
@@ -93,8 +92,8 @@ fn place(ns: f64) -> f64 {
 
 fn store(row: &Row, y: f64) -> Group {
     let kept = match row.kept.as_slice() {
-        [] => "kept nothing for sure".to_owned(),
-        kept => format!("kept {}", kept.join(", ")),
+        [] => "no model confirmed in this run".to_owned(),
+        kept => format!("kept {} in this run", kept.join(", ")),
     };
     let stale = row.stale.as_ref().filter(|stale| stale.reads > 0);
     let stale = stale.map(|stale| 100.0 * stale.stale as f64 / stale.reads as f64);
@@ -157,7 +156,7 @@ mod tests {
     use crate::compare::Calls;
 
     #[test]
-    fn what_a_store_is_called_cannot_leave_its_place() {
+    fn store_names_are_escaped() {
         let row = Row {
             target: "</pre><script>{{table}}".to_owned(),
             nodes: 3,
@@ -177,6 +176,6 @@ mod tests {
         let page = page("a & b", &[row]);
         assert!(page.contains("<h1>a &amp; b</h1>"), "{page}");
         assert!(!page.contains("<script"), "{page}");
-        assert!(page.contains("kept causal"), "{page}");
+        assert!(page.contains("kept causal in this run"), "{page}");
     }
 }

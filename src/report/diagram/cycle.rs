@@ -1,5 +1,5 @@
-//! A cycle of dependencies: its transactions from top to bottom in the order of the story, an
-//! arrow for each edge, and below why each edge is there.
+//! Draws a dependency cycle: a column of transactions joined by arrows, followed by the reason for
+//! each edge.
 
 use std::collections::HashMap;
 
@@ -10,15 +10,13 @@ use svg::node::element::{Group, Title};
 use super::dot::Dot;
 use super::ink::{self, LINE};
 
-/// Transactions drawn.
 const NODES_MAX: usize = 40;
-/// Micro-operations listed of one transaction.
 const MICRO_OPS_MAX: usize = 12;
 
 const MARGIN: f64 = 12.0;
-/// Room between two transactions, for the arrow and its label.
+/// Space between transactions for an arrow and its label.
 const GAP: f64 = 46.0;
-/// Room between two arrows that go around.
+/// Space between the arrows that curve around the right side.
 const LANE: f64 = 26.0;
 
 /// The edges of a finding as a graph.
@@ -45,8 +43,7 @@ struct Edge {
 }
 
 impl Cycle {
-    /// The cycle a finding is about; `None` where it is about something else, or about a cycle of
-    /// more than [`NODES_MAX`] transactions, of which no picture helps.
+    /// Returns `None` if the finding has no cycle or more than [`NODES_MAX`] transactions.
     pub fn of(finding: &Finding) -> Option<Cycle> {
         let transactions = finding.details["transactions"].as_array()?;
         let steps = finding.details["cycle"].as_array()?;
@@ -190,7 +187,7 @@ impl Node {
 fn node(transaction: &Json) -> Node {
     let label = transaction["label"].as_str().unwrap_or("T").to_owned();
     let mut head = label.clone();
-    // Lenient reading takes operations that name no process.
+    // With `--lenient`, an operation may have no process.
     if let Some(process) = transaction["process"].as_u64() {
         head += &format!(" by process {process}");
     }
@@ -212,8 +209,7 @@ fn node(transaction: &Json) -> Node {
     Node { label, lines }
 }
 
-/// The colour of an edge's kind, as in Elle's pictures: who wrote after whom, who read what, who
-/// missed what, and the orders of time.
+/// Colours edges by dependency kind, as Elle's diagrams do.
 fn colour(kind: &str) -> &'static str {
     match kind {
         "ww" => "#c0392b",

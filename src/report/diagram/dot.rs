@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::ink::line;
 
-/// A directed graph in the making.
+/// A builder for a directed graph.
 pub struct Dot(String);
 
 impl Dot {

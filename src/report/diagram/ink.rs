@@ -1,20 +1,18 @@
-//! What both pictures draw with: text, boxes and arrows, measured by estimate since there is no
-//! font to ask.
+//! SVG text, boxes and arrows. Text sizes are estimates, since no font metrics are available.
 
 use svg::Document;
 use svg::node::element::{Definitions, Group, Marker, Path, Rectangle, Text};
 
 use crate::report::html::texts::clipped;
 
-/// Pixels of a line of text.
+/// Line height in pixels.
 pub const LINE: f64 = 16.0;
-/// Pixels of a character, at the size of our text; monospaced.
+/// Width of a monospaced character in pixels.
 const CHARACTER: f64 = 7.3;
 const FONT_PIXELS: u32 = 12;
-/// Characters of a line.
 const LINE_CHARS_MAX: usize = 96;
 
-/// A document of this size whose arrows have heads.
+/// An empty document that defines the arrowhead marker.
 pub fn document(width: f64, height: f64, title: &str) -> Document {
     let head = Path::new()
         .set("d", "M0,0 L8,4 L0,8 z")
@@ -40,7 +38,7 @@ pub fn document(width: f64, height: f64, title: &str) -> Document {
         .add(Definitions::new().add(marker))
 }
 
-/// One line of text, safe to draw: short, and without characters that XML does not have.
+/// Truncates text to one line and escapes control characters, which XML forbids.
 pub fn line(text: &str) -> String {
     clipped(&text.replace('\n', " "), LINE_CHARS_MAX)
 }
@@ -53,7 +51,7 @@ pub fn text(x: f64, y: f64, content: &str) -> Text {
     Text::new(content).set("x", x).set("y", y)
 }
 
-/// A box with rounded corners in a colour, lightly filled over paper that hides what runs below.
+/// An opaque, tinted box with rounded corners.
 pub fn frame(x: f64, y: f64, width: f64, height: f64, colour: &str, dashes: &str) -> Group {
     let shape = || {
         Rectangle::new()

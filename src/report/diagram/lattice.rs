@@ -1,5 +1,4 @@
-//! The lattice of consistency models, stronger ones above, each marked by what the history says of
-//! it: ruled out, standing, or not decided.
+//! Draws the lattice of consistency models, with stronger models on top.
 
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{MODELS, Model, ModelSet, weaker_or_equal};
@@ -10,12 +9,12 @@ use super::ink::{self, LINE};
 
 const MARGIN: f64 = 12.0;
 const HEIGHT: f64 = 26.0;
-/// Room between two layers, for the edges.
+/// Vertical space between layers.
 const GAP: f64 = 40.0;
 /// Passes that straighten the edges.
 const SWEEPS: usize = 8;
 
-/// What a history says of the models.
+/// Which models hold, are ruled out, or are undecided for a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Standing {
     drawn: ModelSet,
@@ -42,7 +41,7 @@ impl State {
 }
 
 impl Standing {
-    /// What a report says; `None` where no consistency model was judged.
+    /// Returns `None` if no consistency model was checked.
     pub fn of(report: &Report) -> Option<Standing> {
         let mut standing = Standing {
             drawn: ModelSet::default(),
@@ -72,7 +71,7 @@ impl Standing {
         (!standing.drawn.is_empty()).then_some(standing)
     }
 
-    /// Adds the models of transactions, or those of single objects.
+    /// Adds either the transactional or the single-object models.
     fn draw(&mut self, transactional: bool) {
         let models = MODELS.iter().map(|kind| kind.model);
         let group = models.filter(|model| model.is_transactional() == transactional);
@@ -127,7 +126,7 @@ impl Standing {
         };
         let width = layers.iter().map(|layer| row(layer)).fold(0.0, f64::max);
         let height = layers.len() as f64 * (HEIGHT + GAP) - GAP + 3.0 * MARGIN + LINE;
-        // Where each model's box begins; every model of the table has a place.
+        // The top left corner of each box, indexed by model.
         let mut places = vec![(0.0, 0.0); MODELS.len()];
         for (depth, layer) in layers.iter().enumerate() {
             let mut x = MARGIN + (width - row(layer)) / 2.0;
@@ -147,7 +146,7 @@ impl Standing {
             }
             boxes = boxes.add(self.drawn_box(model, x, y));
         }
-        let legend = "✗ ruled out   ✓ stands   ? not decided; stronger models above";
+        let legend = "✗ ruled out   ✓ holds   ? undecided; stronger models above";
         ink::document(
             width.max(ink::width(legend) + 2.0 * MARGIN),
             height,
@@ -174,12 +173,10 @@ impl Standing {
             .add(ink::text(x + 8.0, y + 17.0, &name))
     }
 
-    /// The models by how many stronger ones stand above each other over it, those of a layer near
-    /// their stronger ones.
+    /// Layers models by the longest chain of stronger models, and keeps related models close.
     fn layers(&self) -> Vec<Vec<Model>> {
         let mut depth = vec![0; MODELS.len()];
-        // The table has stronger models first but for those of single objects: as many passes as
-        // there are models settle every depth.
+        // The table is not topologically sorted. One pass per model is enough to converge.
         for _ in MODELS {
             for model in self.drawn.iter() {
                 for weaker in self.weaker(model) {
@@ -199,7 +196,7 @@ impl Standing {
         layers
     }
 
-    /// Sorts each layer by the middle of its neighbours' places (Sugiyama et al., 1981).
+    /// Sorts each layer by the mean position of neighbours (Sugiyama et al., 1981).
     fn straighten(&self, layers: &mut [Vec<Model>], downwards: bool) {
         let mut place = vec![0.0; MODELS.len()];
         for layer in layers.iter() {

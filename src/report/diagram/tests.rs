@@ -1,4 +1,4 @@
-//! Pictures of what reports say, also where the history is hostile.
+//! Tests of diagram contents and escaping.
 
 use faultbench_checkers::check::report::{Claim, Finding, Report, Validity};
 use faultbench_checkers::consistency::Model;
@@ -48,7 +48,7 @@ fn a_cycle_has_its_transactions_edges_and_reasons() {
 }
 
 #[test]
-fn what_a_history_holds_is_no_markup() {
+fn history_values_are_escaped() {
     let cycle = Cycle::of(&finding(HOSTILE)).expect("a cycle");
     let svg = cycle.svg();
     assert!(!svg.contains("<script") && !svg.contains('\u{1}') && !svg.contains('\u{202e}'));
@@ -96,7 +96,7 @@ fn the_lattice_tells_three_states_apart() {
 }
 
 #[test]
-fn claims_mark_what_follows_from_them() {
+fn claims_mark_implied_models() {
     let mut report = Report::new("sessions", "registers");
     assert_eq!(Standing::of(&report), None);
     report.claims = vec![

@@ -1,9 +1,9 @@
-// The card: every field of a call. That of the call under the pointer floats beside it; that of the
-// call chosen by a click, a touch or keys stays below the picture, where it hides nothing.
+// The details card. It floats beside a hovered call. For a selected call it stays below the
+// timeline, where it covers nothing.
 
 const card = document.getElementById("card");
 
-/** Puts text in place of what is there. All of it goes in as text: none of it is markup. */
+/** Creates an element. Its content is never parsed as markup. */
 function element(name, said, className) {
   const made = document.createElement(name);
   made.textContent = said;
@@ -12,9 +12,9 @@ function element(name, said, className) {
 }
 
 const WORDS = {
-  ok: "ok", fail: "fail: certainly did not happen",
-  info: "info: nobody knows whether it happened, or when",
-  open: "no completion: nobody knows whether it happened, or when",
+  ok: "ok", fail: "fail: did not take effect",
+  info: "info: unknown outcome",
+  open: "never completed: unknown outcome",
 };
 
 function fields(row) {
@@ -39,7 +39,7 @@ function fields(row) {
   }
   const point = pointOf.get(row);
   if (point) {
-    const leaving = point.state && `, leaving ${point.state}`;
+    const leaving = point.state && `, new state ${point.state}`;
     add("takes effect", moment(point.at, fine) + leaving);
   }
   return list;
@@ -56,28 +56,27 @@ function fillCard(title, fields) {
   card.replaceChildren(element("strong", title), list);
 }
 
-function tellCall(row) {
+function describeCall(row) {
   fillCard(label(row, true), fields(row));
   for (const failure of failuresOf.get(row) ?? []) {
     const cannot = failure.about === row ? "cannot be explained" : "part of the evidence";
     card.append(element("div", `finding ${failure.number + 1}: ${cannot}`, "error"));
     if (failure.about === row && failure.states.length) {
-      card.append(element("div", `possible just before: ${failure.states.join(" or ")}`, "error"));
+      card.append(element("div", `possible prior states: ${failure.states.join(" or ")}`, "error"));
     }
   }
 }
 
-/** What is known of a fault. */
 function faultFields(fault) {
   const fine = 1e7;
-  const list = [["in place", `${moment(fault.begin, fine)} – ${moment(fault.end, fine)}`]];
+  const list = [["active", `${moment(fault.begin, fine)} – ${moment(fault.end, fine)}`]];
   if (fault.outage) list.push(["longest outage", fault.outage]);
-  if (fault.evidence) list.push(["seen", fault.evidence]);
+  if (fault.evidence) list.push(["evidence", fault.evidence]);
   return list;
 }
 
-/** What all calls around a moment add up to, who led, and the faults. */
-function tellMoment(at) {
+/** Shows the rates, latencies, leaders and faults at a point in time. */
+function describeMoment(at) {
   const group = groupsInSight(POINT_CALLS).find(({ end }) => at < end);
   const list = [];
   if (group) {
@@ -85,14 +84,14 @@ function tellMoment(at) {
     const counts = countKinds(group.from, group.to).map((count, kind) => [count, KINDS[kind]]);
     const said = counts.filter(([count]) => count).map(([count, kind]) =>
       `${(count / seconds).toPrecision(3)} ${kind}`);
-    list.push(["calls a second", said.join(", ") || "none"]);
+    list.push(["calls per second", said.join(", ") || "none"]);
     const found = quantiles(QUANTILES.map(([part]) => part), group.from, group.to);
     const shown = (bucket, n) => `${QUANTILES[n][1]} ${stretch(latencyOf(Math.floor(bucket)))}`;
     if (found) list.push(["latency", found.map(shown).join(", ")]);
   }
   const isNow = ({ begin, end }) => begin <= at && at <= end;
   const led = data.leaders.filter(isNow).map((reign) => reign.what);
-  if (data.leaders.length) list.push(["led", led.join(" and ") || "nobody"]);
+  if (data.leaders.length) list.push(["leader", led.join(" and ") || "none"]);
   for (const fault of data.faults.filter(isNow).slice(0, 4)) {
     list.push([`fault ${fault.number}`, named(fault)], ...faultFields(fault));
   }
@@ -111,13 +110,13 @@ function placeCard(row) {
   card.style.top = `${lower + card.offsetHeight > size.height && above > 0 && row !== NONE ? above : lower}px`;
 }
 
-/** The card for what is under the pointer, else for what is chosen; else there is none. */
+/** Shows the card for the hovered or selected item, or hides it. */
 function showCard() {
   const row = view.hover !== NONE || view.moment !== null ? view.hover : view.selected;
   card.hidden = row === NONE && view.moment === null && !view.fault;
   if (card.hidden) return;
-  if (row !== NONE) tellCall(row);
-  else if (view.moment !== null) tellMoment(view.moment);
+  if (row !== NONE) describeCall(row);
+  else if (view.moment !== null) describeMoment(view.moment);
   else fillCard(`fault ${view.fault.number}: ${named(view.fault)}`, faultFields(view.fault));
   placeCard(row);
 }

@@ -1,8 +1,8 @@
-// All calls of the history, counted by time and latency (`tracks.rs` writes the cells): rates,
-// quantiles and a cloud of latencies, at a cost that does not grow with their number.
+// Computes rates, quantiles and the latency heat map from the histogram that `tracks.rs` writes.
+// The cost does not depend on the number of calls.
 
 const KINDS = ["ok", "declined", "failed", "unknown"];
-/** Buckets of latency for each doubling, as `tracks.rs` has them. */
+/** Latency buckets per doubling. Must match `tracks.rs`. */
 const PER_DOUBLING = 8;
 const BUCKETS = 64 * PER_DOUBLING;
 
@@ -38,14 +38,14 @@ const cells = (() => {
   };
 })();
 
-/** The cells of the function that is shown, of one kind if it is said. */
+/** The series of the selected function, optionally filtered by kind. */
 const seriesShown = (kind) => cells.series.filter((series) =>
   (view.f === NONE || series.f === text(view.f)) && (kind === undefined || series.kind === kind));
 
-/** For the function that is shown: how many calls of each kind were made before each bin. */
+/** Prefix sums of calls per kind, cached for the selected function. */
 const before = { f: null, kinds: [] };
 
-/** How many calls of each kind were made from one bin to before another. */
+/** Counts the calls of each kind in the bins [from, to). */
 function countKinds(from, to) {
   if (before.f !== view.f) {
     before.f = view.f;
@@ -61,7 +61,7 @@ function countKinds(from, to) {
   return before.kinds.map((sums) => sums[to] - sums[from]);
 }
 
-/** Latencies below which these parts of the calls that succeeded were, in buckets; or nothing. */
+/** Latency quantiles of successful calls, as buckets; null if none succeeded. */
 function quantiles(parts, from, to) {
   const histogram = new Uint32Array(BUCKETS);
   let total = 0;
@@ -86,7 +86,7 @@ function quantiles(parts, from, to) {
 /** Red, green and blue of a colour written as `#rrggbb`. */
 const channels = (colour) => [1, 3, 5].map((at) => parseInt(colour.slice(at, at + 2), 16));
 
-/** A picture of all cells, a pixel each, to be stretched to whatever is in sight. */
+/** Renders a heat map with one pixel per cell, to be scaled to the view. */
 function paintCloud(colours) {
   const cloud = document.createElement("canvas");
   cloud.width = cells.count;
@@ -96,7 +96,7 @@ function paintCloud(colours) {
   const shown = seriesShown();
   const largest = (series) => series.count.reduce((a, b) => Math.max(a, b), 1);
   const most = Math.log1p(Math.max(1, ...shown.map(largest)));
-  // What failed or is unknown is rare and lies over the rest.
+  // Draw failed and unknown calls on top, because they are rare.
   for (const { kind, bin, bucket, count } of shown.sort((a, b) => a.kind - b.kind)) {
     const rgb = channels(colours[kind]);
     for (let at = 0; at < bin.length; at++) {

@@ -1,4 +1,4 @@
-//! Collects the bars of a picture while a history goes by, in bounded memory.
+//! Collects timeline bars from a streamed history, up to a memory limit.
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::history::events::{FaultWindow, Phase, Timeline};
@@ -13,24 +13,23 @@ use super::texts::{Texts, clipped};
 use super::tracks::Tracks;
 use super::{failures, lanes, linearizations};
 
-/// Calls collected: some 100 bytes each.
+/// Each call takes about 100 bytes.
 pub const COLLECTED_CALLS_MAX: usize = 1 << 20;
-/// Bytes of texts collected; shared by equal texts.
+/// Equal strings count only once.
 pub const COLLECTED_TEXT_BYTES_MAX: usize = 64 << 20;
 
-/// Takes a history in, an operation at a time.
 #[derive(Default)]
 pub struct Collector {
-    /// Of all calls, whatever becomes a bar.
+    /// Covers all calls, including calls that get no bar.
     survey: Survey,
     bars: Vec<Bar>,
     texts: Texts,
-    /// By number of the open call: its bar.
+    /// Maps a pending call's number to its bar.
     open: FxHashMap<usize, usize>,
 }
 
 impl Collector {
-    /// Takes details of what was surveyed.
+    /// Creates a collector for a history that has already been surveyed.
     pub(super) fn of_survey(survey: Survey) -> Collector {
         Collector {
             survey,
@@ -42,13 +41,12 @@ impl Collector {
         &self.survey
     }
 
-    /// Takes the next operation, of whatever process, as it was paired.
     pub fn push(&mut self, op: &Op, paired: Paired) {
         self.survey.push(op, paired);
         self.detail(op, paired);
     }
 
-    /// Makes a bar of an operation's call, which was surveyed.
+    /// Creates or completes the bar of a surveyed call.
     pub(super) fn detail(&mut self, op: &Op, paired: Paired) {
         match paired {
             Paired::Event => {}
@@ -105,7 +103,7 @@ impl Collector {
         bar.error = op.error.as_ref().map(|error| self.texts.id(error));
     }
 
-    /// Ends the bars whose completions were passed over, by what the survey has of them.
+    /// Uses the survey to complete bars whose completions were skipped.
     pub(super) fn end_open(&mut self) {
         for (number, at) in self.open.drain() {
             let (seen, bar) = (&self.survey.calls[number], &mut self.bars[at]);
@@ -121,7 +119,7 @@ impl Collector {
         }
     }
 
-    /// The picture of the history with what `report` found in it, if it was judged.
+    /// Builds the timeline and marks the findings of `report`.
     pub fn finish(mut self, report: Option<&Report>) -> Picture {
         let is_untimed = self.survey.is_untimed();
         let timeline = &self.survey.timeline;
@@ -138,7 +136,7 @@ impl Collector {
                 (first.invoke as i64, last.unwrap_or_default())
             }
         };
-        // Windows are measured in time, which says nothing about an axis of indices.
+        // Faults and phases have only times, so they cannot be placed on an index axis.
         let (clock, faults, phases) = match is_untimed {
             true => (Clock::Indices, Vec::new(), Vec::new()),
             false => (Clock::Nanoseconds, faults(timeline), phases(timeline)),
@@ -146,7 +144,7 @@ impl Collector {
         let lanes = lanes::assign(&mut self.bars, &self.texts);
         let failures = report.map(|report| failures::of(report, &self.bars));
         let linearizations = report.map(|report| linearizations::of(report, &self.bars));
-        // Where all were collected, their numbers are their positions.
+        // Call numbers equal bar positions only if every call was collected.
         let telling = match self.bars.len() == calls.len() && !is_untimed {
             true => self.survey.telling(),
             false => Vec::new(),
@@ -171,7 +169,6 @@ impl Collector {
     }
 }
 
-/// A value worth showing: nil says nothing.
 fn shown(value: &Value) -> Option<&Value> {
     (!value.is_nil()).then_some(value)
 }

@@ -6,7 +6,7 @@ const OUTCOMES = ["ok", "fail", "info", "open"];
 const FAIL = 1, INFO = 2, OPEN = 3;
 const NONE = -1;
 
-/** Each number is counted from the one before. */
+/** Decodes a delta-encoded column. */
 function summed(differences) {
   let sum = 0;
   return Float64Array.from(differences, (difference) => (sum += difference));
@@ -29,10 +29,10 @@ const ops = (() => {
 
 const text = (id) => (id === NONE ? "" : data.texts[id]);
 
-/** Whether nobody knows if the call took effect: then it is drawn without an end. */
+/** Whether the outcome is unknown. Such bars fade out. */
 const indefinite = (row) => ops.outcome[row] >= INFO;
 
-/** What a bar says: the function, what it was called with, and what came of it. */
+/** A bar's label: function, argument and result. */
 function label(row, withKey) {
   const parts = [text(ops.f[row])];
   if (ops.value[row] !== NONE) parts.push(text(ops.value[row]));
@@ -52,7 +52,7 @@ for (let row = 0; row < ops.count; row++) {
   if (lane.processes.at(-1) !== ops.process[row]) lane.processes.push(ops.process[row]);
 }
 for (const lane of lanes) {
-  // Times of a recorded history may go back; what is looked up by time must not.
+  // Recorded times may be out of order, but binary search needs them sorted.
   lane.all.sort((a, b) => ops.begin[a] - ops.begin[b]);
   lane.rows = lane.all;
   lane.processes = [...new Set(lane.processes)];
@@ -67,7 +67,7 @@ const failures = data.failures.map((failure, number) => {
 });
 /** Failures that can be shown, in the order of the page. */
 const shown = failures.filter((failure) => failure.ops.length > 0);
-/** Row of a failing call to the failures it is of. */
+/** Maps a call's row to the failures that include it. */
 const failuresOf = new Map();
 for (const failure of shown) {
   for (const row of failure.ops) {
@@ -75,10 +75,10 @@ for (const failure of shown) {
   }
 }
 
-/** Row to the point where its call took effect. */
+/** Maps a call's row to its linearization point. */
 const pointOf = new Map(data.points.map((point, order) => [point.op, { ...point, order }]));
 
-/** The first position in sorted `rows` for which `holds`, which must stay true once it is. */
+/** Binary search for the first row that satisfies the monotonic predicate `holds`. */
 function firstWhere(rows, holds) {
   let low = 0, high = rows.length;
   while (low < high) {
@@ -90,14 +90,14 @@ function firstWhere(rows, holds) {
 
 const UNITS = [[1e9, "s"], [1e6, "ms"], [1e3, "µs"], [1, "ns"]];
 
-/** A moment in words. `step` is the finest difference that matters. */
+/** Formats a time with the precision `step`. */
 function moment(at, step) {
   if (!data.timed) return `op ${Math.round(at + data.origin)}`;
   const digits = Math.min(9, Math.max(0, Math.ceil(-Math.log10(step / 1e9))));
   return `${((at + data.origin) / 1e9).toFixed(digits)} s`;
 }
 
-/** A stretch of time in words. */
+/** Formats a duration. */
 function stretch(length) {
   if (!data.timed) return `${Math.round(length)} ops`;
   const [size, unit] = UNITS.find(([size]) => length >= size) ?? UNITS.at(-1);

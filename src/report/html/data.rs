@@ -1,8 +1,6 @@
-//! A picture as the JSON its page draws from: a column for each field of the bars, small numbers
-//! wherever there is a neighbour to count from.
+//! Encodes the timeline as JSON, with one column per field and delta-encoded times and indices.
 //!
-//! `page.js` and its companions are the other half of this format; the two travel together in
-//! every page, so it has no version.
+//! The format needs no version because every page embeds the scripts that decode it.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,46 +13,44 @@ use super::tracks::Tracks;
 use super::window::Window;
 use crate::report::{markup::inert, outage};
 
-/// Characters of a state of the linearization.
 const STATE_CHARS_MAX: usize = 100;
 
 #[derive(Serialize)]
 struct Document<'a> {
-    /// The run goes on: there will be more.
+    /// Whether the run is still in progress.
     is_live: bool,
     timed: bool,
-    /// What all times count from. A browser's numbers are exact to 2⁵³ only.
+    /// Times are relative to this origin, because JavaScript numbers are exact only up to 2⁵³.
     origin: i64,
     /// The right edge, from the origin.
     end: i64,
     texts: Vec<&'a str>,
-    /// The node of each lane; -1 for none. So it is with all references that may be missing.
+    /// The node of each lane. Optional text references use -1 for none.
     lanes: Vec<i64>,
     ops: Columns,
     faults: Vec<FaultData<'a>>,
     phases: Vec<Stretch<'a>>,
-    /// Stretches of which calls were left out, with their number.
+    /// Intervals with omitted calls.
     gaps: Vec<Gap>,
     failures: Vec<FailureData<'a>>,
     points: Vec<Point>,
-    /// `None` where calls have no times.
+    /// `None` if the history has no times.
     tracks: Option<&'a Tracks>,
-    /// Who led, and when.
     leaders: Vec<Stretch<'a>>,
-    /// By node, how wrong its clock was.
+    /// Clock offsets by node.
     clocks: BTreeMap<&'a str, Readings>,
 }
 
-/// The bars, a position each.
+/// Each column has one entry per bar.
 #[derive(Default, Serialize)]
 struct Columns {
-    /// From the begin of the bar before.
+    /// Delta from the previous bar's start.
     begin: Vec<i64>,
-    /// -1 where it never completed.
+    /// -1 if the call never completed.
     length: Vec<i64>,
-    /// From that of the bar before.
+    /// Delta from the previous bar's invocation index.
     invoke: Vec<i64>,
-    /// From the invocation; 0 where it never completed.
+    /// Delta from the invocation index, or 0 if the call never completed.
     complete: Vec<u64>,
     process: Vec<i64>,
     lane: Vec<u32>,
@@ -72,7 +68,7 @@ struct Stretch<'a> {
     family: &'a str,
     what: &'a str,
     begin: i64,
-    /// The right edge of the picture where it did not end.
+    /// The right edge of the timeline if the interval never ended.
     end: i64,
 }
 
@@ -82,7 +78,7 @@ struct FaultData<'a> {
     stretch: Stretch<'a>,
     number: u64,
     evidence: &'a str,
-    /// The longest time without service in words, and from when to when it was.
+    /// Describes the longest outage; `away` is its interval.
     outage: String,
     away: Option<(i64, i64)>,
 }
@@ -111,17 +107,17 @@ struct FailureData<'a> {
     states: &'a [String],
 }
 
-/// A call taking effect at a moment.
+/// A linearization point.
 #[derive(Serialize)]
 struct Point {
-    /// The number of the order it is of: steps of one order follow each other.
+    /// Identifies the linearization. Its points are stored consecutively.
     object: u32,
     op: u32,
     at: i64,
     state: String,
 }
 
-/// The part of a picture that is in a window, as JSON that may stand inside a `script` element.
+/// Encodes the calls in `window` as JSON that is safe inside a `script` element.
 pub fn encode(picture: &Picture, window: &Window, is_live: bool) -> String {
     let document = Document {
         is_live,
@@ -219,7 +215,7 @@ impl<'a> Encoder<'a> {
         to
     }
 
-    /// A history may claim any times: those too far apart to count are cut short.
+    /// Saturates, because a history may contain arbitrary times.
     fn since_origin(&self, time: i64) -> i64 {
         time.saturating_sub(self.origin)
     }
@@ -276,7 +272,7 @@ impl<'a> Encoder<'a> {
         clocks
     }
 
-    /// Between bars with others in between that are left out.
+    /// The intervals in which calls were omitted.
     fn gaps(&self) -> Vec<Gap> {
         let (picture, window) = (self.picture, self.window);
         let shown = window.rows.iter().flat_map(|range| bars(picture, range));
@@ -322,8 +318,8 @@ impl<'a> Encoder<'a> {
         self.picture.failures.iter().map(failure).collect()
     }
 
-    /// Moments for the steps of the linearizations: each as early as its invocation and the steps
-    /// before it in the same order allow, which is before the call's completion.
+    /// Places each linearization point as early as its invocation and the preceding points allow.
+    /// That is never after the call's completion.
     fn points(&self) -> Vec<Point> {
         let mut points = Vec::new();
         for (object, order) in (0..).zip(&self.picture.linearizations) {

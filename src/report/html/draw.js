@@ -1,5 +1,5 @@
-// Draws what the view shows. The cost is that of the pixels, not of the history: in a lane at most
-// one bar is drawn for each pixel column, and the next one is found by bisection.
+// Draws the visible timeline. The cost depends on the canvas size: each lane draws at most one bar
+// per pixel column and finds the next bar by binary search.
 
 const canvas = document.getElementById("lanes");
 const pen = canvas.getContext("2d");
@@ -11,11 +11,11 @@ const AXIS = 20, STRIP = 18;
 /** Points and the line between them are drawn up to this many. */
 const POINTS_MAX = 2000;
 
-/** Pixels of the parts of the picture; `fit` measures them. The head is all above the lanes. */
+/** Layout in pixels, set by `fit`. `head` is the height above the lanes. */
 const size = { width: 0, height: 0, gutter: 0, strips: 0, head: 0, row: 0, lanes: 0, room: 0 };
 let colour = {};
 
-/** Reads the colours from the style sheet: they change with the time of day. */
+/** Reads the current light or dark theme from the style sheet. */
 function readColours() {
   const style = getComputedStyle(document.documentElement);
   const named = (name) => style.getPropertyValue(`--${name}`).trim();
@@ -29,7 +29,7 @@ function readColours() {
 const families = [...new Set(data.faults.map((fault) => fault.family))];
 const faultColour = (fault) => colour.faults[families.indexOf(fault.family) % 5];
 
-/** A row for each stretch, so that those that overlap are one above the other, up to a limit. */
+/** Assigns overlapping intervals to separate rows, using at most `max` rows. */
 function stacked(stretches, max) {
   const ends = [];
   return stretches.map(({ begin, end }) => {
@@ -43,10 +43,10 @@ function stacked(stretches, max) {
 const STRIPS_MAX = 6;
 const stripOf = stacked(data.faults, STRIPS_MAX);
 
-/** A fault in words, with its family where they do not have it. */
+/** A fault's description, including its family. */
 const named = ({ family, what }) => (what.includes(family) ? what : `${family} ${what}`);
 
-/** Makes a canvas as sharp as the screen and returns its size in CSS pixels. */
+/** Scales a canvas to the device pixel ratio and returns its size in CSS pixels. */
 function sharpen(canvas, pen, height) {
   if (height) canvas.style.height = `${height}px`;
   const ratio = devicePixelRatio || 1;
@@ -57,7 +57,7 @@ function sharpen(canvas, pen, height) {
   return [width, tall];
 }
 
-/** Measures the picture anew: the window, its fonts or its colours changed. */
+/** Recomputes the layout after a resize or a theme change. */
 function fit() {
   readColours();
   const narrow = innerWidth < 600;
@@ -102,7 +102,7 @@ function draw() {
   drawMoment();
 }
 
-/** A line through everything at the moment that is pointed at. */
+/** Draws a vertical line at the hovered time. */
 function drawMoment() {
   if (view.moment === null) return;
   pen.fillStyle = colour.focus;
@@ -136,7 +136,7 @@ function drawStripes() {
   }
 }
 
-/** The pixels of a stretch in sight, or nothing. */
+/** An interval's [left, width] in pixels, or null if it is out of view. */
 function stripe({ begin, end }, widthMin = 1) {
   if (end < view.begin || begin > view.end) return null;
   const left = Math.max(toX(begin), size.gutter - 2);
@@ -179,7 +179,7 @@ function drawGap(gap) {
   }
   pen.stroke();
   pen.restore();
-  const said = `${gap.count.toLocaleString("en")} calls left out`;
+  const said = `${gap.count.toLocaleString("en")} calls omitted`;
   if (at[1] > 40) onBackground(said, at[0] + 6, size.head + 14, at[1] - 12);
 }
 
@@ -200,7 +200,7 @@ function drawWindow(failure) {
   pen.globalAlpha = 1;
 }
 
-/** As much of a text as fits into so many pixels. */
+/** Truncates text to `width` pixels. */
 function clip(said, width) {
   if (pen.measureText(said).width <= width) return said;
   let low = 0, high = said.length;
@@ -215,7 +215,7 @@ function clip(said, width) {
 function drawLane(lane) {
   const rows = lanes[lane].rows;
   const y = laneY(lane);
-  // A call begun before the left edge may reach into sight: the last of those that did.
+  // The last call that starts before the left edge may extend into view.
   let at = Math.max(0, firstWhere(rows, (row) => ops.begin[row] > view.begin) - 1);
   let run = null;
   while (at < rows.length && ops.begin[rows[at]] <= view.end) {
@@ -236,7 +236,7 @@ function drawLane(lane) {
   drawRun(run, y);
 }
 
-/** Slivers next to each other that ended alike are drawn as one: a full lane is a few strokes. */
+/** Merges adjacent thin bars with the same outcome to save draw calls. */
 function lengthened(run, row, y) {
   const [left, right] = extent(row, Infinity);
   const outcome = ops.outcome[row];
@@ -256,7 +256,7 @@ function drawRun(run, y) {
   pen.globalAlpha = 1;
 }
 
-/** Where a bar is drawn: from its begin to its end, or as far as there is room. */
+/** A bar's [left, right] in pixels. A fade stops before `room`. */
 function extent(row, room) {
   const left = toX(ops.begin[row]);
   let right = Math.max(toX(ops.end[row]), left + 1.5);
@@ -301,12 +301,12 @@ function fading(left, right, full) {
   const paint = pen.createLinearGradient(left, 0, right, 0);
   const tail = Math.min(FADE, right - left);
   paint.addColorStop(Math.max(0, 1 - tail / Math.max(right - left, 1)), full);
-  // The same colour at no strength: "transparent" is black at none, and greys on the way there.
+  // Fade to the same colour with zero alpha. "transparent" is black and would add grey.
   paint.addColorStop(1, `${full}00`);
   return paint;
 }
 
-/** The calls of findings once more, over all others, never too small to be seen. */
+/** Redraws the calls of findings on top, with a minimum width. */
 function drawFailing() {
   for (const [row, of] of failuresOf) {
     if (!isShown(row)) continue;
@@ -339,14 +339,14 @@ function marker(x, y) {
   pen.fill();
 }
 
-/** Where calls took effect, joined in that order where it is one order: of one object. */
+/** Draws linearization points, and connects them if they belong to one object. */
 function drawPoints() {
   const seen = data.points.filter((point) =>
     point.at >= view.begin && point.at <= view.end && isShown(point.op));
   if (seen.length > POINTS_MAX) return;
   const place = (point) => [toX(point.at), laneY(ops.lane[point.op]) + size.row / 2];
   pen.strokeStyle = pen.fillStyle = colour.point;
-  // Of several orders neither the way from one moment to the next nor a state means anything.
+  // Connecting lines and states are meaningful only within one linearization.
   const oneOrder = seen.every((point) => point.object === seen[0].object);
   if (oneOrder) {
     pen.globalAlpha = 0.6;
@@ -441,7 +441,7 @@ function drawAxis() {
   const power = 10 ** Math.floor(Math.log10(wanted));
   const step = Math.max([1, 2, 5, 10].find((n) => n * power >= wanted) * power, 1);
   const first = Math.ceil((view.begin + data.origin) / step) * step - data.origin;
-  // Counted, not added up: far from the origin a step may be less than a number can tell.
+  // Multiply instead of accumulating: far from the origin, rounding may swallow a step.
   const marks = Math.min(Math.floor((view.end - first) / step), size.width);
   for (let n = 0; n <= marks; n++) {
     const at = first + n * step;
@@ -453,7 +453,7 @@ function drawAxis() {
   }
 }
 
-/** The processes of a lane whose turn is in sight. */
+/** The lane's processes in the visible time range. */
 function inSight({ all, processes }) {
   const first = Math.max(0, firstWhere(all, (row) => ops.begin[row] > view.begin) - 1);
   const last = Math.max(first, firstWhere(all, (row) => ops.begin[row] > view.end) - 1);

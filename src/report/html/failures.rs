@@ -1,4 +1,4 @@
-//! Findings of a checker as failures of a picture: their operations become bars.
+//! Maps the operations of each finding to timeline bars.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,14 @@ use super::picture::{Bar, Failure};
 use super::texts::clipped;
 use crate::report::diagram::cycle::Cycle;
 
-/// Characters of a finding's sentence; a checker may quote a large value.
+/// Limits a finding's text, which may quote a large value.
 pub const STORY_CHARS_MAX: usize = 2000;
 /// Operations of a finding that are drawn and listed.
 pub const FAILURE_OPS_MAX: usize = 64;
-/// Possible states listed.
 const STATES_MAX: usize = 32;
-/// Characters of a state.
 const STATE_CHARS_MAX: usize = 100;
 
-/// The failures a report tells of, in its order.
+/// One failure per finding, in report order.
 pub fn of(report: &Report, bars: &[Bar]) -> Vec<Failure> {
     let rows = rows(report, bars);
     let failure = |finding: &Finding| failure(finding, &rows);
@@ -38,7 +36,7 @@ pub fn named(report: &Report) -> Vec<u64> {
     named
 }
 
-/// The bar of each operation some finding names, by invocation or completion.
+/// Maps each invocation or completion index named by a finding to its bar.
 fn rows(report: &Report, bars: &[Bar]) -> BTreeMap<u64, u32> {
     let wanted = named(report);
     let mut rows = BTreeMap::new();

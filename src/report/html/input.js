@@ -1,11 +1,11 @@
 // Wheel, pointer, touch and keys.
 
-/** Pixels a pointer may stray and still have clicked. */
+/** Maximum pointer movement for a click, in pixels. */
 const CLICK = 5;
-/** Pixels around a bar that count as on it: more for a finger. */
+/** Hit tolerance in pixels, larger for touch. */
 const reach = (event) => (event.pointerType === "touch" ? 14 : 4);
 
-/** The call at a place of the canvas, the nearest within reach. */
+/** The nearest call within `slack` pixels. */
 function callAt(x, y, slack) {
   if (x < size.gutter || y < size.head) return NONE;
   const lane = lanes[Math.floor((y - size.head + view.top) / size.row)];
@@ -17,7 +17,7 @@ function callAt(x, y, slack) {
     const room = at + 1 < lane.rows.length ? toX(ops.begin[lane.rows[at + 1]]) : Infinity;
     const [left, right] = extent(row, room);
     const distance = Math.max(left - x, x - right, 0);
-    // Of bars as near, one that is part of the evidence.
+    // On a tie, prefer a bar that belongs to a finding.
     if (distance < nearest || (distance === nearest && failuresOf.has(row))) {
       [best, nearest] = [row, distance];
     }
@@ -25,7 +25,6 @@ function callAt(x, y, slack) {
   return best;
 }
 
-/** The fault whose strip is at a place, if one is. */
 function faultAt(x, y) {
   const strip = Math.floor((y - AXIS) / STRIP) - (data.phases.length ? 1 : 0);
   return data.faults.find((fault, n) => {
@@ -51,7 +50,7 @@ function callInCloud(x, y) {
   return best;
 }
 
-/** Pixels to the left and right in which a call of the cloud is looked for. */
+/** Horizontal hit tolerance in the latency chart, in pixels. */
 const CLOUD_REACH = 12;
 
 const pointers = new Map();
@@ -95,7 +94,7 @@ function drag(before, now) {
   scroll(before[1] - now[1]);
 }
 
-/** Two fingers: what is under each stays under it. */
+/** Zooms and pans so that the content follows both fingers. */
 function pinch(id, now) {
   const [other] = [...pointers].filter(([key]) => key !== id).map(([, place]) => place);
   const before = pointers.get(id);
@@ -137,12 +136,12 @@ canvas.addEventListener("wheel", (event) => {
     pan((sideways * lines) / size.width);
     event.preventDefault();
   } else if (zoom(Math.exp(event.deltaY * lines * 0.002), toTime(event.offsetX))) {
-    // At the limits the wheel is the page's again.
+    // At the zoom limits this branch is skipped, so the wheel scrolls the page.
     event.preventDefault();
   }
 }, { passive: false });
 
-/** Goes to the fault so many after the one looked at, around the end. */
+/** Moves `by` faults forward, wrapping around. */
 function stepFault(by) {
   const { length } = data.faults;
   if (!length) return;
@@ -150,7 +149,7 @@ function stepFault(by) {
   showFault(data.faults[((at < 0 && by < 0 ? 0 : at) + by + length) % length]);
 }
 
-/** The next call of the lane, or the nearest of the lane so many below. */
+/** Moves the selection along its lane, or to a nearby call in another lane. */
 function step(along, down) {
   const from = view.selected;
   if (from === NONE) {
@@ -194,7 +193,7 @@ const KEYS = {
   },
 };
 
-/** The chosen call keeps its place while zooming, if it is in sight. */
+/** The zoom anchor: the selected call's start, if visible. */
 function chosenMoment() {
   const at = view.selected === NONE ? NaN : ops.begin[view.selected];
   return at >= view.begin && at <= view.end ? at : undefined;

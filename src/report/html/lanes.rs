@@ -1,9 +1,8 @@
-//! Lanes: which row of the picture each process has.
+//! Assigns each process to a lane, a row of the timeline.
 //!
-//! A process whose call was indefinite never invokes again, and its worker goes on under a new
-//! number. That one takes over the lane, so there are about as many lanes as there were workers.
-//! Where nodes are recorded, a lane whose process is through is taken over by the next one of that
-//! node.
+//! After an unknown outcome, a client continues as a new process, which reuses the lane. There is
+//! thus about one lane per client. If nodes are recorded, a finished process also passes its lane
+//! to the next process on the same node.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -19,7 +18,7 @@ pub fn assign(bars: &mut [Bar], texts: &Texts) -> Vec<Lane> {
     let mut lanes: Vec<(Option<TextId>, i64)> = Vec::new();
     let mut lane_of: FxHashMap<i64, u32> = FxHashMap::default();
     let mut free: BTreeMap<Option<TextId>, BTreeSet<u32>> = BTreeMap::new();
-    // Retirements yet to come: the index of the completion, the lane and the process.
+    // Pending lane releases: (completion index, lane, process).
     let mut retiring: BinaryHeap<Reverse<(u64, u32, i64)>> = BinaryHeap::new();
     let last = last_rows(bars);
     for (row, bar) in bars.iter_mut().enumerate() {
@@ -81,7 +80,7 @@ fn sort(bars: &mut [Bar], lanes: &[(Option<TextId>, i64)], texts: &Texts) -> Vec
     sorted.collect()
 }
 
-/// A key by which `n10` comes after `n9`.
+/// A sort key that puts `n10` after `n9`.
 fn natural(name: &str) -> (&str, usize, &str) {
     let letters = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let digits = name[letters.len()..].trim_start_matches('0');
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lane_is_passed_on_when_its_process_is_through() {
+    fn a_finished_process_frees_its_lane() {
         let mut bars = vec![
             bar(0, 0, 0, Outcome::Ok),
             bar(1, 0, 1, Outcome::Ok),

@@ -1,13 +1,12 @@
-//! Orders a checker found, as steps of a picture.
+//! Converts a checker's witness orders to timeline steps.
 
 use faultbench_checkers::check::report::{Report, Witness};
 use rustc_hash::FxHashMap;
 
 use super::picture::{Bar, Step};
 
-/// The orders that explain a history, each whole: one with an operation that is not in the picture,
-/// or in which one begins after a later one has ended, as sequential consistency allows, is left
-/// out.
+/// Skips an order if any of its operations has no bar, or if it contradicts real time (which
+/// sequential consistency allows).
 pub fn of(report: &Report, bars: &[Bar]) -> Vec<Vec<Step>> {
     if report.witness.is_empty() {
         return Vec::new();

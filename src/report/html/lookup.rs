@@ -1,5 +1,5 @@
-//! Looks up in a run's own history the calls that its page has room for: those of findings, those
-//! around faults, and the slowest. Of a long run it reads a small part, found by bisection.
+//! Rereads the calls that the report page shows: calls in findings, calls around faults, and the
+//! slowest calls. Binary search avoids reading most of a long history.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
@@ -17,20 +17,17 @@ use super::collect::Collector;
 use super::survey::Survey;
 use super::{failures, window};
 
-/// Calls of a run whose page holds them all.
+/// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// Calls held of a longer run, unless those of its findings alone are more. Each costs some
-/// microseconds, and of a million calls the page is to take a tenth of the analysis.
+/// Calls shown for a longer run, unless its findings need more. Each costs a few microseconds, and
+/// the page should take a tenth of the analysis time for a million calls.
 const CHOSEN_MAX: usize = 10_000;
-/// Operations read after a stretch of invocations, for their completions.
+/// Extra events to read after a range of invocations, to find their completions.
 const TAIL_OPS: u64 = 100;
-/// Bytes that are read through rather than halved.
+/// Below this size, a linear scan replaces the binary search.
 const BLOCK_BYTES: u64 = 1 << 15;
 
-/// What a page has room for of a run that was surveyed, and in which `report` found something.
-///
-/// # Errors
-/// The history cannot be read.
+/// Chooses the calls to show and reads their details from `history`.
 pub fn details(survey: Survey, history: &Path, report: Option<&Report>) -> io::Result<Collector> {
     let failing = report.map(|report| survey.calls_of(&failures::named(report)));
     let mut rows = failing.clone().unwrap_or_default();
@@ -57,8 +54,8 @@ pub fn details(survey: Survey, history: &Path, report: Option<&Report>) -> io::R
     Ok(lookup.collector)
 }
 
-/// The indices of the operations to read, in order and apart from each other: the invocations of
-/// the chosen calls with a tail, and the completions of those of findings.
+/// Sorted, disjoint index ranges to read. They cover the chosen invocations, a tail after each
+/// range, and the completions of calls in findings.
 fn stretches(survey: &Survey, chosen: &[Range<u32>], failing: &[u32]) -> Vec<Range<u64>> {
     let calls = &survey.calls;
     let invocations = chosen
@@ -93,7 +90,6 @@ struct Lookup {
 }
 
 impl Lookup {
-    /// Reads the operations whose indices are in a stretch.
     fn read(&mut self, file: &mut File, stretch: &Range<u64>) -> io::Result<()> {
         let start = line_before(file, stretch.start)?;
         file.seek(SeekFrom::Start(start))?;
@@ -133,7 +129,7 @@ impl Lookup {
             }
             return;
         }
-        // After what was passed over, a process may be at another call.
+        // After a skipped range, this completion may belong to a later call of the process.
         let calls = &self.collector.survey().calls;
         let is_its = |number: &usize| calls[*number].completed() == op.index;
         if let Some(number) = self.open.get(&process).copied().filter(is_its) {
@@ -143,8 +139,7 @@ impl Lookup {
     }
 }
 
-/// Where a line begins from which on the operation of this index is found without reading much.
-/// Indices grow from line to line.
+/// The offset of a line at or shortly before `index`. Requires increasing indices.
 fn line_before(file: &mut File, index: u64) -> io::Result<u64> {
     #[derive(Deserialize)]
     struct Numbered {
@@ -160,7 +155,7 @@ fn line_before(file: &mut File, index: u64) -> io::Result<u64> {
         lines.read_until(b'\n', &mut line)?;
         match serde_json::from_slice::<Numbered>(&line) {
             Ok(found) if found.index <= index => low = middle + torn,
-            // What is cut off by the upper edge is beyond it as well.
+            // Treat a line truncated at `high` as past the index.
             _ => high = middle,
         }
     }

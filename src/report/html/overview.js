@@ -9,7 +9,7 @@ function countOverview() {
   [strip.width, strip.height] = sharpen(overview, overviewPen, 0);
   strip.counts = new Array(Math.max(1, Math.ceil(strip.width))).fill(0);
   if (cells && view.key === NONE) {
-    // These are all calls, those left out of the page too.
+    // The cells also count calls that the page omits.
     for (let bin = 0; bin < cells.count; bin++) {
       const calls = countKinds(bin, bin + 1).reduce((sum, count) => sum + count, 0);
       const [left, right] = [bin, bin + 1].map((at) => Math.floor(toOverview(at * cells.step)));
@@ -41,7 +41,7 @@ function drawOverview() {
     pen.fillRect(left, 0, Math.max(toOverview(fault.end) - left, 1), height);
   }
   pen.globalAlpha = 1;
-  // By the root: a few calls beside a burst are still to be seen.
+  // A square-root scale keeps a few calls visible next to a burst.
   const highest = Math.sqrt(Math.max(...counts, 1));
   pen.fillStyle = colour["ok-edge"];
   counts.forEach((count, x) => {

@@ -1,14 +1,13 @@
-// The buttons of the page, and the first look.
+// The page's controls and initial view.
 
 const byId = (id) => document.getElementById(id);
-/** Keys offered for choice beside those of findings. */
+/** Maximum number of keys in the filter, not counting keys with findings. */
 const KEYS_MAX = 2000;
-/** The part of a history that a failure is to take up to be shown at once. */
+/** The initial view zooms to a failure that spans more than this share of the history. */
 const WIDE = 0.25;
-/** A history without errors is shown whole up to this many calls, else from its beginning. */
+/** With more calls and no findings, an untimed history opens at its start. */
 const FIRST_LOOK = 2000;
 
-/** Goes to a failure and takes the reader along. */
 function go(failure) {
   if (!failure) return;
   showFailure(failure);
@@ -16,7 +15,7 @@ function go(failure) {
   showCard();
 }
 
-/** The failure so many after the current one, around the end. */
+/** Moves `by` failures forward, wrapping around. */
 function stepFailure(by) {
   const at = shown.indexOf(view.failure);
   const next = at < 0 ? (by > 0 ? 0 : shown.length - 1) : at + by;
@@ -55,14 +54,14 @@ document.querySelectorAll("#faults tbody th").forEach((name, n) => {
   name.replaceChildren(button);
 });
 
-/** Brings the picture into sight and gives it the keys. */
+/** Scrolls to the timeline and focuses it. */
 function comeToPicture() {
   showCard();
   byId("picture").scrollIntoView({ behavior: still.matches ? "auto" : "smooth" });
   canvas.focus({ preventScroll: true });
 }
 
-/** Functions are few: all are offered. */
+/** Fills the function filter. */
 function offerFunctions() {
   const functions = [...new Set(ops.f)];
   if (functions.length < 2) return;
@@ -97,7 +96,7 @@ function offerKeys() {
     return made;
   };
   byId("key").append(all);
-  if (broken.size) byId("key").append(group("of findings", [...broken]));
+  if (broken.size) byId("key").append(group("with findings", [...broken]));
   if (others.length) byId("key").append(group(broken.size ? "others" : "keys", others));
   byId("key").addEventListener("change", () => filterBy({ key: Number(byId("key").value) }));
   byId("filter").hidden = false;
@@ -132,7 +131,7 @@ offerFunctions();
 tellFailure();
 measure();
 if (cells && !(shown.length && isWide(shown[0]))) {
-  // The whole run says more than a few calls of it; the findings are a key away.
+  // Start with the whole run; one key press jumps to the findings.
   changed();
 } else if (shown.length) {
   go(shown[0]);
@@ -143,16 +142,15 @@ if (cells && !(shown.length && isWide(shown[0]))) {
   look(-end * 0.02, end);
 }
 
-/** Whether a failure takes up enough of the history to be seen in all of it. */
 function isWide(failure) {
   return failure.end - failure.begin > data.end * WIDE;
 }
 
-/** Between two looks at a run that goes on. */
+/** The reload interval while a run is in progress. */
 const RELOAD_MS = 2000;
 if (data.is_live) {
   setInterval(() => {
-    // Whoever looks closer is not disturbed.
+    // Do not reload while the user has zoomed in or opened a card.
     const isWhole = span() > (whole.end - whole.begin) * 0.999;
     if (isWhole && card.hidden) location.reload();
   }, RELOAD_MS);

@@ -1,5 +1,4 @@
-//! What the page draws, free of where it came from: the input of the encoder, and what a test
-//! makes by hand.
+//! The timeline's data model, which is the input of the encoder.
 
 use faultbench_checkers::statistics::outages::Outages;
 
@@ -7,14 +6,14 @@ use super::sightings::{ClockReading, Reign};
 use super::texts::{TextId, Texts};
 use super::tracks::Tracks;
 
-/// A history as bars in lanes, with what was found out about it.
+/// A history as bars in lanes, with its faults and findings.
 #[derive(Debug, Default)]
 pub struct Picture {
     pub clock: Clock,
-    /// The left and the right edge: when the first call was made, and the last moment of any.
+    /// The times of the first and last client events.
     pub begin: i64,
     pub end: i64,
-    /// From top to bottom, those of a node next to each other.
+    /// Ordered from top to bottom and grouped by node.
     pub lanes: Vec<Lane>,
     /// Calls, in the order of their invocations.
     pub ops: Vec<Bar>,
@@ -22,19 +21,18 @@ pub struct Picture {
     pub texts: Texts,
     pub faults: Vec<Fault>,
     pub phases: Vec<Band>,
-    /// The stretches in which a node took itself for the leader.
+    /// Intervals in which a node considered itself leader.
     pub leaders: Vec<Reign>,
-    /// How wrong the nodes' clocks were.
     pub clocks: Vec<ClockReading>,
-    /// All calls over time; `None` where they have no times.
+    /// `None` if the history has no times.
     pub tracks: Option<Tracks>,
-    /// Most telling first.
+    /// Most important first.
     pub failures: Vec<Failure>,
-    /// Positions in [`Picture::ops`] of calls that tell of the run beside those of failures.
+    /// Positions in [`Picture::ops`] of notable calls to show in addition to the failures.
     pub telling: Vec<u32>,
-    /// Orders in which the calls may have taken effect, one for each object they are about.
+    /// For each object, an order in which its calls may have taken effect.
     pub linearizations: Vec<Vec<Step>>,
-    /// Calls of the history; there is a limit to how many are in `ops`.
+    /// Total calls in the history; `ops` may hold fewer.
     pub calls: u64,
 }
 
@@ -48,10 +46,10 @@ pub enum Clock {
     Indices,
 }
 
-/// A row of the picture: a process, and after its retirement the one that took its place.
+/// A timeline row, shared by a process and its successors.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lane {
-    /// `None` where no node is recorded, or processes speak to several.
+    /// `None` if no node is recorded or if processes use several nodes.
     pub node: Option<TextId>,
 }
 
@@ -60,9 +58,9 @@ pub struct Lane {
 pub enum Outcome {
     Ok,
     Fail,
-    /// Nobody knows.
+    /// Unknown outcome.
     Info,
-    /// It never completed, so nobody knows either.
+    /// Never completed, so the outcome is unknown.
     Open,
 }
 
@@ -85,26 +83,26 @@ pub struct Bar {
     pub f: TextId,
     pub key: Option<TextId>,
     pub node: Option<TextId>,
-    /// What it was invoked with.
+    /// The invocation's value.
     pub value: Option<TextId>,
-    /// What it completed with, where that is something else.
+    /// The completion's value, if different.
     pub result: Option<TextId>,
     pub error: Option<TextId>,
 }
 
-/// A stretch of time across all lanes: a fault in place, or a phase of the run.
+/// The interval of a fault or phase, drawn across all lanes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Band {
-    /// What decides its colour: `partition`, `kill`, `load`.
+    /// Determines the colour, e.g. `partition`, `kill` or `load`.
     pub family: String,
     pub what: String,
     pub begin: i64,
-    /// `None` where the history ends before it does.
+    /// `None` if still active at the end of the history.
     pub end: Option<i64>,
 }
 
 impl Band {
-    /// Its description, with the family where that is not part of it.
+    /// The description, prefixed with the family unless it already names the family.
     pub fn name(&self) -> String {
         match self.what.contains(&self.family) {
             true => self.what.clone(),
@@ -113,15 +111,15 @@ impl Band {
     }
 }
 
-/// A fault that was in place.
+/// An injected fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     /// Its number in the plan.
     pub number: u64,
     pub band: Band,
-    /// What it was seen to do, or why nothing was seen; empty where that is not known.
+    /// The observed effect, or why none was observed. Empty if unknown.
     pub evidence: String,
-    /// The longest times without service under it, where calls have times.
+    /// The longest outages during the fault, if the history has times.
     pub outages: Option<Outages>,
 }
 
@@ -132,11 +130,11 @@ pub struct Failure {
     pub anomaly: String,
     /// The finding in words.
     pub story: String,
-    /// Positions in [`Picture::ops`], in the order of the story.
+    /// Positions in [`Picture::ops`], in the finding's order.
     pub ops: Vec<u32>,
-    /// The one of them that cannot be explained.
+    /// The operation that cannot be explained.
     pub about: Option<u32>,
-    /// Indices of operations of the story that were not collected.
+    /// Indices of the finding's operations that were not collected.
     pub beyond: Vec<u64>,
     /// The states possible just before `about`.
     pub states: Vec<String>,
@@ -149,6 +147,6 @@ pub struct Failure {
 pub struct Step {
     /// Position in [`Picture::ops`].
     pub op: u32,
-    /// The state it leaves behind; empty where that is not told.
+    /// The resulting state, or empty if the checker reported none.
     pub state: String,
 }

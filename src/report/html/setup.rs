@@ -1,4 +1,4 @@
-//! What was run, and how to run it again.
+//! The page header: the run's settings and the command that repeats it.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use crate::report::text;
 use crate::results::Results;
 use crate::targets::version::number;
 
-/// Files of a run that its page leads to; it lies beside them.
+/// Linked files in the page's directory.
 const FILES: [(&str, &str); 4] = [
     ("history.jsonl", "history"),
     ("results.json", "results"),
@@ -16,7 +16,7 @@ const FILES: [(&str, &str); 4] = [
     ("run.log", "log"),
 ];
 
-/// The facts of a run as a list of names and values; some are known only when it has ended.
+/// Renders the settings. `run` adds details once the run has ended.
 pub fn table(setting: &Setting, run: Option<&Results>) -> String {
     let version = run.and_then(|run| run.target_version.as_deref());
     let mut rows = vec![
@@ -26,7 +26,7 @@ pub fn table(setting: &Setting, run: Option<&Results>) -> String {
         ("Seed", setting.seed.to_string()),
     ];
     if let Some(run) = run {
-        rows.push(("When", when(&run.started)));
+        rows.push(("Started", when(&run.started)));
         rows.push(("Machine", run.machine.clone()));
         rows.push(("Harness", format!("faultbench {}", run.faultbench)));
     }
@@ -64,7 +64,7 @@ fn system(setting: &Setting, version: Option<&str>) -> String {
     text
 }
 
-/// `2026-01-01 12:00:00 UTC` of a time after RFC 3339.
+/// Formats an RFC 3339 time as `2026-01-01 12:00:00 UTC`.
 fn when(started: &str) -> String {
     let seconds = started.split('.').next().unwrap_or(started);
     format!("{} UTC", seconds.trim_end_matches('Z').replace('T', " "))

@@ -1,23 +1,21 @@
-//! What the harness saw beside the calls: who led, and how wrong clocks were.
+//! Collects leader changes and clock offsets from harness events.
 
 use faultbench_checkers::history::events::{CLOCK, HARNESS, LEADER};
 use faultbench_checkers::{Op, Process, Value};
 
 use super::texts::clipped;
 
-/// Faults, and phases, drawn.
+/// Maximum number of bands of each kind.
 pub const BANDS_MAX: usize = 1000;
-/// Characters of a band's description.
 pub const BAND_CHARS_MAX: usize = 200;
-/// Readings of clocks kept.
 const READINGS_MAX: usize = 20_000;
 
-/// A node that took itself for the leader.
+/// An interval in which a node considered itself leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reign {
     pub node: String,
     pub begin: i64,
-    /// `None` where it did to the end.
+    /// `None` if the node was still leader at the end.
     pub end: Option<i64>,
 }
 
@@ -30,7 +28,6 @@ pub struct ClockReading {
     pub ahead: i64,
 }
 
-/// Takes events in.
 #[derive(Debug, Clone, Default)]
 pub struct Sightings {
     pub leaders: Vec<Reign>,

@@ -1,5 +1,4 @@
-//! What is kept of every call of a history, however long it is: when it was made, how long it took
-//! and how it ended, in four words each.
+//! A compact record of every call: start time, latency and outcome, in four machine words.
 
 use std::io::BufRead;
 
@@ -11,24 +10,23 @@ use faultbench_checkers::{Op, OpType};
 
 use super::sightings::Sightings;
 
-/// Functions that are told apart; calls of the others are counted together.
+/// Functions beyond this limit are counted together.
 pub const FUNCTIONS_MAX: usize = 8;
 
-/// Faults of which the calls at their begin and end tell something.
+/// Maximum number of faults whose surrounding calls are shown.
 const FAULTS_MAX: usize = 100;
-/// Stretches of the history of each of which the slowest call does.
+/// The history is split into this many chunks, and each chunk's slowest call is shown.
 const SLOWEST: usize = 50;
 
-/// How a call ended, as far as service is concerned.
+/// A call's outcome, for measuring availability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Ok,
-    /// Refused by the rules of the data, as it should be.
+    /// Correctly rejected by the data model, e.g. for insufficient funds.
     Declined,
     Failed,
-    /// Nobody knows.
     Unknown,
-    /// It never ended, so nobody knows either.
+    /// Never completed.
     Open,
 }
 
@@ -41,15 +39,15 @@ pub struct Seen {
     pub invoke: u64,
     /// Nanoseconds it took; 0 if it never ended.
     pub took: u64,
-    /// From the index of the invocation to that of the completion, if it fits; 0 if it never ended.
+    /// Completion index minus invocation index; 0 on overflow or if the call never completed.
     pub complete: u32,
-    /// Position in [`Survey::functions`], or the one after the last for all others.
+    /// Index into [`Survey::functions`], or one past the end for any other function.
     pub function: u8,
     pub kind: Kind,
 }
 
 impl Seen {
-    /// When it ended, or began if it never did.
+    /// The completion time, or the invocation time if the call never completed.
     pub fn end(&self) -> i64 {
         self.begin.saturating_add_unsigned(self.took)
     }
@@ -63,12 +61,12 @@ impl Seen {
 /// All calls and events of a history.
 #[derive(Debug, Clone)]
 pub struct Survey {
-    /// By their number.
+    /// Indexed by call number.
     pub calls: Vec<Seen>,
-    /// When the first call was made, and the last moment of any.
+    /// The times of the first and last client events.
     pub begin: i64,
     pub end: i64,
-    /// The first few that were called.
+    /// The first [`FUNCTIONS_MAX`] distinct functions.
     pub functions: Vec<String>,
     pub timeline: Timeline,
     pub sightings: Sightings,
@@ -91,12 +89,11 @@ impl Default for Survey {
 }
 
 impl Survey {
-    /// Whether times tell nothing: some are missing, or all are the same.
+    /// Whether any time is missing or all times are equal.
     pub fn is_untimed(&self) -> bool {
         self.lacks_times || (self.calls.len() > 1 && self.begin == self.end)
     }
 
-    /// Takes the next operation, of whatever process, as it was paired.
     pub fn push(&mut self, op: &Op, paired: Paired) {
         let Some(call) = paired.call() else {
             self.timeline.push(op);
@@ -132,11 +129,8 @@ impl Survey {
         }
     }
 
-    /// Takes in a history that nobody judges, or more of it with the pairing of what came before;
-    /// what does not fit into it is passed over.
-    ///
-    /// # Errors
-    /// It cannot be read.
+    /// Reads a history without checking it, and skips events that cannot be paired. Reuse `pairing`
+    /// to continue an earlier read.
     pub fn read(
         &mut self,
         input: Box<dyn BufRead>,
@@ -167,7 +161,7 @@ impl Survey {
         at as u8
     }
 
-    /// The numbers of the calls that these operations are of, given in order.
+    /// Maps sorted event indices to call numbers.
     pub fn calls_of(&self, indices: &[u64]) -> Vec<u32> {
         if indices.is_empty() {
             return Vec::new();
@@ -178,7 +172,7 @@ impl Survey {
         named.map(|(number, _)| number).collect()
     }
 
-    /// The calls that tell of the run: the first, those at faults, and the slowest of each stretch.
+    /// Notable calls: the first, one at each fault's start and end, and each chunk's slowest.
     pub fn telling(&self) -> Vec<u32> {
         let at = |time: i64| self.calls.partition_point(|seen| seen.begin < time) as u32;
         let windows = self.timeline.windows().iter().take(FAULTS_MAX);
@@ -195,7 +189,7 @@ impl Survey {
         rows
     }
 
-    /// The number of the call that was invoked at this index, of a history whose indices grow.
+    /// The number of the call invoked at `index`. Requires increasing indices.
     pub fn invoked_at(&self, index: u64) -> Option<usize> {
         let found = self.calls.binary_search_by_key(&index, |seen| seen.invoke);
         found.ok()

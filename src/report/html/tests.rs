@@ -1,4 +1,4 @@
-//! What every page keeps: its limits, all failing calls, and values that stay text.
+//! Tests that pages respect size limits, include all failing calls, and escape values.
 
 use faultbench_checkers::check::report::{Finding, Validity, Witness};
 use faultbench_checkers::formats::{ReadOptions, json_lines};
@@ -54,7 +54,7 @@ fn collect(history: impl IntoIterator<Item = Op>) -> Collector {
     collector
 }
 
-/// So many calls of one process, each writing a text of its own.
+/// Writes of distinct strings by one process.
 fn writes(calls: u64, text: &str) -> impl Iterator<Item = Op> {
     (0..2 * calls).map(move |index| {
         let kind = [OpType::Invoke, OpType::Ok][index as usize % 2];
@@ -125,7 +125,7 @@ fn a_page_keeps_its_limits_and_every_failing_call() {
     let picture = collected(1000, "some text that takes room ").finish(Some(&report));
     let whole = html(&report, &picture, usize::MAX, usize::MAX);
     assert_eq!(length(&data_of(&whole)["ops"]["begin"]), 1000);
-    assert!(!whole.contains("The lanes hold"));
+    assert!(!whole.contains("The timeline shows"));
     let rest = html(&report, &picture, 0, usize::MAX).len();
     for (calls_max, bytes_max) in [(100, usize::MAX), (usize::MAX, rest + 20_000), (1, 1)] {
         let page = html(&report, &picture, calls_max, bytes_max);
@@ -137,13 +137,13 @@ fn a_page_keeps_its_limits_and_every_failing_call() {
         let left_out = data["gaps"].as_array().unwrap().iter();
         let left_out: u64 = left_out.map(|gap| gap["count"].as_u64().unwrap()).sum();
         assert_eq!(left_out, 1000 - held as u64);
-        let told = format!("The lanes hold {held} of 1000 calls");
+        let told = format!("The timeline shows {held} of 1000 calls");
         assert!(page.contains(&told));
     }
 }
 
 #[test]
-fn columns_count_from_their_neighbours() {
+fn columns_are_delta_encoded() {
     let report = report(&[3], "a story");
     let open = op(6, OpType::Invoke, Value::Nil);
     let collector = collect(writes(2, "v").chain([open]));
@@ -167,7 +167,7 @@ fn columns_count_from_their_neighbours() {
 }
 
 #[test]
-fn a_history_whose_times_tell_nothing_is_drawn_by_its_indices() {
+fn untimed_histories_use_indices() {
     let report = report(&[1], "a story");
     let events = [
         (5, OpType::Invoke),
@@ -193,7 +193,7 @@ fn a_history_whose_times_tell_nothing_is_drawn_by_its_indices() {
 }
 
 #[test]
-fn impossible_times_are_drawn_all_the_same() {
+fn extreme_times_saturate() {
     let report = report(&[1], "a story");
     let times = [(0, i64::MIN), (1, i64::MAX), (2, 0), (3, -1)];
     let collector = collect(times.map(|(index, time)| Op {
@@ -273,7 +273,6 @@ fn a_linearization_becomes_moments_within_its_calls() {
     assert_eq!(*points, expected);
 }
 
-/// What a checker says of an order becomes steps, but for an order that real time contradicts.
 #[test]
 fn a_witness_is_drawn_where_it_keeps_real_time() {
     let history = [
@@ -300,8 +299,7 @@ fn a_witness_is_drawn_where_it_keeps_real_time() {
     assert_eq!(drawn(vec![1, 99]), []);
 }
 
-/// What a page shows of a run is looked up in its history once more, and is the same as if all had
-/// been collected; of a longer run it is a part, with every call of the findings.
+/// Looked-up calls must equal collected calls, and must include every call of a finding.
 #[test]
 fn the_calls_of_a_run_are_looked_up_in_its_history() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,10 +1,10 @@
-//! The texts of a picture, each kept once, shortened and safe to show.
+//! Interned, truncated strings for the timeline.
 
 use std::fmt::{self, Display, Write};
 
 use rustc_hash::FxHashMap;
 
-/// Characters of a text that are kept: a read of a large set tells nothing more by its end.
+/// Truncates long values, such as reads of large sets.
 pub const TEXT_CHARS_MAX: usize = 400;
 
 /// A text's number, from 0 in order of first appearance.
@@ -19,7 +19,7 @@ pub struct Texts {
 }
 
 impl Texts {
-    /// The number of what `shown` displays, shortened to [`TEXT_CHARS_MAX`].
+    /// Interns `shown`, truncated to [`TEXT_CHARS_MAX`].
     pub fn id(&mut self, shown: &dyn Display) -> TextId {
         let text = clipped(shown, TEXT_CHARS_MAX);
         if let Some(id) = self.ids.get(text.as_str()) {
@@ -43,9 +43,8 @@ impl Texts {
     }
 }
 
-/// The first `chars` characters of what is displayed, with `…` if there are more. The rest is not
-/// even written. Control characters and those that turn the direction of writing around, by which
-/// one text can pass for another, come out as their code.
+/// Formats at most `chars` characters and appends `…` if there are more. Escapes control and
+/// bidirectional characters, which could disguise one string as another.
 pub fn clipped(shown: &dyn Display, chars: usize) -> String {
     let mut clip = Clip {
         out: String::new(),
@@ -77,7 +76,6 @@ impl Write for Clip {
     }
 }
 
-/// Whether the character changes the direction of those around it.
 fn is_direction(c: char) -> bool {
     matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -96,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn long_texts_end_early_and_tricks_show() {
+    fn truncates_and_escapes_control_characters() {
         assert_eq!(clipped(&"abc", 3), "abc");
         assert_eq!(clipped(&"abcd", 3), "abc…");
         assert_eq!(clipped(&"a\u{202e}b\n", 9), "a\\u{202e}b\\u{a}");

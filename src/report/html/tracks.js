@@ -1,26 +1,25 @@
-// The tracks: latency, rate, availability, leaders and clocks, above the lanes and on their axis.
-// They are drawn once for each stretch of time and then copied, so that pointing costs nothing.
+// The charts above the lanes: latency, rate, availability, leaders and clocks. They are cached for
+// the visible time range, so hovering does not repaint them.
 
-/** Calls drawn one by one; more in sight are drawn as a cloud of cells. */
+/** With more visible calls than this, a heat map replaces the dots. */
 const DOTS_MAX = 20000;
-/** Pixels and calls that a point of a line stands for, at the least. */
+/** Minimum width and number of calls per point of a line. */
 const POINT_PIXELS = 6, POINT_CALLS = 20;
 const QUANTILES = [[0.5, "p50", []], [0.95, "p95", [5, 3]], [0.99, "p99", [2, 2]]];
 const LEADERS_MAX = 3;
 
-/** Calls in the order of their begins: recorded times may go back. */
+/** Calls sorted by start time, since recorded times may be out of order. */
 const byBegin = Uint32Array.from(ops.begin.keys());
 if (ops.begin.some((begin, row) => row && begin < ops.begin[row - 1])) {
   byBegin.sort((a, b) => ops.begin[a] - ops.begin[b]);
 }
 
-/** Leaders that overlap are one above the other. */
 const leaderRows = stacked(data.leaders, LEADERS_MAX);
 
-/** The tracks there is something to show of, from top to bottom; `fit` gives them their places. */
+/** Tracks that have data, from top to bottom. `fit` positions them. */
 const tracks = cells ? [
   { name: "latency", tall: 118, narrow: 92, paint: paintLatency },
-  { name: "calls a second", tall: 54, narrow: 44, paint: paintRate },
+  { name: "calls per second", tall: 54, narrow: 44, paint: paintRate },
   { name: "served", tall: 30, narrow: 26, paint: paintServed },
 ] : [];
 if (data.leaders.length) {
@@ -44,7 +43,7 @@ function placeTracks(top, narrow) {
   return top;
 }
 
-/** Draws the tracks, or copies them if they are as they were. */
+/** Draws the tracks, from the cache if the view is unchanged. */
 function drawTracks() {
   if (!tracks.length) return;
   const top = tracks[0].top;
@@ -91,14 +90,14 @@ function paintTrack(on, track) {
   on.textAlign = "left";
   if (size.gutter > 80) {
     on.fillStyle = colour.ink;
-    const lines = track.name.split(" a ");
-    lines.forEach((line, n) => on.fillText(n ? `a ${line}` : line, 7, track.top + 11 + n * 14));
+    const lines = track.name.split(" per ");
+    lines.forEach((line, n) => on.fillText(n ? `per ${line}` : line, 7, track.top + 11 + n * 14));
   } else {
     halo(on, track.name, size.gutter + 4, track.top + 9);
   }
 }
 
-/** The bins in sight, in groups that are wide enough and hold enough calls to say something. */
+/** Groups the visible bins to average at least `callsMin` calls per group. */
 function groupsInSight(callsMin) {
   const first = Math.max(0, Math.floor(view.begin / cells.step));
   const last = Math.min(cells.count, Math.ceil(view.end / cells.step));
@@ -107,7 +106,7 @@ function groupsInSight(callsMin) {
   const each = Math.max(calls / Math.max(last - first, 1), 1e-9);
   const wide = Math.ceil(Math.max(POINT_PIXELS / pixels, callsMin / each, 1));
   const groups = [];
-  // Counted from the first bin of all, so that they stay what they are while the view moves.
+  // Align groups to bin 0 so that they stay stable while panning.
   for (let from = Math.floor(first / wide) * wide; from < last; from += wide) {
     const to = Math.min(from + wide, cells.count);
     groups.push({ from, to, begin: from * cells.step, end: to * cells.step });
@@ -193,7 +192,7 @@ function paintQuantiles(on, track) {
   on.setLineDash([]);
 }
 
-/** Text that can be read whatever is behind it. */
+/** Draws outlined text that is legible on any background. */
 function halo(on, said, x, y) {
   on.strokeStyle = colour.paper;
   on.lineWidth = 3;

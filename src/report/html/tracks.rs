@@ -1,20 +1,19 @@
-//! What all calls of a history add up to over time: enough to draw latencies and rates of any
-//! number of them, in a few hundred kilobytes.
+//! A histogram of all calls, which fits latency and rate charts into a few hundred kilobytes.
 //!
-//! Time is cut into bins and latency into buckets, eight for each doubling; a cell counts the
-//! calls of one function with one outcome that were made in a bin and took that long.
+//! Time is divided into bins, and latency into eight buckets per doubling. A cell counts the calls
+//! with the same function, outcome, bin and bucket.
 
 use serde::Serialize;
 
 use super::survey::{FUNCTIONS_MAX, Kind, Survey};
 
-/// Bins of a history: about the pixels there are for it.
+/// Roughly one bin per pixel.
 const BINS: usize = 1500;
 /// Buckets for each doubling of the latency, as a power of two.
 const BUCKETS_LOG2: u32 = 3;
-/// Buckets for any latency there can be.
+/// Covers every `u64` latency.
 const BUCKETS: usize = 64 << BUCKETS_LOG2;
-/// Outcomes that are told apart.
+/// The number of distinct outcomes.
 const KINDS: usize = 4;
 
 /// The cells of a history.
@@ -22,7 +21,6 @@ const KINDS: usize = 4;
 pub struct Tracks {
     /// Nanoseconds each bin lasts; the first begins with the first call.
     pub step: u64,
-    /// The functions told apart.
     pub functions: Vec<String>,
     pub series: Vec<Series>,
 }
@@ -30,26 +28,25 @@ pub struct Tracks {
 /// The cells of one function and outcome, ordered by bin and bucket.
 #[derive(Debug, Default, Serialize)]
 pub struct Series {
-    /// Position in [`Tracks::functions`], or the one after the last for all others.
+    /// Index into [`Tracks::functions`], or one past the end for any other function.
     pub function: usize,
     /// A [`Kind`].
     pub kind: usize,
-    /// From the bin of the cell before.
+    /// Delta from the previous cell's bin.
     pub bin: Vec<usize>,
-    /// See [`bucket`]; 0 where nobody knows how long it took.
+    /// See [`bucket`]; 0 if the latency is unknown.
     pub bucket: Vec<usize>,
     pub count: Vec<u32>,
 }
 
 impl Tracks {
-    /// Of calls that have times; `None` if they have none or there are no calls.
+    /// Returns `None` if the history has no calls or no times.
     pub fn of(survey: &Survey) -> Option<Tracks> {
         if survey.is_untimed() || survey.calls.is_empty() {
             return None;
         }
         let step = survey.end.abs_diff(survey.begin) / BINS as u64 + 1;
-        // A table for each function and outcome there is, of all its cells: to sort a million calls
-        // takes longer than to look through these.
+        // Scanning a dense table per function and outcome is faster than sorting a million calls.
         let mut tables = vec![Vec::new(); (FUNCTIONS_MAX + 1) * KINDS];
         for seen in &survey.calls {
             let table: &mut Vec<u32> =
@@ -106,8 +103,7 @@ fn code(kind: Kind) -> usize {
     }
 }
 
-/// The bucket of a latency in nanoseconds: eight times the power of two below it, and how many
-/// eighths of that it is more.
+/// Returns `8 * floor(log2(ns))` plus the three bits after the leading one.
 fn bucket(ns: u64) -> usize {
     let ns = ns.max(1 << BUCKETS_LOG2);
     let power = ns.ilog2();

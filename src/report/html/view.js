@@ -1,8 +1,7 @@
-// The view: which stretch of time and which lanes are to be seen, and how it moves.
+// The viewport: the visible time range and lanes, with panning and zooming.
 
-/** Shortest stretch that can be seen: nanoseconds, or operations. */
+/** The narrowest view, in nanoseconds or operations. */
 const SPAN_MIN = data.timed ? 200 : 4;
-/** Milliseconds a jump takes. */
 const JUMP_MS = 220;
 
 const still = matchMedia("(prefers-reduced-motion: reduce)");
@@ -15,31 +14,29 @@ const whole = (() => {
 const view = {
   begin: whole.begin,
   end: whole.end,
-  /** Pixels of lanes above the upper edge. */
+  /** Vertical scroll offset in pixels. */
   top: 0,
   /** Row under the pointer or chosen by a key. */
   hover: NONE,
   selected: NONE,
-  /** The failure looked at. */
   failure: null,
-  /** The fault looked at. */
   fault: null,
   /** The time pointed at above the lanes. */
   moment: null,
   /** Where the pointer is. */
   x: 0,
-  /** Texts of the only key and the only function shown. */
+  /** Text ids of the key and function filters. */
   key: NONE,
   f: NONE,
 };
 
-/** Whether a call is of what is shown. */
+/** Whether a call passes the filters. */
 const isShown = (row) => (view.key === NONE || ops.key[row] === view.key)
   && (view.f === NONE || ops.f[row] === view.f);
 
 let pending = 0;
 
-/** Draws soon, once. */
+/** Schedules one redraw for the next frame. */
 function changed() {
   const fine = span() / 100;
   document.getElementById("range").textContent =
@@ -61,14 +58,14 @@ function limited(begin, end) {
 
 let flight = 0;
 
-/** Looks at this stretch at once. */
+/** Sets the visible range without animation. */
 function look(begin, end) {
   flight++;
   [view.begin, view.end] = limited(begin, end);
   changed();
 }
 
-/** Goes to a stretch, in a moment's flight where motion is welcome. */
+/** Animates to a range, unless the user prefers reduced motion. */
 function fly(begin, end) {
   if (still.matches || document.hidden) return look(begin, end);
   const [from, to] = [[view.begin, view.end], limited(begin, end)];
@@ -88,10 +85,10 @@ function fly(begin, end) {
 
 const span = () => view.end - view.begin;
 
-/** Moves by a part of what is seen. */
+/** Pans by a fraction of the visible range. */
 const pan = (part) => look(view.begin + span() * part, view.end + span() * part);
 
-/** Zooms so that what is at `at` stays where it is. False at the limits. */
+/** Zooms around `at`. Returns false at the zoom limits. */
 function zoom(factor, at = (view.begin + view.end) / 2) {
   const before = span();
   look(at - (at - view.begin) * factor, at + (view.end - at) * factor);
@@ -104,7 +101,7 @@ function scroll(pixels) {
   changed();
 }
 
-/** Scrolls so that the lane is to be seen. */
+/** Scrolls a lane into view. */
 function reveal(lane) {
   const upper = lane * size.row;
   if (upper < view.top) scroll(upper - view.top);
@@ -113,7 +110,7 @@ function reveal(lane) {
   }
 }
 
-/** Brings a call into sight and makes it the chosen one. */
+/** Selects a call and brings it into view. */
 function choose(row) {
   view.selected = row;
   view.fault = null;
@@ -129,7 +126,7 @@ function choose(row) {
   changed();
 }
 
-/** Shows a failure: all of its calls, and some of what was around them. */
+/** Zooms to a failure's calls, with a margin. */
 function showFailure(failure) {
   view.failure = failure;
   view.selected = failure.about ?? NONE;
@@ -140,7 +137,7 @@ function showFailure(failure) {
   fly(failure.begin - pad, failure.end + pad);
 }
 
-/** Shows a fault with some time around it, and what is known of it. */
+/** Selects a fault and zooms to it, with a margin. */
 function showFault(fault) {
   Object.assign(view, { fault, failure: null, selected: NONE, hover: NONE });
   const end = Math.max(fault.end, fault.away?.[1] ?? 0);
@@ -148,7 +145,7 @@ function showFault(fault) {
   fly(fault.begin - pad, end + pad);
 }
 
-/** Shows the calls of `only` this `key` and this function `f`, or of all. */
+/** Sets the `key` and `f` filters. NONE clears a filter. */
 function filterBy(only) {
   Object.assign(view, only);
   const all = view.key === NONE && view.f === NONE;

@@ -1,10 +1,10 @@
-//! The window: which bars a page holds when there are more than it may.
+//! Chooses which bars to show when they do not all fit on the page.
 
 use std::ops::Range;
 
 use super::picture::Picture;
 
-/// Ranges of bars, in order and apart from each other.
+/// Sorted, disjoint ranges of bars.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Window {
     pub rows: Vec<Range<u32>>,
@@ -13,8 +13,8 @@ pub struct Window {
 }
 
 impl Window {
-    /// Bars before and after those of the failures and those that tell something else, as many as
-    /// fit into `bars_max`. These are in it whatever the limit. Without any it is the beginning.
+    /// Selects the failing and notable bars, even beyond `bars_max`, plus as many neighbours as
+    /// fit. If there are no such bars, selects the start of the history.
     pub fn around_telling(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
         let telling = telling(picture, bars_max);
@@ -38,7 +38,7 @@ fn range_len(range: &Range<u32>) -> u32 {
     range.end - range.start
 }
 
-/// The bars of all failures, and others that tell something if there is room, in order.
+/// The sorted bars of all failures, plus notable bars up to half the limit.
 fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
     let ops = picture.failures.iter().flat_map(|failure| &failure.ops);
     let others = picture.telling.iter().take(bars_max / 2);
@@ -48,10 +48,9 @@ fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
     rows
 }
 
-/// The rows with the widest margin on both sides with which no more than `rows_max` of `count` are
-/// taken; the rows themselves whatever the limit.
+/// Pads `rows` with the widest margin that fits `rows_max`. Always includes `rows` themselves.
 pub fn widest(rows: &[u32], count: u32, rows_max: usize) -> Vec<Range<u32>> {
-    // It fits up to some margin and never again beyond.
+    // The total grows with the margin, so binary search applies.
     let (mut fits, mut fails) = (0, count);
     while fails - fits > 1 {
         let margin = fits + (fails - fits) / 2;
@@ -118,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fits_is_kept_whole() {
+    fn all_bars_are_kept_if_they_fit() {
         assert_eq!(rows(100, &[5], 100), [(0, 100)]);
         assert_eq!(rows(100, &[], 10), [(0, 10)]);
     }

@@ -1,4 +1,4 @@
-//! The parts of the page that are words and tables: they are there without a script too.
+//! The page's text and tables, which work without JavaScript.
 
 use std::fmt::Write;
 
@@ -17,16 +17,14 @@ use crate::report::explanation::{self, WRONG};
 use crate::report::markup::escape;
 use crate::report::outage;
 
-/// Findings shown at once; the others unfold.
+/// Further findings start collapsed.
 const FINDINGS_OPEN: usize = 3;
-/// Faults whose table is open from the start.
+/// With more faults than this, their table starts collapsed.
 const FAULTS_OPEN: usize = 12;
-/// Rows of a table of scopes.
 const SCOPES_MAX: usize = 100;
-/// Characters of a name in a table.
 const NAME_CHARS_MAX: usize = 80;
 
-/// The findings as a list. The script gives its buttons their meaning.
+/// The list of findings. `page.js` attaches the button handlers.
 pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> String {
     if picture.failures.is_empty() {
         return String::new();
@@ -100,7 +98,7 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
         let states: Vec<String> = states
             .map(|state| format!("<code>{state}</code>"))
             .collect();
-        let _ = writeln!(out, "<p>Possible just before it: {}</p>", states.join(" "));
+        let _ = writeln!(out, "<p>Possible prior states: {}</p>", states.join(" "));
     }
     if let Some(svg) = &failure.diagram {
         out += &diagram(svg);
@@ -112,25 +110,25 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
     };
     let mut indices: Vec<String> = failure.ops.iter().map(index).collect();
     let beyond = failure.beyond.iter();
-    indices.extend(beyond.map(|index| format!("{index} (not in the picture)")));
+    indices.extend(beyond.map(|index| format!("{index} (not in the timeline)")));
     let _ = write!(out, "<p class=\"ops\">Operations {}", indices.join(" "));
     if !failure.ops.is_empty() {
         let _ = write!(
             out,
             " <button type=\"button\" class=\"show\" data-failure=\"{number}\">Show in the \
-             picture</button>"
+             timeline</button>"
         );
     }
     out.push_str("</p></li>\n");
     out
 }
 
-/// A drawing, which scrolls by itself where it is too wide.
+/// Wraps a diagram in a horizontally scrolling container.
 fn diagram(svg: &str) -> String {
     format!("<div class=\"diagram\" tabindex=\"0\">\n{svg}\n</div>\n")
 }
 
-/// The consistency models and what the history says of them.
+/// The section on which consistency models hold.
 pub fn lattice(report: &Report) -> String {
     let checked = report
         .claims
@@ -147,7 +145,7 @@ pub fn lattice(report: &Report) -> String {
     })
 }
 
-/// Sentences about what went wrong beside the findings.
+/// A list of notes, or an empty string if there are none.
 pub fn notes(class: &str, notes: &[String]) -> String {
     let items = notes.iter().map(|note| {
         let note = escape(&clipped(note, STORY_CHARS_MAX));
@@ -160,7 +158,7 @@ pub fn notes(class: &str, notes: &[String]) -> String {
     }
 }
 
-/// The faults: whom each struck, what it was seen to do, and how long nobody was served.
+/// The table of faults with their nodes, outages and observed effects.
 pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
     if picture.faults.is_empty() {
         return String::new();
@@ -171,7 +169,7 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
         "to",
         "longest outage",
         "served",
-        "what was seen",
+        "evidence",
     ];
     let served = statistics.map_or(&[][..], |statistics| &statistics.faults);
     let row = |(n, fault): (usize, &Fault)| {
@@ -192,7 +190,7 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
         " open"
     };
     format!(
-        "<section id=\"faults\">\n<h2>Faults</h2>\n<details{open}><summary>{} in place</summary>\n\
+        "<section id=\"faults\">\n<h2>Faults</h2>\n<details{open}><summary>{} injected</summary>\n\
          {}{}</details>\n</section>\n",
         picture.faults.len(),
         table(&head, rows),
@@ -200,7 +198,7 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
     )
 }
 
-/// `98.5 % of 120`: how much of what was asked for.
+/// The share of calls served, e.g. `98.5 % of 120`.
 fn share(of: &Availability) -> String {
     match of.invoked {
         0 => unknown(),
@@ -216,7 +214,7 @@ fn seconds(time: Option<i64>) -> String {
     time.map_or_else(unknown, |ns| format!("{:.2} s", ns as f64 / 1e9))
 }
 
-/// What is said of rows beyond the last.
+/// A note that counts the omitted rows.
 fn more(rows: usize) -> String {
     match rows.saturating_sub(SCOPES_MAX) {
         0 => String::new(),
@@ -224,12 +222,12 @@ fn more(rows: usize) -> String {
     }
 }
 
-/// Tables of what was asked and answered: overall, then by phase and node.
+/// Call statistics: overall, by phase and by node.
 pub fn statistics(statistics: &Statistics) -> String {
     let overall = &statistics.overall;
     let mut out = functions(&overall.functions);
     let availability = escape(&overall.availability.text());
-    let _ = writeln!(out, "<p>Available: {availability}</p>");
+    let _ = writeln!(out, "<p>Availability: {availability}</p>");
     for (title, named, found) in [
         ("By phase", "Phase", &statistics.phases),
         ("By node", "Node", &statistics.nodes),
@@ -304,7 +302,7 @@ fn scopes(named: &str, scopes: &[Scope]) -> String {
     table(&head, rows) + &more(scopes.len())
 }
 
-/// A table whose first column names the row. It scrolls by itself where it is too wide.
+/// A horizontally scrolling table whose first column holds the row headers.
 fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let mut out = String::from("<div class=\"table\" tabindex=\"0\"><table>\n<thead><tr>");
     for name in head {

@@ -1,9 +1,9 @@
-// The list of runs: filters, two runs side by side, and figures from run to run. What is chosen
-// stands in the address, so that it can be kept, sent, and outlives a reload.
+// Filters, comparison and trends for the list of runs. The selection is stored in the URL, so it
+// can be shared and survives a reload.
 
 const byId = (id) => document.getElementById(id);
 const data = JSON.parse(byId("data").textContent);
-/** Between two looks at a store in which a run goes on. */
+/** The reload interval while a run is in progress. */
 const RELOAD_MS = 5000;
 
 const rows = [...document.querySelectorAll("#list tbody tr")];
@@ -19,10 +19,10 @@ const runs = data.map((run, n) => {
 });
 
 const FIGURES = {
-  outage_ms: ["longest time without service", "ms"],
+  outage_ms: ["longest outage", "ms"],
   p99_ms: ["latency (p99 of the slowest function)", "ms"],
   served_percent: ["calls served", "%"],
-  recovery_ms: ["time to serve again after the last fault", "ms"],
+  recovery_ms: ["recovery time after the last fault", "ms"],
   calls: ["calls made", ""],
 };
 
@@ -41,7 +41,7 @@ const isShown = (run) => ["word", "place", "nemesis"].every((name) =>
   !chosen[name] || run[name] === chosen[name])
   && chosen.find.toLowerCase().split(/\s+/).every((word) => run.text.includes(word));
 
-/** Shows what is chosen and keeps it in the address. */
+/** Applies the selection and stores it in the URL. */
 function show(change = {}) {
   Object.assign(chosen, change);
   const shown = runs.filter(isShown);
@@ -60,7 +60,7 @@ function show(change = {}) {
   history.replaceState(null, "", `#${new URLSearchParams(kept)}`);
 }
 
-/** Takes a run into the comparison, in place of the one that is in it longest, or out of it. */
+/** Adds a run to the comparison, replacing the older selection, or removes it. */
 function take({ path }, isIn) {
   const others = [chosen.one, chosen.other].filter((kept) => kept && kept !== path);
   const [one = "", other = ""] = isIn ? [...others.slice(-1), path] : others;
@@ -100,7 +100,7 @@ function compare() {
   byId("compared").replaceChildren(element("h3", "Two runs"), table);
 }
 
-/** Between two versions that are written down. */
+/** Minimum distance between version labels. */
 const LABEL_PIXELS = 50;
 const SVG = "http://www.w3.org/2000/svg";
 function drawn(name, attributes, said) {
@@ -185,6 +185,6 @@ if (runs.length) {
   show();
 }
 
-// Only what is served changes.
+// Only a served page links to runs in progress; a static page never reloads.
 const goesOn = runs.some((run) => run.state === "going-on" && run.row.querySelector("th > a"));
 if (goesOn) setTimeout(() => location.reload(), RELOAD_MS);
