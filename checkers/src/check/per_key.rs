@@ -50,7 +50,7 @@ impl Checker for PerKey {
             return Err(OpError::new(
                 op,
                 problem,
-                "a key with each of them, or none",
+                "a key on every operation, or on none",
             ));
         }
         let Some(key) = &op.key else {
@@ -106,7 +106,7 @@ impl Checker for PerKey {
 /// The report with the key in everything that is told.
 fn of_key(key: &Value, mut report: Report) -> Report {
     let told = |finding: &mut Finding| {
-        finding.summary = format!("key {key}: {}", finding.summary);
+        finding.summary = format!("for key {key}, {}", finding.summary);
         finding.add("independent_key", Some(words::json(key)));
     };
     report.findings.iter_mut().for_each(told);

@@ -1,20 +1,22 @@
 //! What a checker answers: a validity, the findings behind it, and figures.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use crate::check::budget::Exhausted;
-use crate::check::words::Moment;
+use crate::check::words::{Moment, paragraph};
 use crate::consistency::Model;
 use crate::history::Warnings;
 
 /// The reason for `unknown` where a history shows nothing.
 pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tested";
 /// The same where something succeeded, but no violation could have shown.
-pub(crate) const NOTHING_SHOWN: &str =
-    "no read succeeded, so no answer showed what the store holds: nothing was tested";
+pub(crate) const NOTHING_SHOWN: &str = "no read succeeded, so the store's contents were never \
+                                        observed: nothing was tested";
 /// Said of a valid history in which nobody read.
 pub(crate) const NOTHING_ASKED: &str =
-    "no operation reads, so nothing could contradict what was written";
+    "the history has no reads, so nothing could contradict the writes";
 
 /// The answer of one check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -75,6 +77,40 @@ impl Finding {
             time: events.last().and_then(|event| event.time),
             details,
         }
+    }
+
+    pub(crate) fn with_title(mut self, title: &str) -> Finding {
+        self.details["title"] = title.into();
+        self
+    }
+
+    /// Sets the proof from sentences without capitals or final periods, if there are any.
+    pub(crate) fn with_proof(mut self, proof: &[String]) -> Finding {
+        self.add(
+            "proof",
+            (!proof.is_empty()).then(|| paragraph(proof).into()),
+        );
+        self
+    }
+
+    /// Marks the operations with these completion indices as wrong.
+    pub(crate) fn with_wrong(mut self, indices: impl IntoIterator<Item = u64>) -> Finding {
+        let indices: BTreeSet<u64> = indices.into_iter().collect();
+        self.details["wrong"] = indices.into_iter().collect();
+        self
+    }
+
+    /// Marks every operation as wrong, for answers that contradict each other.
+    pub(crate) fn with_all_wrong(self) -> Finding {
+        let ops = self.ops.clone();
+        self.with_wrong(ops)
+    }
+
+    /// Labels the operations with these completion indices T1, T2 and so on.
+    pub(crate) fn with_labels(mut self, indices: impl IntoIterator<Item = u64>) -> Finding {
+        let label = |(number, index): (u32, u64)| (index.to_string(), format!("T{number}"));
+        self.details["labels"] = (1..).zip(indices).map(label).collect();
+        self
     }
 
     /// The everyday name of this case, such as "Stale read", if the checker gave one.
@@ -255,7 +291,7 @@ impl Report {
         let more = warnings.count() - warnings.first.len() as u64;
         if more > 0 {
             self.warnings
-                .push(format!("{more} more operations are odd in the same ways"));
+                .push(format!("{more} more operations have similar problems"));
         }
     }
 

@@ -51,17 +51,88 @@ pub(crate) fn of_key(key: &Value) -> String {
     }
 }
 
+/// ` from key 3`, or nothing if the history has a single object.
+pub(crate) fn from_key(key: &Value) -> String {
+    match key {
+        Value::Nil => String::new(),
+        key => format!(" from key {key}"),
+    }
+}
+
+/// A duration in a unit that suits its size, rounded down.
+pub(crate) fn duration(nanoseconds: i64) -> String {
+    match nanoseconds {
+        ..1_000 => format!("{nanoseconds} ns"),
+        1_000..1_000_000 => format!("{} µs", nanoseconds / 1_000),
+        1_000_000..1_000_000_000 => format!("{} ms", nanoseconds / 1_000_000),
+        _ => format!("{:.1} s", (nanoseconds / 100_000_000) as f64 / 10.0),
+    }
+}
+
+/// `3 ms before`, or just `before` if the gap is unknown or under a microsecond.
+pub(crate) fn before(earlier: Option<i64>, later: Option<i64>) -> String {
+    match earlier
+        .zip(later)
+        .and_then(|(earlier, later)| later.checked_sub(earlier))
+    {
+        Some(gap @ 1_000..) => format!("{} before", duration(gap)),
+        _ => "before".to_owned(),
+    }
+}
+
+/// Joins sentences, adding their capitals and periods.
+pub(crate) fn paragraph(sentences: &[String]) -> String {
+    let complete = |sentence: &String| {
+        let mut sentence = format!("{sentence}.");
+        if let Some(first) = sentence.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        sentence
+    };
+    sentences.iter().map(complete).collect::<Vec<_>>().join(" ")
+}
+
+/// Replaces the middle of a long text with an ellipsis.
+pub(crate) fn abbreviated(text: &str) -> String {
+    const END_CHARS: usize = 36;
+    let chars: Vec<char> = text.chars().collect();
+    if chars.len() <= 3 * END_CHARS {
+        return text.to_owned();
+    }
+    let head = String::from_iter(&chars[..END_CHARS]);
+    let tail = String::from_iter(&chars[chars.len() - END_CHARS..]);
+    // Cut between words: part of a number would look like another value.
+    let head = head.rsplit_once(' ').map_or(&*head, |(whole, _)| whole);
+    let tail = tail.split_once(' ').map_or(&*tail, |(_, whole)| whole);
+    format!("{head} … {tail}")
+}
+
+/// `1`, `1 and 2`, `1, 2 and 3`, `1, 2, 3, 4 and 7 more`.
+pub(crate) fn list(items: &[String]) -> String {
+    joined(items, "and")
+}
+
 /// Nanoseconds as seconds with milliseconds.
 pub(crate) fn seconds(nanoseconds: i64) -> String {
-    format!("{:.3} s", nanoseconds as f64 / 1e9)
+    format!("{:.3} s", nanoseconds as f64 / 1e9).replace("-0.000", "0.000")
 }
 
 /// `1`, `1 or 2`, `1, 2 or 3`; nothing is `nothing`.
 pub(crate) fn either(items: &[String]) -> String {
+    joined(items, "or")
+}
+
+fn joined(items: &[String], word: &str) -> String {
+    const SHOWN: usize = 4;
     match items {
         [] => "nothing".to_owned(),
         [only] => only.clone(),
-        [most @ .., last] => format!("{} or {last}", most.join(", ")),
+        long if long.len() > SHOWN + 1 => format!(
+            "{} {word} {} more",
+            long[..SHOWN].join(", "),
+            long.len() - SHOWN
+        ),
+        [most @ .., last] => format!("{} {word} {last}", most.join(", ")),
     }
 }
 
@@ -120,7 +191,7 @@ impl Errors {
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "its client called failed {}", self.end)?;
+        f.write_str("was reported as failed")?;
         if let Some(error) = &self.error {
             let text: String = in_words(error)
                 .chars()
@@ -133,8 +204,8 @@ impl fmt::Display for Refusal {
             }
         }
         f.write_str(
-            ": either the store did what it refused, or the client says `fail` where it cannot \
-             know",
+            ". Either the store applied it anyway, or the client reports `fail` when the outcome \
+             is unknown",
         )
     }
 }

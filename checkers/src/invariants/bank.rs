@@ -207,7 +207,7 @@ impl Bank {
         let odd = [
             (NEGATIVE, "saw a negative balance in", negative, ""),
             (MISSING, "did not see", missing, ""),
-            (UNEXPECTED, "saw", unexpected, ", which nobody opened"),
+            (UNEXPECTED, "saw", unexpected, ", which no client opened"),
         ];
         for (anomaly, verb, accounts, rest) in odd {
             if !accounts.is_empty() {
@@ -227,13 +227,9 @@ impl Bank {
             return;
         }
         let what = format!(
-            "saw a total of {total} where {expected} must be: {} {}",
+            "saw a total of {total} instead of {expected}: {} too {}",
             difference.abs(),
-            if difference < 0 {
-                "is missing"
-            } else {
-                "too much"
-            }
+            if difference < 0 { "little" } else { "much" }
         );
         let details = json!({
             "total": total.to_string(),
@@ -258,12 +254,18 @@ impl Bank {
         self.found.add(anomaly, || {
             details["read"] = balances.json();
             let at = Moment::of(op);
-            let summary = format!("the read {at} by process {} {what}", op.process);
+            let summary = format!("process {} read all accounts and {what}", op.process);
+            let title = match anomaly {
+                WRONG_TOTAL => "Wrong total",
+                NEGATIVE => "Negative balance",
+                MISSING => "Missing account",
+                _ => "Unexpected account",
+            };
             let begin = Moment {
                 index: call.index,
                 time: None,
             };
-            Finding::new(anomaly, summary, &[begin, at], details)
+            Finding::new(anomaly, summary, &[begin, at], details).with_title(title)
         });
     }
 }
@@ -271,7 +273,7 @@ impl Bank {
 impl Checker for Bank {
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if let Some(key) = &op.key {
-            let problem = format!("a bank operation is about the key {key}");
+            let problem = format!("a bank operation has the independent key {key}");
             let expected = "one bank, without independent keys";
             return Err(OpError::new(op, problem, expected));
         }
@@ -295,8 +297,8 @@ impl Checker for Bank {
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
         let promise = match self.total {
-            Some((total, _)) => format!("a bank whose total is always {total}"),
-            None => "a bank whose total never changes".to_owned(),
+            Some((total, _)) => format!("a constant total of {total}"),
+            None => "a constant total".to_owned(),
         };
         let mut report = Report::new("bank", promise);
         report.figure("transfers", self.transfers.figures());
@@ -313,7 +315,7 @@ impl Checker for Bank {
             let mut found = findings.iter_mut().filter(|found| found.anomaly == anomaly);
             if let Some(finding) = found.next() {
                 if count > 1 {
-                    finding.summary += &format!("; {count} reads are wrong in this way");
+                    finding.summary += &format!(". In all, {count} reads have this problem");
                 }
                 finding.add("count", Some(count.into()));
                 if anomaly == WRONG_TOTAL {
@@ -325,7 +327,7 @@ impl Checker for Bank {
         findings.sort_by_key(severity);
         report.convict(findings);
         if self.reads.ok == self.reads_before_opening {
-            report.doubt("no read of the open accounts succeeded: their total was never seen");
+            report.doubt("no read of the open accounts succeeded, so their total was never seen");
         }
         report
     }

@@ -163,11 +163,11 @@ impl Node {
 fn skipped(name: &str, from: State, to: State, at: Moment) -> Finding {
     let (from, to) = (from.name(), to.name());
     let summary = format!(
-        "the circuit breaker{} went from {from} to {to}, as it was said {at}",
+        "the circuit breaker{} went directly from {from} to {to}",
         of_node(name)
     );
     let details = json!({ "node": name, "from": from, "to": to });
-    Finding::new(SKIPPED_STATE, summary, &[at], details)
+    Finding::new(SKIPPED_STATE, summary, &[at], details).with_title("Skipped breaker state")
 }
 
 /// A write between two answers, the last at `last`, that told of the same state.
@@ -180,21 +180,33 @@ fn convicted(
 ) -> Finding {
     let Suspect { begin, end, .. } = write;
     let state = seen.stage.state.name();
-    let how = match anomaly {
-        SERVED => format!("a write made {begin} was served"),
-        HELD_UP => format!("a write made {begin} did not fail at once: it ended {end}"),
-        _ => format!(
-            "a write made {begin} was refused, though it rests for {} only",
-            words::seconds(seen.rest_ns)
+    let (title, how) = match anomaly {
+        SERVED => ("Call through an open breaker", "a write succeeded"),
+        HELD_UP => (
+            "Call delayed by an open breaker",
+            "a write hung instead of failing immediately",
         ),
+        _ => ("Stuck breaker", "a write was still rejected"),
     };
-    let summary = format!(
-        "the circuit breaker{} was {state} {} and still {last}; meanwhile {how}",
-        of_node(name),
+    let mut summary = format!(
+        "{how} while the circuit breaker{} was {state}",
+        of_node(name)
+    );
+    if anomaly == STUCK {
+        summary += &format!(
+            ". The breaker should have let a call through after {}",
+            words::duration(seen.rest_ns)
+        );
+    }
+    let proof = format!(
+        "the breaker was {state} {} and had not changed {last}. The write ran in between",
         seen.at
     );
     let details = json!({ "node": name, "state": state, "rest_ns": seen.rest_ns });
     Finding::new(anomaly, summary, &[seen.at, begin, end, last], details)
+        .with_title(title)
+        .with_proof(&[proof])
+        .with_wrong([end.index])
 }
 
 fn of_node(name: &str) -> String {
@@ -229,7 +241,7 @@ impl Checker for Breaker {
     }
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
-        let promise = "circuit breakers that fail calls at once, and try again after a rest";
+        let promise = "circuit breakers that fail fast and retry after a cool-down";
         let mut report = Report::new("breaker", promise);
         report.figure("answers", self.answers);
         report.figure("opened", self.opened);
@@ -238,9 +250,9 @@ impl Checker for Breaker {
         }
         report.convict(self.found.into_first());
         if self.answers == 0 {
-            report.doubt("no node ever told how its breaker stands");
+            report.doubt("no node ever reported the state of its breaker");
         } else if self.opened == 0 {
-            let calm = "no breaker was ever seen open: cut nodes off from what is behind it";
+            let calm = "no breaker was ever seen open: cut nodes off from the service behind it";
             report.warnings.push(calm.to_owned());
         }
         report

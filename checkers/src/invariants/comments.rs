@@ -151,11 +151,10 @@ impl Comments {
         let named = missing.iter().take(MISSING_NAMED_MAX);
         let named: Vec<String> = named.map(|row| self.rows.value(*row).to_string()).collect();
         let summary = format!(
-            "the read {} saw {} but not {}, which had been acknowledged {first} before the insert \
-             of the other began",
-            read.at,
-            self.rows.value(last),
-            named.join(", "),
+            "a read saw row {seen} but not row {missed}, though {missed} was acknowledged before \
+             the insert of {seen} began",
+            seen = self.rows.value(last),
+            missed = named[0]
         );
         let details = json!({
             "table": words::json(self.tables.value(read.table)),
@@ -169,6 +168,7 @@ impl Comments {
             &[first, at(last), read.at],
             details,
         )
+        .with_title("Writes seen out of order")
     }
 }
 
@@ -183,7 +183,7 @@ impl Checker for Comments {
     }
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
-        let mut report = Report::new("comments", "inserts seen in the order of real time");
+        let mut report = Report::new("comments", "inserts seen in real-time order");
         report.figure("inserts", self.inserts.len());
         report.figure("reads", self.reads.len());
         let errors = self.errors(budget);
@@ -192,7 +192,7 @@ impl Checker for Comments {
         }
         if let Some(row) = self.repeated {
             report.doubt(format!(
-                "{} was inserted more than once: who sees it tells nothing; insert unique rows",
+                "{} was inserted more than once, so its writer is unknown; insert unique rows",
                 self.rows.value(row)
             ));
             return report;
@@ -202,7 +202,7 @@ impl Checker for Comments {
             Err(exhausted) => report.doubt(exhausted.to_string()),
         }
         if self.reads.iter().all(|read| read.rows.is_empty()) {
-            report.doubt("no read saw a row: nothing shows their order");
+            report.doubt("no read saw a row, so the order of inserts was not checked");
         }
         report
     }

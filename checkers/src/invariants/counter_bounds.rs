@@ -88,7 +88,7 @@ impl Checker for CounterBounds {
     }
 
     fn finish(mut self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("counter-bounds", "a counter that adds up");
+        let mut report = Report::new("counter-bounds", "a counter that matches its adds");
         // By key, what was acknowledged and what was attempted.
         let mut sums = vec![[Sums::default(); 2]; self.keys.len()];
         let (mut reads, mut errors) = (0u64, 0u64);
@@ -128,11 +128,11 @@ impl Checker for CounterBounds {
         report.figure("reads", reads);
         report.figure("errors", errors);
         if let Some((_, mut finding)) = worst {
-            finding.summary += &format!("; {errors} of {reads} reads are out of bounds");
+            finding.summary += &format!(". Reads out of bounds: {errors} of {reads}");
             report.convict([finding]);
         }
         if reads == 0 {
-            report.doubt("no read of the counter succeeded: nothing shows its value");
+            report.doubt("no read of the counter succeeded, so its value was never observed");
         }
         report
     }
@@ -140,10 +140,14 @@ impl Checker for CounterBounds {
 
 fn out_of_bounds(call: &Call, lower: i128, upper: i128, key: &Value) -> Finding {
     let number = |n: i128| i64::try_from(n).map_or_else(|_| Json::from(n.to_string()), Json::from);
+    let (title, bound) = if i128::from(call.value) < lower {
+        ("Counter too low", format!("at least {lower}"))
+    } else {
+        ("Counter too high", format!("at most {upper}"))
+    };
     let summary = format!(
-        "the read{} {} returned {}, though the counter was at least {lower} and at most {upper}",
+        "a read{} returned {}, though the adds so far make the counter {bound}",
         of_key(key),
-        call.at,
         call.value
     );
     let details = json!({
@@ -151,7 +155,7 @@ fn out_of_bounds(call: &Call, lower: i128, upper: i128, key: &Value) -> Finding 
         "value": call.value,
         "upper": number(upper),
     });
-    Finding::new("out-of-bounds", summary, &[call.at], details)
+    Finding::new("out-of-bounds", summary, &[call.at], details).with_title(title)
 }
 
 #[cfg(test)]

@@ -41,10 +41,10 @@ impl DirtyReads {
         };
         let (value, refusal) = read.values.iter().find_map(found)?;
         let value = self.values.value(value);
-        let summary = format!("the read {} saw {value}, whose write {refusal}", read.at);
+        let summary = format!("a read returned {value}, though the write of {value} {refusal}");
         let details = json!({ "value": words::json(value), "rows": read.values.len() });
         let events = [refusal.end, read.at];
-        Some(Finding::new("dirty-read", summary, &events, details))
+        Some(Finding::new("dirty-read", summary, &events, details).with_title("Dirty read"))
     }
 }
 
@@ -99,9 +99,9 @@ impl Checker for DirtyReads {
         report.figure("inconsistent_reads", torn.count());
         report.convict(dirty);
         if self.reads.is_empty() {
-            report.doubt("no read succeeded: nothing shows what was seen");
+            report.doubt("no read succeeded, so no value was observed");
         } else if self.attempts.refused() == 0 {
-            report.doubt("no write failed: there was nothing dirty to read");
+            report.doubt("no write failed, so no dirty read was possible");
         }
         report
     }
@@ -136,8 +136,9 @@ mod tests {
         assert_eq!(anomalies(&report), ["dirty-read"]);
         assert_eq!(
             report.findings[0].summary,
-            "the read at 0.012 s saw 4, whose write its client called failed at 0.013 s (timeout): \
-             either the store did what it refused, or the client says `fail` where it cannot know"
+            "a read returned 4, though the write of 4 was reported as failed (timeout). Either \
+             the store applied it anyway, or the client reports `fail` when the outcome is \
+             unknown"
         );
     }
 

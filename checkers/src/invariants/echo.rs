@@ -42,16 +42,16 @@ impl Checker for Echo {
         if *answer != sent {
             self.altered.add(ALTERED, || {
                 let end = Moment::of(op);
-                let summary = format!("{sent} was sent, and {answer} came back {end}");
+                let summary = format!("process {} sent {sent} but got {answer} back", call.process);
                 let details = json!({ "sent": words::json(&sent), "answer": words::json(answer) });
-                Finding::new(ALTERED, summary, &[begin, end], details)
+                Finding::new(ALTERED, summary, &[begin, end], details).with_title("Wrong echo")
             });
         }
         Ok(())
     }
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("echo", "answers that are what was sent");
+        let mut report = Report::new("echo", "replies that echo their requests");
         report.figure("answered", self.answered);
         report.figure("altered", self.altered.count_of(ALTERED));
         report.convict(self.altered.into_first());

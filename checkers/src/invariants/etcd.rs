@@ -151,10 +151,12 @@ impl Etcd {
         let [one, other] = [same, &change].map(|change| change.told(&self.values));
         self.found.add(WATCHES_DISAGREE, || {
             let summary = format!(
-                "one watch was told that revision {revision} is {one}, another that it is {other}"
+                "one watch reported revision {revision} as {one}, but another reported it as \
+                 {other}"
             );
             let details = json!({ "revision": revision });
             Finding::new(WATCHES_DISAGREE, summary, &[Moment::of(op)], details)
+                .with_title("Conflicting events")
         });
     }
 
@@ -182,14 +184,13 @@ impl Etcd {
             self.found.add(OLD_REVISION, || {
                 let revision = |call: &Call| call.rank().map_or(0, |(revision, _)| revision);
                 let summary = format!(
-                    "the {} begun {} by process {} was answered with revision {}, though revision \
-                     {} had been seen {}",
+                    "the {} by process {} returned revision {}, though process {} had seen \
+                     revision {} before that request began",
                     call.request.name(),
-                    call.begin,
                     call.process,
                     revision(call),
-                    revision(known),
-                    known.end,
+                    known.process,
+                    revision(known)
                 );
                 let details = json!({ "revision": revision(call), "known": revision(known) });
                 Finding::new(
@@ -198,6 +199,7 @@ impl Etcd {
                     &[known.end, call.begin, call.end],
                     details,
                 )
+                .with_title("Stale revision")
             });
         }
     }

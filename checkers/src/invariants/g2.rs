@@ -72,21 +72,24 @@ impl Checker for GuardedInserts {
         report.figure("keys", self.attempts.len());
         report.figure("legal", self.inserted.len() - both.len());
         report.figure("illegal", both.len());
-        let found = both.iter().take(Report::FINDINGS_MAX).map(|(key, inserts)| {
-            let moments: Vec<String> = inserts.iter().map(Moment::to_string).collect();
-            let key = self.keys.value(**key);
-            let summary = format!(
-                "{} inserts for key {key} were acknowledged, {}: each had looked for the row of \
-                 the others and found none",
-                inserts.len(),
-                moments.join(" and ")
-            );
-            let details = json!({ "key": words::json(key), "inserts": inserts.len() });
-            Finding::new("G2", summary, inserts, details)
-        });
+        let found = both
+            .iter()
+            .take(Report::FINDINGS_MAX)
+            .map(|(key, inserts)| {
+                let key = self.keys.value(**key);
+                let summary = format!(
+                    "{} transactions each found no row for key {key} and inserted one. Had they \
+                     run one at a time, only the first would have inserted",
+                    inserts.len()
+                );
+                let details = json!({ "key": words::json(key), "inserts": inserts.len() });
+                Finding::new("G2", summary, inserts, details)
+                    .with_title("Write skew")
+                    .with_all_wrong()
+            });
         report.convict(found);
         if self.attempts.values().all(|attempts| *attempts < 2) {
-            report.doubt("no key was tried twice: nothing could go wrong");
+            report.doubt("no key was tried twice, so no inserts could conflict");
         }
         report
     }
@@ -118,7 +121,7 @@ mod tests {
         assert_eq!(report.findings[0].ops, [5, 7]);
         let summary = &report.findings[0].summary;
         assert!(
-            summary.contains("key 2") && summary.contains("0.005 s and at 0.007 s"),
+            summary.contains("key 2") && summary.contains("2 transactions"),
             "{summary}"
         );
     }

@@ -71,7 +71,7 @@ impl Checker for Kafka {
         if let Err(exhausted) = judged {
             report.doubt(exhausted.to_string());
         } else if self.history.polls() == 0 {
-            report.doubt("no poll showed a message: nothing shows what became of them");
+            report.doubt("no poll returned a message, so delivery was not checked");
         }
         report
     }

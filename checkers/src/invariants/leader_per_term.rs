@@ -1,4 +1,4 @@
-//! Election safety: at most one leader a term (Ongaro & Ousterhout, *In search of an
+//! Election safety: at most one leader per term (Ongaro & Ousterhout, *In search of an
 //! understandable consensus algorithm*, USENIX ATC 2014, figure 3).
 
 use std::collections::BTreeMap;
@@ -71,13 +71,20 @@ impl LeaderPerTerm {
         first.is_contested = true;
         self.found.add(TWO_LEADERS, || {
             let at = Moment::of(op);
+            let name = |node: &Value| match node.as_name() {
+                Some(name) => name.escape_debug().to_string(),
+                None => format!("node {node}"),
+            };
             let summary = format!(
-                "term {term} has two leaders: {} was seen to lead it {}, {leader} {at}",
-                first.leader, first.at,
+                "{} and {} were both reported as the leader of term {term}",
+                name(&first.leader),
+                name(leader)
             );
             let leaders = [&first.leader, leader].map(words::json);
             let details = json!({ "term": term, "leaders": leaders });
             Finding::new(TWO_LEADERS, summary, &[first.at, at], details)
+                .with_title("Split brain")
+                .with_all_wrong()
         });
         Ok(())
     }
@@ -96,7 +103,7 @@ impl Checker for LeaderPerTerm {
     }
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("leader-per-term", "at most one leader a term");
+        let mut report = Report::new("leader-per-term", "at most one leader per term");
         report.figure("terms", self.leaders.len());
         report.figure("sightings", self.seen);
         report.figure("contested", self.found.count_of(TWO_LEADERS));

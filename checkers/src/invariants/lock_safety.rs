@@ -88,12 +88,9 @@ impl LockSafety {
             lock.holders.entry(process).or_insert(hold);
             if let Some(other) = other {
                 let what = format!(
-                    "process {process} acquired {} {}, while process {} held it since it acquired \
-                     it {}",
+                    "process {process} acquired {} while process {} still held it",
                     named(key),
-                    hold.at,
-                    other.process,
-                    other.at
+                    other.process
                 );
                 self.record(TWO_HOLDERS, what, [other, hold], key);
             }
@@ -113,12 +110,11 @@ impl LockSafety {
         let before = before.or(again.map(|by| Token { number, by }));
         if let Some(before) = before {
             let what = format!(
-                "process {process} was handed token {number} for {} {}, which is not larger than \
-                 {}, handed out {}",
+                "process {process} got fencing token {number} for {}, though process {} had \
+                 already got token {}. Each token must be larger than the last",
                 named(key),
-                hold.at,
-                before.number,
-                before.by.at
+                before.by.process,
+                before.number
             );
             self.record(NOT_LARGER, what, [before.by, hold], key);
         }
@@ -131,7 +127,11 @@ impl LockSafety {
                 "key": words::json(key),
                 "processes": holds.map(|hold| hold.process),
             });
-            Finding::new(anomaly, summary, &holds.map(|hold| hold.at), details)
+            let finding = Finding::new(anomaly, summary, &holds.map(|hold| hold.at), details);
+            match anomaly {
+                TWO_HOLDERS => finding.with_title("Two lock holders").with_all_wrong(),
+                _ => finding.with_title("Stale fencing token"),
+            }
         });
     }
 }
@@ -139,7 +139,7 @@ impl LockSafety {
 fn named(key: &Value) -> String {
     match key {
         Value::Nil => "the lock".to_owned(),
-        key => format!("the lock {key}"),
+        key => format!("lock {key}"),
     }
 }
 
@@ -174,7 +174,7 @@ impl Checker for LockSafety {
         }
         report.convict(self.found.into_first());
         if self.acquired < 2 {
-            report.doubt("no lock was acquired twice: nobody was kept out");
+            report.doubt("no lock was acquired twice, so mutual exclusion was not tested");
         }
         report
     }

@@ -99,13 +99,14 @@ impl LogAgreement {
                     let node = op.node.as_deref();
                     let node = node.map_or_else(String::new, |node| format!(" of {node}"));
                     let summary = format!(
-                        "the log{node} read {} has {entry} at place {place}, where the one read {} \
-                         has {expected}",
-                        seen.at, first.at
+                        "the log{node} has {entry} at position {place}, where an earlier read \
+                         found {expected}"
                     );
                     let entries = [expected, entry].map(words::json);
                     let details = json!({ "place": place, "entries": entries });
                     Finding::new(DIVERGING, summary, &[first.at, seen.at], details)
+                        .with_title("Diverging logs")
+                        .with_all_wrong()
                 });
                 break;
             }
@@ -133,7 +134,7 @@ impl Checker for LogAgreement {
         report.figure("diverging_reads", self.found.count_of(DIVERGING));
         report.convict(self.found.into_first());
         if self.compared == 0 {
-            report.doubt("no place of a log was read twice: there is nothing to compare");
+            report.doubt("no log position was read twice, so there is nothing to compare");
         }
         report
     }

@@ -95,14 +95,21 @@ impl LongFork {
                 .map(|key| self.keys.value(*key).clone())
                 .unwrap_or_default()
         };
+        let (one, other) = if one.at.index < other.at.index {
+            (one, other)
+        } else {
+            (other, one)
+        };
         let (of_one, of_other) = (only(one, other), only(other, one));
         let summary = format!(
-            "the read {} saw the write of key {of_one} but not that of key {of_other}, the read {} \
-             saw the second but not the first: no order of the writes fits both",
-            one.at, other.at,
+            "T1 and T2 saw two writes in opposite orders. T1 saw the write to key {of_one} but \
+             not to key {of_other}. T2 saw the write to key {of_other} but not to key {of_one}"
         );
         let details = json!({ "keys": [words::json(&of_one), words::json(&of_other)] });
         Finding::new("long-fork", summary, &[one.at, other.at], details)
+            .with_title("Long fork")
+            .with_all_wrong()
+            .with_labels([one.at.index, other.at.index])
     }
 }
 
@@ -159,7 +166,7 @@ impl Checker for LongFork {
         }
         report.convict(forks.into_first());
         if reads == 0 {
-            report.doubt("no read of a group succeeded: nothing shows the order of writes");
+            report.doubt("no read of a group succeeded, so the order of writes was not checked");
         }
         report
     }

@@ -60,18 +60,18 @@ impl Monotonic {
                 value.map_or_else(|| "nothing".to_owned(), |value| value.to_string())
             };
             let summary = format!(
-                "process {process} read {}{} {at}, after it had read {} {}",
+                "process {process} read {}{}, though it had already read {} and the value only \
+                 grows",
                 told(value),
-                words::of_key(key),
-                told(before.value),
-                before.at
+                words::from_key(key),
+                told(before.value)
             );
             let details = json!({
                 "key": words::json(key),
                 "before": before.value,
                 "value": value,
             });
-            Finding::new(NON_MONOTONIC, summary, &[before.at, at], details)
+            Finding::new(NON_MONOTONIC, summary, &[before.at, at], details).with_title("Stale read")
         });
     }
 }
@@ -96,7 +96,7 @@ impl Checker for Monotonic {
     }
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("monotonic", "reads that never go back");
+        let mut report = Report::new("monotonic", "reads that never decrease");
         report.figure("reads", self.reads);
         report.figure("errors", self.found.count_of(NON_MONOTONIC));
         report.convict(self.found.into_first());

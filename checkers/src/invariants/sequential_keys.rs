@@ -51,13 +51,13 @@ impl SequentialKeys {
             self.found.add(OUT_OF_ORDER, || {
                 let read = Moment::of(op);
                 let summary = format!(
-                    "the read of key {key} {read} saw {} but then not the subkey {} places before \
-                     it, which was written earlier",
-                    subkeys[seen],
-                    gap - seen
+                    "process {} saw subkey {} of key {key}, but then missed a subkey that was \
+                     written earlier (position {gap} of the result)",
+                    op.process, subkeys[seen]
                 );
                 let details = json!({ "key": words::json(key), "seen": seen, "missing": gap });
                 Finding::new(OUT_OF_ORDER, summary, &[read], details)
+                    .with_title("Writes seen out of order")
             });
         } else if missing == 0 {
             self.all += 1;
@@ -83,14 +83,14 @@ impl Checker for SequentialKeys {
     }
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("sequential-keys", "writes seen in their order");
+        let mut report = Report::new("sequential-keys", "writes seen in the order they were made");
         report.figure("all", self.all);
         report.figure("some", self.some);
         report.figure("none", self.none);
         report.figure("bad", self.found.count_of(OUT_OF_ORDER));
         report.convict(self.found.into_first());
         if self.all + self.some == 0 {
-            report.doubt("no read saw a subkey: nothing shows their order");
+            report.doubt("no read saw a subkey, so the order of writes was not checked");
         }
         report
     }

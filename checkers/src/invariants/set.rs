@@ -16,7 +16,7 @@ use serde_json::{Value as Json, json};
 
 use crate::check::budget::Budget;
 use crate::check::report::{Finding, Report, Validity};
-use crate::check::words::{self, Refusal, seconds};
+use crate::check::words::{self, Refusal};
 use crate::check::{Checker, OpError, Params, keys};
 use crate::history::CallId;
 use crate::history::events::Timeline;
@@ -164,9 +164,9 @@ impl Checker for Set {
             self.sets[call.key as usize].adds.extend(begun);
         }
         let promise = if self.linearizable {
-            "a linearizable growing set"
+            "a linearizable grow-only set"
         } else {
-            "a growing set that loses nothing"
+            "a set that keeps every acknowledged add"
         };
         let mut report = Report::new("set", promise);
         let mut counts = BTreeMap::from(Verdicts::default().counts());
@@ -180,7 +180,7 @@ impl Checker for Set {
                 timeline: &self.timeline,
             };
             let found = report.findings.len();
-            explainer.explain(self.linearizable, &mut report);
+            explainer.explain(&mut report);
             let is_clean = report.findings.len() == found && !self.begins_missing;
             if self.linearizable && is_clean {
                 report
@@ -217,9 +217,9 @@ impl Checker for Set {
             report.figure("stable_latency_ns", percentiles);
         }
         if self.reads_ok == 0 {
-            report.doubt("no read of the set succeeded: nothing shows what it holds");
+            report.doubt("no read of the set succeeded, so its contents were never observed");
         } else if counts["stable"] == 0 {
-            report.doubt("no element was confirmed by a read begun after it was known");
+            report.doubt("no element was confirmed by a read that began after its add");
         }
         report
     }
@@ -243,48 +243,45 @@ struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    fn explain(&self, linearizable: bool, report: &mut Report) {
-        let must = if linearizable { "must" } else { "should" };
+    fn explain(&self, report: &mut Report) {
+        let unexpected = |element| match self.set.refusal(element) {
+            Some(refusal) => ("Dirty read", format!(", though its add {refusal}")),
+            None => (
+                "Value never written",
+                ", but no client had added it".to_owned(),
+            ),
+        };
+        let duplicated = |_| ("Duplicate element", " more than once".to_owned());
         let findings = [
-            self.absent(
-                "lost",
-                &self.verdicts.lost,
-                "did not show it, nor did any begun later",
-            ),
-            self.absent(
-                "stale",
-                &self.verdicts.stale,
-                &format!("did not show it yet, though it {must} have"),
-            ),
-            self.shown(
-                "unexpected",
-                &self.verdicts.unexpected,
-                |element| match self.set.refusal(element) {
-                    Some(refusal) => format!("whose add {refusal}"),
-                    None => "which nobody can have added".to_owned(),
-                },
-            ),
-            self.shown("duplicated", &self.verdicts.duplicated, |_| {
-                "more than once".to_owned()
-            }),
+            self.absent("lost", &self.verdicts.lost),
+            self.absent("stale", &self.verdicts.stale),
+            self.shown("unexpected", &self.verdicts.unexpected, unexpected),
+            self.shown("duplicated", &self.verdicts.duplicated, duplicated),
         ];
         report.findings.extend(findings.into_iter().flatten());
     }
 
-    fn absent(&self, anomaly: &'static str, fates: &[Fate], did: &str) -> Option<Finding> {
+    fn absent(&self, anomaly: &'static str, fates: &[Fate]) -> Option<Finding> {
         let first = fates.iter().min_by_key(|fate| fate.missed.begin.position)?;
+        let (subject, element) = (self.subject(), self.set.element(first.element));
         let how = if first.acknowledged {
-            "its add was acknowledged"
+            "added successfully"
         } else {
-            "a read had shown it"
+            "seen by an earlier read"
         };
-        let summary = format!(
-            "{}element {} is {anomaly}: {how} {}, but the read begun {} {did}",
-            self.subject(),
-            self.set.element(first.element),
-            first.known.event,
-            first.missed.begin.event,
-        );
+        let (known, missed) = (first.known.event, first.missed.begin.event);
+        let summary = if anomaly == "lost" {
+            format!(
+                "{subject}element {element} was {how}, but it is missing from the read that began \
+                 {missed} and from every later read"
+            )
+        } else {
+            format!(
+                "{subject}a read missed element {element}, which was {how} {} this read began. \
+                 The element appeared later",
+                words::before(known.time, missed.time)
+            )
+        };
         let details = json!({
             "known_ns": first.known.event.time,
             "missing_read_ns": first.missed.begin.event.time,
@@ -302,43 +299,52 @@ impl Explainer<'_> {
         let losses = Losses::of(fates, self.timeline);
         if !losses.is_empty() {
             finding.add("by_fault", Some(losses.json(self.set)));
-            if anomaly == "lost" {
-                finding.summary += &format!("; {}", losses.sentence(self.set));
+        }
+        if anomaly == "lost" {
+            let adds = self
+                .set
+                .adds
+                .iter()
+                .filter(|add| add.element == first.element);
+            let acknowledged = adds.filter_map(|add| Some(add.end?.event.index)).min();
+            let wrong = acknowledged.unwrap_or(first.missed.end.event.index);
+            if !finding.ops.contains(&wrong) {
+                finding.ops.insert(0, wrong);
             }
+            let finding = finding.with_title("Lost write").with_wrong([wrong]);
+            return Some(finding.with_proof(&losses.sentences(self.set)));
         }
         let late = |fate: &Fate| Some(fate.missed.begin.event.time? - fate.known.event.time?);
-        if let ("stale", Some(most)) = (anomaly, fates.iter().filter_map(late).max()) {
-            finding.summary += &format!("; late by up to {}", seconds(most));
+        if let Some(most) = fates.iter().filter_map(late).max() {
+            if fates.len() > 1 {
+                finding.summary += &format!(", by up to {}", words::duration(most));
+            }
             finding.add("late_ns", Some(most.into()));
         }
-        Some(finding)
+        let read = first.missed.end.event.index;
+        Some(finding.with_title("Stale read").with_wrong([read]))
     }
 
     fn shown(
         &self,
         anomaly: &'static str,
         shown: &[(u32, ReadOf)],
-        how: impl Fn(u32) -> String,
+        how: impl Fn(u32) -> (&'static str, String),
     ) -> Option<Finding> {
         let (element, read) = shown.iter().min_by_key(|(_, read)| read.end.position)?;
+        let (title, how) = how(*element);
         let summary = format!(
-            "{}the read {} showed element {}, {}",
+            "{}a read returned element {}{how}",
             self.subject(),
-            read.end.event,
-            self.set.element(*element),
-            how(*element),
+            self.set.element(*element)
         );
         let refusal = self.set.refusal(*element).map(|refusal| refusal.end.index);
         let ops = [read.begin.event.index, read.end.event.index];
         let ops = ops.into_iter().chain(refusal).collect();
         let elements: Vec<u32> = shown.iter().map(|(element, _)| *element).collect();
-        Some(self.finding(
-            anomaly,
-            summary,
-            ops,
-            read.end.event.time,
-            (&elements, json!({})),
-        ))
+        let end = read.end.event;
+        let finding = self.finding(anomaly, summary, ops, end.time, (&elements, json!({})));
+        Some(finding.with_title(title).with_wrong([end.index]))
     }
 
     fn finding(
@@ -350,7 +356,7 @@ impl Explainer<'_> {
         (elements, mut details): (&[u32], Json),
     ) -> Finding {
         if elements.len() > 1 {
-            summary += &format!("; {} elements are {anomaly} in all", elements.len());
+            summary += &format!(". In all, {} elements were {anomaly}", elements.len());
         }
         let listed = elements.iter().take(ELEMENTS_LISTED_MAX);
         let listed: Vec<Json> = listed.map(|e| words::json(self.set.element(*e))).collect();
@@ -369,7 +375,7 @@ impl Explainer<'_> {
     fn subject(&self) -> String {
         match self.key {
             Value::Nil => String::new(),
-            key => format!("key {key}: "),
+            key => format!("for key {key}, "),
         }
     }
 }

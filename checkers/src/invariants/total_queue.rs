@@ -103,6 +103,7 @@ impl TotalQueue {
     fn finding(
         &self,
         anomaly: &'static str,
+        title: &str,
         how: &str,
         count: impl Fn(&Counts) -> u64,
     ) -> (u64, Option<Finding>) {
@@ -112,15 +113,15 @@ impl TotalQueue {
         let total = wrong.iter().map(|(counts, _)| count(counts)).sum();
         let finding = wrong.first().map(|(first, id)| {
             let element = self.elements.value(*id);
-            let mut summary = format!("element {element} {how} {}", first.at);
+            let mut summary = format!("element {element} {how}");
             if wrong.len() > 1 {
-                summary += &format!("; {} elements are {anomaly} in all", wrong.len());
+                summary += &format!(". In all, {} elements were {anomaly}", wrong.len());
             }
             let listed = wrong.iter().take(ELEMENTS_LISTED_MAX);
             let listed = listed.map(|(_, id)| words::json(self.elements.value(*id)));
             let listed: Vec<serde_json::Value> = listed.collect();
             let details = json!({ "elements": listed, "count": total });
-            Finding::new(anomaly, summary, &[first.at], details)
+            Finding::new(anomaly, summary, &[first.at], details).with_title(title)
         });
         (total, finding)
     }
@@ -143,7 +144,7 @@ impl Checker for TotalQueue {
     }
 
     fn finish(self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("total-queue", "a queue that loses and invents nothing");
+        let mut report = Report::new("total-queue", "a queue without lost or unexpected elements");
         let sum = |count: fn(&Counts) -> u64| self.counts.iter().map(count).sum::<u64>();
         report.figure("attempts", sum(|c| c.attempts));
         report.figure("acknowledged", sum(|c| c.acknowledged));
@@ -152,19 +153,22 @@ impl Checker for TotalQueue {
         report.figure("recovered", sum(recovered));
         let (lost, loss) = self.finding(
             "lost",
-            "never came out; its enqueue was acknowledged",
+            "Lost write",
+            "was enqueued successfully but never dequeued",
             |c| c.acknowledged.saturating_sub(c.dequeued),
         );
         let (unexpected, invention) = self.finding(
             "unexpected",
-            "came out, which nobody can have put in,",
+            "Unexpected element",
+            "was dequeued, but no client had enqueued it successfully",
             |c| {
                 if c.is_unexpected() { c.dequeued } else { 0 }
             },
         );
         let (duplicated, repetition) = self.finding(
             "duplicated",
-            "came out more often than it went in, last",
+            "Duplicate element",
+            "was dequeued more often than it was enqueued",
             |c| {
                 if c.is_unexpected() {
                     0

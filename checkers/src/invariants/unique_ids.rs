@@ -87,17 +87,18 @@ impl Checker for UniqueIds {
             let listed: Map<String, serde_json::Value> = listed
                 .map(|(given, id)| (self.ids.value(*id).to_string(), given.times.into()))
                 .collect();
-            let summary = format!(
-                "the identifier {} was given {} times, for the second time {}; {} identifiers were \
-                 given more than once",
+            let mut summary = format!(
+                "the identifier {} was issued {} times",
                 self.ids.value(*id),
-                first.times,
-                first.second,
-                repeated.len()
+                first.times
             );
+            if repeated.len() > 1 {
+                summary += &format!(". In all, {} identifiers were repeated", repeated.len());
+            }
             let events = [first.first, first.second];
             let details = json!({ "times": listed });
-            report.convict([Finding::new("duplicated", summary, &events, details)]);
+            let finding = Finding::new("duplicated", summary, &events, details);
+            report.convict([finding.with_title("Duplicate identifier").with_all_wrong()]);
         }
         report
     }

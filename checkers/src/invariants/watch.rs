@@ -128,8 +128,8 @@ impl Watch {
             let (before, event) = (pair[0], pair[1]);
             let (anomaly, what) = match event.revision.cmp(&before.revision) {
                 std::cmp::Ordering::Greater => continue,
-                std::cmp::Ordering::Equal => ("duplicate-event", "again"),
-                std::cmp::Ordering::Less => ("out-of-order", "after a later one"),
+                std::cmp::Ordering::Equal => ("duplicate-event", "though it had already seen"),
+                std::cmp::Ordering::Less => ("out-of-order", "though it had already seen"),
             };
             add(anomaly, &[before, event], what, None);
         }
@@ -137,16 +137,21 @@ impl Watch {
             meter.step(0)?;
             let known = *self.known.get(&(key, event.revision)).unwrap_or(event);
             if known.value != event.value {
-                let what = "which others know by another value";
+                let what = "but another operation reported";
                 add("conflicting-event", &[known, *event], what, None);
             }
             match self.attempts.origin((key, event.value), event.at.index) {
                 Origin::Write => {}
                 Origin::Refused(refusal) => {
-                    let what = format!("whose write {refusal}");
+                    let what = format!("though the write {refusal}");
                     add("aborted-event", &[*event], &what, Some(refusal));
                 }
-                Origin::Nobody => add("thin-air-event", &[*event], "which nobody wrote", None),
+                Origin::Nobody => add(
+                    "thin-air-event",
+                    &[*event],
+                    "but no client wrote that value",
+                    None,
+                ),
             }
         }
         self.gaps((key, process), stream, found);
@@ -167,7 +172,7 @@ impl Watch {
             let after = stream.iter().find(|seen| seen.revision > event.revision);
             let events = [*event, *after.unwrap_or(event)];
             found.add("lost-event", || {
-                let what = "after an event that it never saw";
+                let what = "but never saw";
                 self.finding("lost-event", (key, process), &events, what)
             });
         }
@@ -190,15 +195,14 @@ impl Watch {
         };
         let own = &events[events.len() - 1];
         let other = match events {
-            [other, _] => format!(": {} (op {})", tell(other), other.at.index),
+            [other, _] => format!(" {}", tell(other)),
             _ => String::new(),
         };
         let key = self.keys.value(key);
         let summary = format!(
-            "the watch{} by process {process} saw {} {}, {what}{other}",
+            "the watch{} by process {process} saw {}, {what}{other}",
             words::of_key(key),
-            tell(own),
-            own.at
+            tell(own)
         );
         let revisions: Vec<i64> = events.iter().map(|event| event.revision).collect();
         let details = json!({
@@ -207,7 +211,14 @@ impl Watch {
             "revisions": revisions,
         });
         let moments: Vec<Moment> = events.iter().map(|event| event.at).collect();
-        Finding::new(anomaly, summary, &moments, details)
+        Finding::new(anomaly, summary, &moments, details).with_title(match anomaly {
+            "duplicate-event" => "Duplicate event",
+            "out-of-order" => "Events out of order",
+            "conflicting-event" => "Conflicting events",
+            "aborted-event" => "Dirty read",
+            "lost-event" => "Lost event",
+            _ => "Value never written",
+        })
     }
 }
 
@@ -249,7 +260,7 @@ impl Checker for Watch {
         if let Some(exhausted) = exhausted {
             report.doubt(exhausted.to_string());
         } else if events == 0 {
-            report.doubt("no watch saw an event: nothing shows their order");
+            report.doubt("no watch saw an event, so the order of events was not checked");
         }
         report
     }

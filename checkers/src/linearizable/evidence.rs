@@ -1,7 +1,10 @@
 //! Violations told in words, with the operations they are about.
 
+mod headline;
+
 use serde_json::{Value as Json, json};
 
+use self::headline::Headline;
 use crate::check::budget::Exhausted;
 use crate::check::report::{Finding, Witness};
 use crate::check::words;
@@ -10,7 +13,7 @@ use crate::linearizable::calls::{Call, End, Told};
 use crate::linearizable::minimal::Core;
 use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::outcome::{Cause, Stuck, Unfinished};
-use crate::linearizable::vocabulary::{Contradiction, Piece};
+use crate::linearizable::vocabulary::Piece;
 
 /// Concurrent operations listed in one finding.
 const CONCURRENT_MAX: usize = 40;
@@ -30,6 +33,12 @@ pub(crate) struct Evidence<'a> {
     pub core: Option<Core>,
     /// Calls that explain it and that their clients called failed.
     pub refused: Vec<u32>,
+    /// Whether the operation with the wrong result is read-only.
+    pub is_read: bool,
+    /// Whether its result fits an earlier state of the object.
+    pub was_once_correct: bool,
+    /// The last write that the search placed ahead of it.
+    pub last_write: Option<u32>,
 }
 
 /// Tells of one key's operations, each by its number among `calls`.
@@ -81,7 +90,11 @@ impl Explainer<'_> {
         let moment = self.history.moment(call.finish);
         let moment = moment.or_else(|| self.history.moment(call.start));
         let at = moment.map(|m| m.to_string()).unwrap_or_default();
-        format!("{} {at} by process {}", self.name(op), call.process)
+        format!(
+            "{} by process {} {at}",
+            words::abbreviated(&self.name(op)),
+            call.process
+        )
     }
 
     /// The index of its completion, else of its invocation.
@@ -135,22 +148,26 @@ impl Explainer<'_> {
     /// - `contradiction`: the operations named in words, where a direct method decided.
     pub fn finding(&self, evidence: &Evidence<'_>) -> Finding {
         let cause = evidence.cause;
-        let (summary, told) = match cause {
-            Cause::Stuck(_, stuck) => (self.nowhere(stuck), None),
-            Cause::Contradiction(_, found) => (self.contradiction(found), Some(found)),
+        let mut headline = self.headline(evidence);
+        let told = match cause {
+            Cause::Stuck(..) => None,
+            Cause::Contradiction(_, found) => Some(found),
         };
         let about = evidence.stuck.map_or(cause.about(), |stuck| stuck.op);
         let concurrent = self.concurrent_with(about);
-        let mut summary = format!("{}{summary}", self.subject());
-        if about != cause.about()
-            && let Some(stuck) = evidence.stuck
+        if let Some(stuck) = evidence
+            .stuck
+            .filter(|_| told.is_none() || about != cause.about())
         {
-            summary = format!("{summary}. First {}", self.nowhere(stuck));
+            headline.proof.push(self.dead_end(stuck));
         }
         let listed = &concurrent[..concurrent.len().min(CONCURRENT_MAX)];
         let story = match told {
             Some(found) => found.story.clone(),
-            None => [&[about], listed].concat(),
+            None => {
+                let last_write = evidence.last_write.filter(|op| !listed.contains(op));
+                [&[about], last_write.as_slice(), listed].concat()
+            }
         };
         let mut details = json!({
             "key": self.key(),
@@ -168,8 +185,7 @@ impl Explainer<'_> {
         if let Some(core) = &evidence.core {
             self.add_core(core, &mut details);
         }
-        summary += &self.refused(&evidence.refused);
-        let mut finding = self.about(NONLINEARIZABLE, summary, &story, details);
+        let mut finding = self.assemble(NONLINEARIZABLE, headline, &story, details);
         let refused = evidence.refused.iter();
         let refused = refused.filter_map(|call| self.history.refusal(*call));
         finding.ops.extend(refused.map(|refusal| refusal.end.index));
@@ -180,14 +196,6 @@ impl Explainer<'_> {
     /// but for what real time tells: `key`, `method`, `operation`, `possible_states`, the prefix
     /// and what is minimal.
     pub fn without_order(&self, stuck: &Stuck, core: Option<Core>) -> Finding {
-        let summary = format!(
-            "{}{} cannot be explained by any order that keeps that of each process: after the \
-             longest there is, the {} can only have held {}",
-            self.subject(),
-            self.described(stuck.op),
-            self.history.object(),
-            words::either(&stuck.states),
-        );
         let mut details = json!({
             "key": self.key(),
             "method": "process-order",
@@ -200,44 +208,27 @@ impl Explainer<'_> {
             story.extend(core.ops.iter().filter(|op| **op != stuck.op));
             story.truncate(CONCURRENT_MAX);
         }
-        self.about(NONSEQUENTIAL, summary, &story, details)
+        self.assemble(NONSEQUENTIAL, self.nonsequential(stuck), &story, details)
     }
 
-    /// A finding about the first operation of the story.
-    fn about(
+    fn assemble(
         &self,
         anomaly: &'static str,
-        summary: String,
+        headline: Headline,
         story: &[u32],
         details: Json,
     ) -> Finding {
-        let finish = self.history.moment(self.call(story[0]).finish);
+        let end = |op: &u32| self.history.moment(self.call(*op).finish)?.time;
         Finding {
             anomaly,
-            summary,
+            summary: headline.summary,
             ops: story.iter().map(|op| self.index(*op)).collect(),
-            time: finish.and_then(|m| m.time),
+            time: headline.wrong.iter().filter_map(end).max(),
             details,
         }
-    }
-
-    /// What is behind an operation that nothing else explains.
-    fn refused(&self, calls: &[u32]) -> String {
-        let Some((first, others)) = calls.split_first() else {
-            return String::new();
-        };
-        let Some(refusal) = self.history.refusal(*first) else {
-            return String::new();
-        };
-        let others = match others.len() {
-            0 => String::new(),
-            count => format!(" (with {count} others like it)"),
-        };
-        format!(
-            ". Only the {} by process {}{others} explains it, which {refusal}",
-            self.history.describe(*first),
-            self.history.call(*first).process
-        )
+        .with_title(headline.title)
+        .with_proof(&headline.proof)
+        .with_wrong(headline.wrong.iter().map(|op| self.index(*op)))
     }
 
     fn add_core(&self, core: &Core, details: &mut Json) {
@@ -255,29 +246,35 @@ impl Explainer<'_> {
         details["prefix"] = indices.into();
     }
 
-    /// What a search says that placed everything before one operation, and could not place that.
-    fn nowhere(&self, stuck: &Stuck) -> String {
+    /// Describes where the search for an order got stuck.
+    fn dead_end(&self, stuck: &Stuck) -> String {
         format!(
-            "{} cannot be explained: just before it the {} can only have held {}, whatever \
-             the order of the operations before and around it",
+            "the first operation that fits no order is the {}. However the earlier and concurrent \
+             operations are ordered, {}",
             self.described(stuck.op),
-            self.history.object(),
-            words::either(&stuck.states),
+            self.possible_states(stuck)
         )
     }
 
-    /// What contradicts itself.
-    fn contradiction(&self, found: &Contradiction) -> String {
-        let reason: String = found
-            .reason
+    fn possible_states(&self, stuck: &Stuck) -> String {
+        let states: Vec<String> = stuck
+            .states
             .iter()
-            .map(|piece| match piece {
-                Piece::Text(text) => text.clone(),
-                Piece::Operation(op) => self.described(*op),
-            })
+            .map(|state| words::abbreviated(state))
             .collect();
-        let about = self.described(found.about);
-        format!("{about} {}: {reason}", found.fault)
+        format!(
+            "the {} could only have had {} at that point",
+            self.history.object(),
+            words::either(&states)
+        )
+    }
+
+    fn render(&self, pieces: &[Piece]) -> String {
+        let text = |piece: &Piece| match piece {
+            Piece::Text(text) => text.clone(),
+            Piece::Operation(op) => self.described(*op),
+        };
+        pieces.iter().map(text).collect()
     }
 
     fn concurrent_with(&self, op: u32) -> Vec<u32> {
@@ -312,9 +309,9 @@ impl Explainer<'_> {
             let is_open = |op: &&u32| self.interval(**op).is_indefinite();
             let open = concurrent.iter().filter(is_open).count();
             reason = format!(
-                "{}{exhausted}: {} of {} operations have an order, and no way was found past the \
-                 {}, with {} operations around it, {open} of them indefinite, after {visited} \
-                 configurations",
+                "{}{exhausted}: the search ordered {} of {} operations in {visited} \
+                 configurations, then stalled on the {}, which overlaps {} operations ({open} with \
+                 unknown outcome)",
                 self.subject(),
                 stuck.prefix.len(),
                 self.calls.len(),

@@ -6,7 +6,7 @@ use crate::check::report::Finding;
 use crate::linearizable::by_key::Operations;
 use crate::linearizable::evidence::Evidence;
 use crate::linearizable::minimal::{self, Core, OPS_TRIED_MAX};
-use crate::linearizable::model::{Decision, Interval, NEVER};
+use crate::linearizable::model::{Decision, Interval, Model, NEVER};
 use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::outcome::{Cause, Stuck};
 use crate::linearizable::refused;
@@ -59,12 +59,33 @@ pub(crate) fn explain(
         Some([alone]) => refused::behind(found, *alone, meter),
         _ => Vec::new(),
     };
+    let is_read = |op: u32| object.reads_only(&ops[op as usize].op);
+    let here = stuck.filter(|stuck| stuck.op == cause.about());
     found.explainer().finding(&Evidence {
         cause,
         stuck,
         core,
         refused,
+        is_read: is_read(cause.about()),
+        was_once_correct: here.is_some_and(|stuck| was_once_correct(object, ops, stuck)),
+        last_write: here.and_then(|stuck| stuck.prefix.iter().copied().rfind(|op| !is_read(*op))),
     })
+}
+
+/// Whether the stuck operation's result fits an earlier state of the object.
+fn was_once_correct(object: &Numbered, ops: &[Interval<OpId>], stuck: &Stuck) -> bool {
+    let bytes_max = object.bytes() + BYTES_MAX;
+    let mut state = object.init();
+    for op in &stuck.prefix {
+        if object.step(&state, &ops[stuck.op as usize].op).is_some() {
+            return true;
+        }
+        match object.step(&state, &ops[*op as usize].op) {
+            Some(next) if object.bytes() < bytes_max => state = next,
+            _ => break,
+        }
+    }
+    false
 }
 
 /// Searches operations known to have no order, for where they go wrong.

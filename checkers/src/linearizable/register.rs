@@ -7,7 +7,7 @@
 //! nil for a result they lost; histories made for it are judged alike with
 //! [`Params::nil_read_is_unknown`]. The two agree wherever the register may still be nil.
 
-mod conflict;
+pub(super) mod conflict;
 pub mod zones;
 
 use rustc_hash::FxHashMap;

@@ -120,8 +120,8 @@ fn add_witness(judge: &Judge<'_>, keys: &[u32], report: &mut Report) {
     match together.decide() {
         (answer @ Answer::Valid(_), _) => together.report(answer, report),
         _ => report.warnings.push(
-            "no witness: each key is linearizable, so there is an order of all, but it was not \
-             found within the budget"
+            "no witness: each key is linearizable, so an order of all operations exists, but it \
+             was not found within the budget"
                 .to_owned(),
         ),
     }
@@ -196,8 +196,7 @@ impl<'a> Together<'a> {
                 report.findings = vec![self.finding(&stuck, OPS_TRIED_MAX)];
             }
             Answer::Unknown(exhausted, stuck) => report.doubt(format!(
-                "{exhausted}: {} of {} operations have an order that keeps that of each process, \
-                 and no way was found past the {}",
+                "{exhausted}: the search interleaved {} of {} operations, then stalled on the {}",
                 stuck.prefix.len(),
                 self.searched.len(),
                 explainer.described(stuck.op)

@@ -1,5 +1,6 @@
 //! The table of models and the choice of one.
 
+mod findings;
 mod objects;
 mod verdicts;
 

@@ -29,10 +29,10 @@ use crate::history::{CallId, Span};
 use crate::{Op, Value};
 use sums::{Add, Answer, Rule, Shown};
 
-const UNDECIDED: &str = "a sum does not show whose adds it holds: no read breaks a bound, which \
-                         does not prove the guarantee";
-const OPEN: &str = "there are too many choices of adds to tell whether one explains all that a \
-                    session read";
+const UNDECIDED: &str = "every read is within its bounds, but that does not prove the guarantee: \
+                         a sum does not show which adds it includes";
+const OPEN: &str = "there are too many combinations of adds to check whether one explains a \
+                    session's reads";
 
 /// What a call does.
 #[derive(Debug, Clone, Copy)]
@@ -237,7 +237,7 @@ impl Counters {
         if succeeded().next().is_none() {
             report.doubt(NOTHING_TESTED);
         } else if reads == 0 {
-            report.doubt("no read succeeded: nothing shows what was added");
+            report.doubt("no read succeeded, so the counter was never observed");
         } else if !claims.iter().all(|claim| is_bounded(*claim)) {
             report.doubt(UNDECIDED);
         }
@@ -300,16 +300,16 @@ impl Counters {
         let key = self.keys.value(read.done.key);
         let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();
         let summary = format!(
-            "process {} read the counter{} as {} {}: no choice of the adds attempted by then makes \
-             that sum and keeps {} for all that it had read",
+            "process {} read the counter{} as {}, but no combination of the adds attempted so far \
+             gives that sum and satisfies {}",
             read.process,
             words::of_key(key),
             read.done.value,
-            Moment::from(read.span),
             names.join(", ")
         );
         let details = json!({ "key": words::json(key), "value": read.done.value });
         Finding::new(anomaly(claims[0]), summary, &[read.span.into()], details)
+            .with_title("Impossible read")
     }
 
     /// Every read out of its bounds, in the order of their ends.
@@ -394,20 +394,20 @@ impl Counters {
             Value::Nil => "the counter".to_owned(),
             key => format!("counter {key}"),
         };
-        let since = match breach.before {
-            Some(last) => format!(
-                " after it had read {} {} and added {must}",
-                last.done.value,
-                Moment::from(last.span),
-            ),
-            None => format!(", having added {must} itself"),
+        let since = match (breach.before, must) {
+            (Some(last), 0) => format!(" after it had read {}", last.done.value),
+            (Some(last), _) => format!(" after it had read {} and added {must}", last.done.value),
+            (None, 0) => String::new(),
+            (None, _) => format!(" after it had added {must} itself"),
+        };
+        let (title, bound) = if i128::from(read.done.value) < least {
+            ("Counter too low", format!("at least {least}"))
+        } else {
+            ("Counter too high", format!("at most {most}"))
         };
         let summary = format!(
-            "process {} read {of} as {} {}{since}: with what others attempted it is at least \
-             {least} and at most {most}",
-            read.process,
-            read.done.value,
-            Moment::from(read.span)
+            "process {} read {of} as {}{since}. The value had to be {bound}",
+            read.process, read.done.value
         );
         let details = json!({
             "key": words::json(key),
@@ -421,7 +421,7 @@ impl Counters {
             .chain([read])
             .map(|read| read.span.into());
         let reads: Vec<Moment> = reads.collect();
-        Finding::new(anomaly(claim), summary, &reads, details)
+        Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
     }
 
     /// The fewest calls that show the breach of this number, and no other than the whole history.

@@ -11,7 +11,11 @@ use crate::check::words::Moment;
 pub(crate) struct Explanation {
     /// The anomaly's name.
     pub anomaly: &'static str,
+    pub title: &'static str,
     pub summary: String,
+    pub proof: Vec<String>,
+    /// The units that returned a wrong result.
+    pub wrong: Vec<UnitId>,
     /// The units it is about; at the last one it shows.
     pub units: Vec<UnitId>,
     /// Everything else, for programs.
@@ -19,15 +23,14 @@ pub(crate) struct Explanation {
 }
 
 impl<D> SessionHistory<D> {
-    /// `at 0.012 s`.
-    pub(crate) fn at(&self, unit: UnitId) -> String {
-        Moment::from(self.span(unit)).to_string()
+    /// `process 3`.
+    pub(crate) fn who(&self, unit: UnitId) -> String {
+        format!("process {}", self.processes[self.session_of(unit) as usize])
     }
 
-    /// `process 3 (at 0.012 s)`.
-    pub(crate) fn who(&self, unit: UnitId) -> String {
-        let session = self.session_of(unit) as usize;
-        format!("process {} ({})", self.processes[session], self.at(unit))
+    /// `process 3 (at 0.012 s)`, for proofs that mention a process several times.
+    pub(crate) fn who_and_when(&self, unit: UnitId) -> String {
+        format!("{} ({})", self.who(unit), Moment::from(self.span(unit)))
     }
 
     pub(crate) fn finding(&self, explanation: Explanation) -> Finding {
@@ -46,5 +49,13 @@ impl<D> SessionHistory<D> {
             time: last.and_then(|span| span.time),
             details: explanation.details,
         }
+        .with_title(explanation.title)
+        .with_proof(&explanation.proof)
+        .with_wrong(
+            explanation
+                .wrong
+                .iter()
+                .map(|unit| self.span(*unit).completed),
+        )
     }
 }

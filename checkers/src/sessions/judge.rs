@@ -167,7 +167,8 @@ where
                 if claims.len() > 1 {
                     finding.anomaly = TOGETHER;
                     let names = names(claims);
-                    finding.summary = format!("{names} do not hold together: {}", finding.summary);
+                    finding.summary +=
+                        &format!(". Taken one at a time, {names} allow this; together they do not");
                 }
                 finding
             })

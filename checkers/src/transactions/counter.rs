@@ -170,7 +170,8 @@ impl Datatype for Counter {
         {
             let before = inference.history.codes.text(pair[0].value);
             let added = pair[1].base - pair[0].base;
-            let what = format!(" after it had read {before} and then added {added}");
+            let what =
+                format!(", though the same transaction had read {before} and then added {added}");
             inference.misread(Anomaly::Internal, inference.mop(pair[1].mop), &[], &what);
         }
     }
@@ -221,24 +222,24 @@ fn wrong(history: &History<Counter>, seen: &Seen, kept: Kept, is_less: bool) -> 
     let (anomaly, why) = match (kept, is_less) {
         // It may be that its own amounts are missing.
         (Kept::Nothing, _) if seen.base != history.initial_amount() => {
-            (Anomaly::Internal, "all that was ever added")
+            (Anomaly::Internal, "all increments ever attempted")
         }
-        (Kept::Nothing, _) => (Anomaly::GarbageRead, "all that was ever added"),
+        (Kept::Nothing, _) => (Anomaly::GarbageRead, "all increments ever attempted"),
         (Kept::Sessions, true) => {
-            let why = format!("what process {process} had added before");
+            let why = format!("the earlier increments of process {process}");
             return (by_process, why);
         }
         (Kept::Sessions, false) => {
-            let why = format!("all but what process {process} added only after");
+            let why = format!("all increments except later ones of process {process}");
             return (by_process, why);
         }
         (Kept::RealTime, true) => (
             Anomaly::NonserializableRealtime,
-            "what was acknowledged before it began",
+            "the increments acknowledged before the read began",
         ),
         (Kept::RealTime, false) => (
             Anomaly::NonserializableRealtime,
-            "all but what was begun only after it ended",
+            "the increments started before the read ended",
         ),
     };
     (anomaly, why.to_owned())
@@ -267,7 +268,7 @@ impl Counter {
             divisor => seen.others % i128::from(divisor) == 0,
         };
         if !is_multiple {
-            let what = format!(", but all that was ever added are multiples of {divisor}");
+            let what = format!(", but every increment is a multiple of {divisor}");
             inference.misread(Anomaly::GarbageRead, read, &[], &what);
             return false;
         }
@@ -286,7 +287,7 @@ impl Counter {
             };
             let (anomaly, why) = wrong(history, seen, kept, is_less);
             let others = self.placed_by(seen.txn, kept, is_less, history);
-            let what = format!(", but {why} makes it {bound}");
+            let what = format!(", but {why} make it {bound}");
             inference.misread(anomaly, read, &others, &what);
             return kept != Kept::Nothing;
         }
@@ -399,7 +400,7 @@ impl Counter {
             values.push(history.initial_amount() + readers[0].others);
         }
         let seen = |value: u32| values[value as usize].to_string();
-        inference.lost_updates(key, &mut updates, ["found", "added to"], seen);
+        inference.lost_updates(key, &mut updates, "added to", seen);
     }
 }
 

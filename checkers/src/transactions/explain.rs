@@ -2,31 +2,49 @@
 //!
 //! The graph keeps kinds of edges only: the reason is found again from the two transactions.
 
+mod shape;
+
 use serde_json::{Value as Json, json};
 
+pub(crate) use self::shape::headline;
 use super::history::{History, Mop, MopKind, NEVER, TxnId};
 use super::{Datatype, Reason, Step};
 use crate::check::report::Finding;
-use crate::check::words::seconds;
+use crate::check::words;
 use crate::consistency::{Anomaly, AnomalySet, ruled_out};
 use crate::graph::cycles::Edge;
 use crate::graph::{Kinds, PROCESS, REALTIME, RW, WR, WW};
 
-/// Transactions in the order in which a finding names them: T1, T2, …
+/// Names the transactions of a finding T1, T2 and so on.
 #[derive(Debug, Default)]
 pub(crate) struct Labels {
+    /// In the order of their cycles, which is the order that diagrams use.
     txns: Vec<TxnId>,
+    /// In the order of their numbers.
+    numbered: Vec<TxnId>,
 }
 
 impl Labels {
-    /// The name of a transaction, a new one if it had none.
-    pub fn of(&mut self, txn: TxnId) -> String {
-        let known = self.txns.iter().position(|known| *known == txn);
-        let at = known.unwrap_or_else(|| {
-            self.txns.push(txn);
-            self.txns.len() - 1
-        });
-        format!("T{}", at + 1)
+    /// Numbers the transactions that have no label yet, in history order.
+    pub fn extend(&mut self, txns: impl IntoIterator<Item = TxnId>) {
+        let known = self.txns.len();
+        for txn in txns {
+            if !self.txns.contains(&txn) {
+                self.txns.push(txn);
+                self.numbered.push(txn);
+            }
+        }
+        self.numbered[known..].sort_unstable();
+    }
+
+    /// The label of a transaction that was passed to [`Labels::extend`].
+    pub fn of(&self, txn: TxnId) -> String {
+        let earlier = self.numbered.iter().take_while(|known| **known != txn);
+        format!("T{}", earlier.count() + 1)
+    }
+
+    pub fn numbered(&self) -> &[TxnId] {
+        &self.numbered
     }
 
     pub fn txns(&self) -> &[TxnId] {
@@ -35,10 +53,9 @@ impl Labels {
 
     /// All named transactions for programs.
     pub fn json<D: Datatype>(&self, history: &History<D>) -> Vec<Json> {
-        let named = (1..).zip(&self.txns);
-        let json = named.map(|(number, txn)| {
+        let json = self.txns.iter().map(|txn| {
             let mut json = history.txn_json(*txn);
-            json["label"] = format!("T{number}").into();
+            json["label"] = self.of(*txn).into();
             json
         });
         json.collect()
@@ -49,7 +66,7 @@ impl Labels {
 pub(crate) struct Explained {
     pub from: String,
     pub to: String,
-    pub kind: Kinds,
+    pub step: Step,
     pub reason: Reason,
 }
 
@@ -77,22 +94,28 @@ pub(crate) fn steps(cycle: &[Edge], txns: usize) -> Vec<Step> {
     steps
 }
 
-/// What the transactions of a cycle did, for readers who do not know its name.
-fn in_words(anomaly: Anomaly) -> &'static str {
-    let name = anomaly.name();
-    let is_timed = name.ends_with("-process") || name.ends_with("-realtime");
-    match name {
-        _ if name.starts_with("G0") => "transactions overwrote each other's writes",
-        _ if name.starts_with("G1c") => "transactions saw each other's writes",
-        _ if name.starts_with("G-single") && is_timed => {
-            "a transaction missed a write that was there before it began"
-        }
-        _ if name.starts_with("G-single") => {
-            "a transaction saw one write and missed an earlier one"
-        }
-        _ if name.starts_with("G-nonadjacent") => "transactions saw writes in different orders",
-        _ => "transactions missed each other's writes",
-    }
+/// One sentence for each edge of a cycle, and the conclusion.
+pub(crate) fn proof(cycle: &[Explained]) -> Vec<String> {
+    let step = |edge: &Explained| {
+        format!(
+            "{}, so {} must precede {}",
+            edge.reason.why, edge.from, edge.to
+        )
+    };
+    let conclusion = "no order of the transactions satisfies all of these".to_owned();
+    cycle.iter().map(step).chain([conclusion]).collect()
+}
+
+/// The transactions to blame for a cycle: the ones that missed a write, or else all of them.
+pub(crate) fn culprits(cycle: &[Explained]) -> Vec<TxnId> {
+    let has_miss = cycle.iter().any(|edge| edge.step.kind == RW);
+    let is_blamed =
+        |edge: &&Explained| edge.step.kind == RW || !has_miss || shape::is_lost_update(cycle);
+    cycle
+        .iter()
+        .filter(is_blamed)
+        .map(|edge| edge.step.from)
+        .collect()
 }
 
 fn kind_name(kind: Kinds) -> &'static str {
@@ -109,13 +132,14 @@ impl<D: Datatype> History<D> {
     /// The edges of a cycle, each with its reason.
     pub fn explained(&self, cycle: &[Edge], labels: &mut Labels) -> Vec<Explained> {
         let steps = steps(cycle, self.txns.len());
+        labels.extend(steps.iter().map(|step| step.from));
         let explained = steps.iter().map(|step| {
             let (from, to) = (labels.of(step.from), labels.of(step.to));
             let reason = self.reason(step, &from, &to);
             Explained {
                 from,
                 to,
-                kind: step.kind,
+                step: *step,
                 reason,
             }
         });
@@ -128,7 +152,7 @@ impl<D: Datatype> History<D> {
             json!({
                 "from": edge.from,
                 "to": edge.to,
-                "kind": kind_name(edge.kind),
+                "kind": kind_name(edge.step.kind),
                 "key": edge.reason.key.map(|key| self.key_text(key)),
                 "why": edge.reason.why,
             })
@@ -140,25 +164,11 @@ impl<D: Datatype> History<D> {
     pub fn cycle(&self, anomaly: Anomaly, cycle: &[Edge]) -> Finding {
         let mut labels = Labels::default();
         let cycle = self.explained(cycle, &mut labels);
-        let route: Vec<&str> = cycle.iter().map(|edge| edge.from.as_str()).collect();
-        let summary = format!(
-            "{}, so they have no order ({} → {}): {}",
-            in_words(anomaly),
-            route.join(" → "),
-            route[0],
-            sentence(&cycle)
-        );
-        self.cyclic(anomaly, summary, &cycle, &labels)
+        self.cyclic(anomaly, &cycle, &labels)
     }
 
     /// A finding that a cycle shows.
-    pub fn cyclic(
-        &self,
-        anomaly: Anomaly,
-        summary: String,
-        cycle: &[Explained],
-        labels: &Labels,
-    ) -> Finding {
+    pub fn cyclic(&self, anomaly: Anomaly, cycle: &[Explained], labels: &Labels) -> Finding {
         let out = ruled_out([anomaly].into_iter().collect::<AnomalySet>());
         let weakest: Vec<&str> = out.weakest().into_iter().map(|m| m.name()).collect();
         let details = json!({
@@ -166,21 +176,25 @@ impl<D: Datatype> History<D> {
             "transactions": labels.json(self),
             "rules_out": weakest,
         });
+        let (title, summary) = headline(cycle);
         self.finding(anomaly, summary, labels.txns(), details)
+            .with_title(title)
+            .with_proof(&proof(cycle))
+            .with_wrong(self.completions(&culprits(cycle)))
+            .with_labels(self.completions(labels.numbered()))
     }
 
     pub fn reason(&self, step: &Step, from: &str, to: &str) -> Reason {
         let (a, b) = (self.txn(step.from), self.txn(step.to));
         let why = match step.kind {
             PROCESS => format!("process {} ran {from} before {to}", a.process),
-            REALTIME => match (a.times[1], b.times[0]) {
-                (Some(end), Some(begin)) if a.end != NEVER => format!(
-                    "{from} had completed at {} when {to} was invoked at {}",
-                    seconds(end),
-                    seconds(begin)
-                ),
-                _ => format!("{from} had completed when {to} was invoked"),
-            },
+            REALTIME => {
+                let end = a.times[1].filter(|_| a.end != NEVER);
+                format!(
+                    "{from} finished {} {to} began",
+                    words::before(end, b.times[0])
+                )
+            }
             kind => match (D::EXPLAIN)(self, step, from, to) {
                 Some(reason) => return reason,
                 None => format!("{to} depends on {from} ({})", kind_name(kind)),

@@ -130,7 +130,7 @@ impl<D: Datatype> History<D> {
     /// learnt.
     pub fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if let Some(key) = &op.key {
-            let problem = format!("a transaction is about the key {key}");
+            let problem = format!("a transaction has the independent key {key}");
             let expected = "keys inside its micro-operations only";
             return Err(OpError::new(op, problem, expected));
         }
@@ -300,7 +300,7 @@ impl<D: Datatype> History<D> {
                 None => {
                     let key = self.codes.text(code);
                     let problem = format!("the reads of {key} contradict each other too often");
-                    let most = format!("at most 65535 contradictory {} a key", D::OBJECTS);
+                    let most = format!("at most 65535 contradictory {} per key", D::OBJECTS);
                     return Err(OpError::new(op, problem, most));
                 }
             },

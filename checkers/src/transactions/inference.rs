@@ -10,9 +10,11 @@ use super::{Datatype, Shown};
 use crate::check::Assume;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::kept::Kept;
+use crate::check::report::Finding;
 use crate::consistency::Anomaly;
 use crate::graph::{GraphBuilder, Kinds, Node};
 use crate::history::sorting::sort_pairs;
+use crate::history::value::MicroF;
 use crate::transactions::isolation::polygraph::{Access, NOTHING};
 
 /// Something the history shows by itself, without a cycle.
@@ -20,6 +22,44 @@ pub(crate) struct Case {
     pub summary: String,
     pub txns: Vec<TxnId>,
     pub details: Json,
+}
+
+impl Case {
+    /// The finding for this case, one of `count` cases of its anomaly.
+    pub fn finding<D: Datatype>(
+        &self,
+        history: &History<D>,
+        anomaly: Anomaly,
+        count: u64,
+    ) -> Finding {
+        let mut details = self.details.clone();
+        details["transactions"] = self.txns.iter().map(|txn| history.txn_json(*txn)).collect();
+        details["count"] = count.into();
+        let title = match anomaly {
+            Anomaly::G1a | Anomaly::G1b => "Dirty read",
+            Anomaly::LostUpdate => "Lost update",
+            Anomaly::Internal => "Inconsistent transaction",
+            Anomaly::UnseenOwnWrite => "Own write not read",
+            Anomaly::NonRepeatableRead => "Non-repeatable read",
+            Anomaly::FutureRead => "Read from the future",
+            Anomaly::DuplicateElements => "Duplicate element",
+            Anomaly::CyclicVersions => "Writes seen out of order",
+            Anomaly::IncompatibleOrder => "Diverging reads",
+            Anomaly::DirtyUpdate => "Failed write applied",
+            Anomaly::GarbageRead => "Value never written",
+            _ => "Impossible read",
+        };
+        let finding = history
+            .finding(anomaly, self.summary.clone(), &self.txns, details)
+            .with_title(title);
+        let all = history.completions(&self.txns);
+        match anomaly {
+            Anomaly::LostUpdate => finding.with_labels(all.clone()).with_wrong(all),
+            Anomaly::IncompatibleOrder => finding.with_wrong(all),
+            Anomaly::DirtyUpdate => finding.with_wrong(all.first().copied()),
+            _ => finding,
+        }
+    }
 }
 
 /// The first eight cases of an anomaly are kept with their evidence.
@@ -189,7 +229,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         &mut self,
         key: u32,
         updates: &mut Vec<(u32, TxnId)>,
-        [found, did]: [&str; 2],
+        did: &str,
         seen: impl Fn(u32) -> String,
     ) {
         let history = self.history;
@@ -204,9 +244,8 @@ impl<'h, D: Datatype> Inference<'h, D> {
                 let (seen, key) = (seen(same[0].0), history.key_text(key));
                 Case {
                     summary: format!(
-                        "{} and {} both {found} {key} = {seen} and then {did} it{}",
-                        history.txn_name(txns[0]),
-                        history.txn_name(txns[1]),
+                        "T1 and T2 both read key {key} = {seen} and then {did} it{}. Both \
+                         committed, though neither saw the other's update",
                         others(txns.len() - 2)
                     ),
                     txns,
@@ -222,9 +261,9 @@ impl<'h, D: Datatype> Inference<'h, D> {
         for (txn, key, element) in &history.repeats {
             self.cases.add(Anomaly::DuplicateElements, || {
                 let (key, element) = (history.key_text(*key), history.codes.text(*element));
-                let told = history.txn_name(*txn);
+                let who = history.who(*txn);
                 Case {
-                    summary: format!("{told} read the set of {key} with {element} in it twice"),
+                    summary: format!("{who} read key {key} and saw element {element} twice"),
                     txns: vec![*txn],
                     details: json!({ "key": key, "element": element }),
                 }
@@ -261,11 +300,11 @@ impl<'h, D: Datatype> Inference<'h, D> {
         if let Some(element) = aborted
             && let Origin::Aborted(writer) = self.origin(element)
         {
-            let what = format!("whose {did} of {}", codes.text(element));
+            let what = format!("though the {did} of {}", codes.text(element));
             self.aborted_read(read, writer, &what);
         }
         if let Some(element) = unwritten {
-            let what = format!(", but nobody ever {did}ed {}", codes.text(element));
+            let what = format!(", but no client ever {did}ed {}", codes.text(element));
             self.misread(Anomaly::GarbageRead, read, &[], &what);
         }
     }
@@ -282,8 +321,15 @@ impl<'h, D: Datatype> Inference<'h, D> {
         self.cases.add(Anomaly::IncompatibleOrder, || {
             let key = history.key_text(key);
             let [one, other] = reads.map(|read| history.elements_text(read));
+            let [first, second] = match D::WRITE {
+                MicroF::Append => diverging_lists(history, reads),
+                _ => [one.clone(), other.clone()],
+            };
             Case {
-                summary: format!("{key} was read as {one} and as {other}: neither {how} the other"),
+                summary: format!(
+                    "one read of key {key} returned {first} and another returned {second}. \
+                     Elements are never removed, so one result should be a {how} of the other"
+                ),
                 txns: readers(),
                 details: json!({ "key": key, "reads": [one, other] }),
             }
@@ -309,7 +355,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
             let key = history.key_text(read.key);
             let seen = history.seen_text(read);
             Case {
-                summary: format!("{} read {key} = {seen}{what}", history.txn_name(read.txn)),
+                summary: format!("{} read key {key} = {seen}{what}", history.who(read.txn)),
                 txns,
                 details: json!({ "key": key, "read": seen }),
             }
@@ -354,4 +400,21 @@ pub(crate) fn by_txn<'a, D: Datatype>(
     mops: &'a [u32],
 ) -> impl Iterator<Item = &'a [u32]> {
     mops.chunk_by(|a, b| history.mops[*a as usize].txn == history.mops[*b as usize].txn)
+}
+
+/// Formats two lists around the first position where they differ.
+fn diverging_lists<D: Datatype>(history: &History<D>, lists: [&[Code]; 2]) -> [String; 2] {
+    let common = lists[0]
+        .iter()
+        .zip(lists[1])
+        .take_while(|(a, b)| a == b)
+        .count();
+    lists.map(|list| {
+        let end = list.len().min(common + 1);
+        let mut text = history.elements_text(&list[..end]);
+        if end < list.len() {
+            text.insert_str(text.len() - 1, " …");
+        }
+        text
+    })
 }

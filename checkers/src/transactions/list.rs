@@ -75,7 +75,8 @@ impl Datatype for List {
             }
             let Some(others) = history.elements(mop).strip_suffix(&appended[..]) else {
                 let appended = history.elements_text(&appended);
-                let what = format!(", which does not end with its own appends {appended}");
+                let what =
+                    format!(", which does not end with the transaction's own appends {appended}");
                 inference.own_write_unseen(mop, &what);
                 continue;
             };
@@ -83,7 +84,7 @@ impl Datatype for List {
                 && before != others
             {
                 let before = history.elements_text(before);
-                let what = format!(" after it had found {before}");
+                let what = format!(", though the same transaction had read {before}");
                 inference.misread(Anomaly::NonRepeatableRead, mop, &[], &what);
             }
         }
@@ -114,7 +115,7 @@ impl Datatype for List {
                     let mut reads = mops.iter().map(|number| &history.mops[*number as usize]);
                     reads.find(|mop| mop.is_read() && history.elements(mop) == list)
                 };
-                inference.incompatible(key, [order, branch], "begins", || {
+                inference.incompatible(key, [order, branch], "prefix", || {
                     let readers = [order, branch].into_iter().filter_map(reader_of);
                     readers.map(|mop| mop.txn).collect()
                 });
@@ -136,7 +137,7 @@ impl Datatype for List {
             inference.unordered_writers(key, &self.unread);
         }
         let seen = |length: u32| history.elements_text(&order[..length as usize]);
-        inference.lost_updates(key, &mut self.updates, ["read", "appended to"], seen);
+        inference.lost_updates(key, &mut self.updates, "appended to", seen);
         Ok(())
     }
 }
@@ -235,7 +236,7 @@ impl List {
         {
             let codes = &inference.history.codes;
             let what = format!(
-                ", the state in the middle of a transaction that appended {} and then {}",
+                ", an uncommitted state of a transaction that appended {} and then {}",
                 codes.text(*last),
                 codes.text(next.value)
             );
@@ -265,7 +266,7 @@ impl List {
             };
             if saw {
                 let element = inference.history.codes.text(write.value);
-                let what = format!(" and appended {element} itself only after that");
+                let what = format!(", though the same transaction appended {element} only later");
                 inference.misread(Anomaly::FutureRead, read, &[], &what);
                 return;
             }
@@ -293,7 +294,7 @@ fn duplicate(key: u32, element: Code, order: &[Code], inference: &mut Inference<
         let element = history.codes.text(element);
         Case {
             summary: format!(
-                "the list of {key} was read with {element} in it twice: {}",
+                "a read of key {key} returned element {element} twice: {}",
                 history.elements_text(order)
             ),
             txns: writer.into_iter().collect(),
@@ -312,9 +313,10 @@ fn dirty_update(key: u32, element: Code, txn: TxnId, inference: &mut Inference<L
         let element = history.codes.text(element);
         Case {
             summary: format!(
-                "{} appended to {key} after {element}, which {} had appended without success",
-                history.txn_name(txn),
-                history.txn_name(failed)
+                "the append of {element} to key {key} by {} was reported as failed, but the list \
+                 kept {element} and {} committed an append on top of it",
+                history.who(failed),
+                history.who(txn)
             ),
             txns: vec![failed, txn],
             details: json!({ "key": key, "element": element }),

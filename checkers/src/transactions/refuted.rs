@@ -3,7 +3,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::explain::{Explained, Labels, sentence, steps};
+use super::explain::{Explained, Labels, culprits, headline, proof, sentence, steps};
 use super::history::{History, MopKind, TxnId};
 use super::serialization::Method;
 use super::{Datatype, Reason, Step};
@@ -53,14 +53,22 @@ impl<D: Datatype> History<D> {
         let forced = refutation.forced.iter().rev().take(FORCED_KEPT_MAX);
         let forced = forced.filter_map(|forced| explainer.forced(forced));
         let forced: Vec<ForcedOrder> = forced.collect();
-        let what = match method.form {
-            Form::Serial => "no serial order of the transactions",
-            Form::Snapshot => "no order of snapshots and commits",
-            Form::Prefix => "no order of commits of which each transaction saw a beginning",
-        };
-        let mut summary = format!("{what} explains what was read: {}", sentence(&cycle));
-        for forced in forced.iter().take(FORCED_TOLD_MAX) {
-            summary += &format!(". {}", forced.why);
+        let (mut title, mut summary) = headline(&cycle);
+        let mut proof = proof(&cycle);
+        if !forced.is_empty() {
+            title = match method.form {
+                Form::Serial => "No serial order",
+                Form::Snapshot | Form::Prefix => "Inconsistent snapshots",
+            };
+            summary = format!(
+                "every order of the writes contradicts some read. In one such order, {summary}"
+            );
+            proof.extend(
+                forced
+                    .iter()
+                    .take(FORCED_TOLD_MAX)
+                    .map(|forced| forced.why.clone()),
+            );
         }
         let forced = forced.iter().map(|forced| {
             json!({
@@ -79,6 +87,10 @@ impl<D: Datatype> History<D> {
             "transactions": labels.json(self),
         });
         self.finding(method.anomaly, summary, labels.txns(), details)
+            .with_title(title)
+            .with_proof(&proof)
+            .with_wrong(self.completions(&culprits(&cycle)))
+            .with_labels(self.completions(labels.numbered()))
     }
 }
 
@@ -92,6 +104,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         let (tags, edges): (Vec<&Tagged>, Vec<Edge>) = edges.unzip();
         let tags: Vec<&Tagged> = tags.into_iter().filter(|edge| is_txn(edge)).collect();
         let steps = steps(&edges, self.history.txns.len());
+        self.labels.extend(steps.iter().map(|step| step.from));
         let explained = steps.iter().zip(tags).map(|(step, tag)| {
             let (from, to) = (self.labels.of(step.from), self.labels.of(step.to));
             let reason = match self.refutation.choice(tag.tag) {
@@ -101,7 +114,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
             Explained {
                 from,
                 to,
-                kind: step.kind,
+                step: *step,
                 reason,
             }
         });
@@ -153,14 +166,18 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         } else {
             choice.one
         };
-        let before = match (step.kind, writer) {
-            (RW, INIT) => "had read its initial value".to_owned(),
-            (RW, writer) => format!("read {key} = {}", self.left(writer, choice.key)),
-            _ => format!("wrote {key} = {}", self.left(writer, choice.key)),
-        };
         let value = self.left(step.to, choice.key);
+        let old = match writer {
+            INIT => self.history.codes.text(self.history.initial),
+            writer => self.left(writer, choice.key),
+        };
         Reason {
-            why: format!("{to} wrote {key} = {value} after {from} {before}"),
+            why: match step.kind {
+                RW => format!("{from} read key {key} = {old} and missed {to}'s write of {value}"),
+                _ => {
+                    format!("{to}'s write of {value} to key {key} follows {from}'s write of {old}")
+                }
+            },
             key: Some(choice.key),
         }
     }
@@ -172,6 +189,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
         let choice = self.refutation.choice(forced.literal)?;
         let (first, second) = choice.side(forced.literal % 2 == 1);
+        self.labels.extend([first, second]);
         let [first, second] = [first, second].map(|txn| self.labels.of(txn));
         let key = self.history.key_text(choice.key);
         let cycle = match &forced.why {
@@ -180,10 +198,13 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         };
         let otherwise = match &cycle {
             Some(cycle) => sentence(cycle),
-            None => "every choice would lead to a cycle".to_owned(),
+            None => "one arises however the other writes are ordered".to_owned(),
         };
         Some(ForcedOrder {
-            why: format!("{first} wrote {key} before {second} did, or else {otherwise}"),
+            why: format!(
+                "{first}'s write to key {key} must precede {second}'s, because the opposite order \
+                 gives a cycle: {otherwise}"
+            ),
             first,
             second,
             key,

@@ -73,14 +73,17 @@ impl Datatype for Register {
             }
             if let Some(written) = written.filter(|written| *written != mop.value) {
                 let written = inference.history.codes.text(written);
-                inference.own_write_unseen(mop, &format!(" after it had written {written}"));
+                inference.own_write_unseen(
+                    mop,
+                    &format!(", though the same transaction had written {written}"),
+                );
             }
             if !wrote(&own[..at], mop.value, inference)
                 && let Some(before) = found.replace(mop.value)
                 && before != mop.value
             {
                 let before = inference.history.codes.text(before);
-                let what = format!(" after it had read {before}");
+                let what = format!(", though the same transaction had read {before}");
                 inference.misread(Anomaly::NonRepeatableRead, mop, &[], &what);
             }
         }
@@ -116,7 +119,7 @@ impl Datatype for Register {
         self.connect(inference);
         self.record_accesses(key, inference);
         let seen = |version: u32| history.codes.text(self.values[version as usize]);
-        inference.lost_updates(key, &mut self.updates, ["read", "wrote"], seen);
+        inference.lost_updates(key, &mut self.updates, "wrote", seen);
         Ok(())
     }
 }
@@ -160,7 +163,7 @@ impl Register {
                 continue;
             }
             if wrote(&own[at..], mop.value, inference) {
-                let what = " and wrote that itself only after";
+                let what = ", a value that the same transaction wrote only later";
                 inference.misread(Anomaly::FutureRead, mop, &[], what);
             } else if !wrote(&own[..at], mop.value, inference) {
                 let version = self.version(mop.value);
@@ -257,7 +260,8 @@ impl Register {
             let writers = members.iter().filter_map(|v| self.installers[*v as usize]);
             Case {
                 summary: format!(
-                    "by the assumptions made, the values {} of {key} each came before the others",
+                    "the values {} of key {key} were seen in contradictory orders, given the \
+                     assumed ordering of each key",
                     named.join(", ")
                 ),
                 txns: writers.take(NAMED_MAX).collect(),
@@ -324,16 +328,23 @@ fn origin(read: &Mop, inference: &mut Inference<Register>) {
     match inference.origin(read.value) {
         Origin::Nobody if [inference.history.initial, NIL].contains(&read.value) => {}
         Origin::Nobody => {
-            inference.misread(Anomaly::GarbageRead, read, &[], ", which nobody ever wrote");
+            inference.misread(
+                Anomaly::GarbageRead,
+                read,
+                &[],
+                ", but no client ever wrote that value",
+            );
         }
         Origin::Aborted(writer) => {
-            inference.aborted_read(read, writer, "whose write");
+            inference.aborted_read(read, writer, "though the write of that value");
         }
         Origin::Committed(writer) if writer == read.txn => {}
         Origin::Committed(writer) => {
             if let Some(next) = inference.replaced_by(read.value) {
                 let next = inference.history.codes.text(next.value);
-                let what = format!(", which its writer replaced by {next} before it committed");
+                let what = format!(
+                    ", though the writer replaced that value with {next} before it committed"
+                );
                 inference.misread(Anomaly::G1b, read, &[writer], &what);
             }
         }

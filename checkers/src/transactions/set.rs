@@ -133,7 +133,7 @@ impl Datatype for Set {
         let mut updates = std::mem::take(&mut self.updates);
         let row = self.chain().elements();
         let seen = |size: u32| history.elements_text(&row[..size as usize]);
-        inference.lost_updates(key, &mut updates, ["read", "added to"], seen);
+        inference.lost_updates(key, &mut updates, "added to", seen);
         Ok(())
     }
 
@@ -155,8 +155,10 @@ impl Datatype for Set {
             ) {
                 let own = history.elements_text(&since);
                 let what = match last.map(|read| history.seen_text(read)) {
-                    None => format!(", which has not all of its own adds {own}"),
-                    Some(before) => format!(" after it had read {before} and then added {own}"),
+                    None => format!(", which lacks some of the transaction's own adds {own}"),
+                    Some(before) => format!(
+                        ", though the same transaction had read {before} and then added {own}"
+                    ),
                 };
                 inference.misread(Anomaly::Internal, mop, &[], &what);
             }
@@ -269,7 +271,7 @@ impl Set {
             .find(is_other)
             .map(|other| inference.mop(other.mop));
         let seen = &self.chain().elements()[..size as usize];
-        inference.incompatible(key, [seen, set], "is a part of", || {
+        inference.incompatible(key, [seen, set], "subset", || {
             let readers = other.into_iter().chain([read]);
             readers.map(|mop| mop.txn).collect()
         });
@@ -334,7 +336,7 @@ impl Set {
         inference.uncommitted_read(read, shown, size.map(|_| &self.uncommitted));
         if let Some(torn) = size.and_then(|size| self.torn_at(size)) {
             let what = format!(
-                ", the state in the middle of a transaction that added {} and {}",
+                ", an uncommitted state of a transaction that added {} and {}",
                 codes.text(torn.first),
                 codes.text(torn.last)
             );
@@ -347,7 +349,7 @@ impl Set {
             mop.kind == MopKind::Write && mop.key == read.key && shown.contains(&mop.value)
         }) {
             let what = format!(
-                " and added {} itself only after that",
+                ", though the same transaction added {} only later",
                 codes.text(add.value)
             );
             inference.misread(Anomaly::FutureRead, read, &[], &what);

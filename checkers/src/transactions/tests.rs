@@ -140,7 +140,7 @@ proptest! {
     /// Sets show all but the order of elements that no read tells apart.
     #[test]
     fn sets_are_judged_as_by_every_order(shape in small(Vocabulary::Sets)) {
-        sets_as_by_every_order(&simulate(shape))?;
+        as_by_every_order(&simulate(shape), Vocabulary::Sets)?;
     }
 
     /// Sums do not show whose amounts are in them.
@@ -162,7 +162,7 @@ proptest! {
     ) {
         let (txns, processes, keys, mops_max) = size;
         let size = Size { txns, processes, keys, mops_max };
-        sets_as_by_every_order(&arbitrary(size, Vocabulary::Sets, seed))?;
+        as_by_every_order(&arbitrary(size, Vocabulary::Sets, seed), Vocabulary::Sets)?;
         for vocabulary in [Vocabulary::Lists, Vocabulary::Registers, Vocabulary::Counters] {
             as_by_every_order(&arbitrary(size, vocabulary, seed), vocabulary)?;
         }
@@ -184,17 +184,7 @@ const SEARCHED: [(Model, Form, Keeps); 7] = [
     (Prefix, Form::Prefix, Keeps::Nothing),
 ];
 
-/// All is decided but where nothing was tested.
-fn sets_as_by_every_order(recording: &Recording) -> Result<(), TestCaseError> {
-    as_by_every_order(recording, Vocabulary::Sets)?;
-    for (claim, ..) in SEARCHED {
-        let why = judged(recording, Vocabulary::Sets, claim).unknown;
-        let is_untested = why.as_ref().is_none_or(|why| why.ends_with("was tested"));
-        prop_assert!(is_untested, "{:?} {:?} {:#?}", claim, why, recording.ops);
-    }
-    Ok(())
-}
-
+/// Compares the checker's verdicts with a brute-force search over all orders.
 fn as_by_every_order(recording: &Recording, vocabulary: Vocabulary) -> Result<(), TestCaseError> {
     for (claim, form, keeps) in SEARCHED {
         let report = judged(recording, vocabulary, claim);
@@ -204,8 +194,22 @@ fn as_by_every_order(recording: &Recording, vocabulary: Vocabulary) -> Result<()
             Validity::Invalid => {
                 prop_assert!(!possible, "{:?} {:#?} {:#?}", claim, report, recording.ops);
             }
-            // Nothing succeeded, nobody depends on anybody, or sums do not tell.
-            Validity::Unknown => {}
+            Validity::Unknown => {
+                let is_untested = report
+                    .unknown
+                    .as_ref()
+                    .is_some_and(|why| why.ends_with("nothing was tested"));
+                // For counters, the checker searches serial orders only.
+                let is_undecidable =
+                    matches!(vocabulary, Vocabulary::Counters) && form != Form::Serial;
+                prop_assert!(
+                    is_undecidable || (is_untested && possible),
+                    "{:?} {:?} {}",
+                    claim,
+                    report.unknown,
+                    recording
+                );
+            }
         }
     }
     Ok(())

@@ -22,6 +22,16 @@ impl<D: Datatype> History<D> {
         format!("the transaction at op {index} (process {})", row.process)
     }
 
+    /// `process 3`.
+    pub fn who(&self, txn: TxnId) -> String {
+        format!("process {}", self.txn(txn).process)
+    }
+
+    /// The history index of each transaction's completion.
+    pub fn completions(&self, txns: &[TxnId]) -> Vec<u64> {
+        txns.iter().map(|txn| self.txn(*txn).indices[1]).collect()
+    }
+
     pub fn key_text(&self, key: u32) -> String {
         self.codes.text(self.keys.codes[key as usize])
     }

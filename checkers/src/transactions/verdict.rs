@@ -16,8 +16,7 @@ use crate::consistency::{
 };
 use crate::history::sorting::sort_by_number;
 
-const NO_DEPENDENCY: &str =
-    "no transaction read or replaced what another wrote: nothing was tested";
+const NO_DEPENDENCY: &str = "no transaction read or replaced another's write: nothing was tested";
 
 /// The models a history of transactions can say something about.
 fn transactional() -> ModelSet {
@@ -67,13 +66,8 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let mut cases: Vec<&(Anomaly, Case)> = self.cases.first().iter().collect();
         cases.sort_by_key(|(anomaly, _)| *anomaly);
         let cases = cases.into_iter().map(|(anomaly, case)| {
-            let mut details = case.details.clone();
-            let txns = case.txns.iter().map(|txn| self.history.txn_json(*txn));
-            details["transactions"] = txns.collect();
-            details["count"] = self.cases.count_of(*anomaly).into();
-            let summary = case.summary.clone();
-            let finding = self.history.finding(*anomaly, summary, &case.txns, details);
-            (*anomaly, finding)
+            let count = self.cases.count_of(*anomaly);
+            (*anomaly, case.finding(self.history, *anomaly, count))
         });
         let mut findings: Vec<(Anomaly, Finding)> = cases.collect();
         for witness in &self.phenomena.witnesses {
@@ -155,7 +149,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             && model.keeps_real_time()
         {
             report.doubt(format!(
-                "{} is about real time, of which the history tells nothing",
+                "{} depends on real time, which this history does not record",
                 model.name()
             ));
         } else if let Some(model) = self.claims.iter().find(partly) {
@@ -199,13 +193,13 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let why = match ambiguous.other {
             Some(other) => {
                 let other = self.history.txn_name(mop(other).txn);
-                format!("{wrote} and {other} both wrote {value} to {key}")
+                format!("{wrote} and {other} both wrote {value} to key {key}")
             }
-            None => format!("{wrote} wrote {value} to {key}, which held it at first"),
+            None => format!("{wrote} wrote {value} to key {key}, which is also its initial value"),
         };
         format!(
-            "{why}, so reads do not tell where it comes from ({} such keys were left out); values \
-             must be unique for each key",
+            "{why}, so a read of that value does not identify its writer (keys skipped: {}); \
+             values must be unique for each key",
             self.ambiguous.len()
         )
     }

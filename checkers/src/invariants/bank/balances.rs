@@ -34,14 +34,14 @@ impl Balances {
         let mut by_account = BTreeMap::new();
         for (account, balance) in entries {
             let number = account_number(account)
-                .ok_or_else(|| wrong(format!("{account} is no account number")))?;
+                .ok_or_else(|| wrong(format!("{account} is not an account number")))?;
             let balance = match balance {
                 Value::Nil => None,
                 Value::Int(n) => Some(*n),
                 other => return Err(wrong(format!("account {number} holds {other}"))),
             };
             if by_account.insert(number, balance).is_some() {
-                return Err(wrong(format!("account {number} is in one read twice")));
+                return Err(wrong(format!("account {number} appears twice in one read")));
             }
         }
         Ok(Balances { by_account })

@@ -16,8 +16,8 @@ use crate::history::CallId;
 use crate::transactions::{Counter, Transactions};
 use crate::{Op, OpType, Value};
 
-const BALANCES_UNKNOWN: &str = "no read shows what the accounts held before the first transfer \
-                                began, so no order can be judged";
+const BALANCES_UNKNOWN: &str = "no read shows the balances before the first transfer began, so \
+                                the order cannot be checked";
 
 /// Judges the order and the balances of a bank.
 pub struct OrderedBank {
@@ -171,8 +171,7 @@ impl Checker for OrderedBank {
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let mut balances = self.balances.finish(budget);
         let names: Vec<&str> = self.claims.iter().map(|claim| claim.name()).collect();
-        let kind = format!("a {} bank", names.join(", "));
-        balances.promise = balances.promise.replacen("a bank", &kind, 1);
+        balances.promise = format!("a {} bank with {}", names.join(", "), balances.promise);
         if balances.validity == Validity::Invalid {
             return balances;
         }

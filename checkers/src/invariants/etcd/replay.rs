@@ -245,8 +245,8 @@ impl<'a> Replay<'a> {
             let is_made = !at.writers.is_empty() || seen.is_some();
             if revision > last + 1 || (revision > last && !is_made) {
                 return Some(format!(
-                    "revision {} was made by a request without an answer, and no watch shows what \
-                     it did: answers from there on cannot be judged",
+                    "revision {} was created by a request without an answer, and no watch shows \
+                     its changes, so later answers cannot be checked",
                     last + 1
                 ));
             }
@@ -273,12 +273,14 @@ impl<'a> Replay<'a> {
             let [one, other] = [pair[0], pair[1]].map(|number| &self.calls[number as usize]);
             found.add(TWO_CHANGES, || {
                 let summary = format!(
-                    "revision {revision} was given to two changes: to process {} {} and to process \
-                     {} {}",
-                    one.process, one.end, other.process, other.end
+                    "process {} and process {} made separate changes, and both got revision \
+                     {revision}",
+                    one.process, other.process
                 );
                 let details = json!({ "revision": revision });
                 Finding::new(TWO_CHANGES, summary, &[one.end, other.end], details)
+                    .with_title("Duplicate revision")
+                    .with_all_wrong()
             });
         }
         if let Some(number) = at.writers.first() {
@@ -347,9 +349,12 @@ impl<'a> Replay<'a> {
     fn unasked(&self, revision: i64, change: &Change, found: &mut Kept<&'static str, Finding>) {
         found.add(UNASKED, || {
             let change = change.told(self.values);
-            let summary =
-                format!("revision {revision} is {change}, which no request of then asked for");
+            let summary = format!(
+                "a watch reported revision {revision} as {change}, but no pending request asked \
+                 for that"
+            );
             Finding::new(UNASKED, summary, &[], json!({ "revision": revision }))
+                .with_title("Unrequested change")
         });
     }
 
@@ -374,16 +379,16 @@ impl<'a> Replay<'a> {
         if !is_silent && (*failed != outcome.failed || *shown != outcome.shown) {
             found.add(WRONG_ANSWER, || {
                 let summary = format!(
-                    "the {} {} by process {} was answered with {} at revision {revision}, where \
-                     one server would have said {}",
+                    "the {} by process {} returned {} at revision {revision}, but a single server \
+                     would have returned {}",
                     call.request.name(),
-                    call.end,
                     call.process,
                     self.told(*failed, shown, &outcome.shown),
                     self.told(outcome.failed, &outcome.shown, shown),
                 );
                 let details = json!({ "revision": revision });
                 Finding::new(WRONG_ANSWER, summary, &[call.begin, call.end], details)
+                    .with_title("Wrong answer")
             });
         }
         outcome.changes
@@ -394,13 +399,16 @@ impl<'a> Replay<'a> {
         let differs = shown.iter().enumerate();
         let mut differs = differs.filter(|(at, shown)| other.get(*at) != Some(shown));
         let Some((at, shown)) = differs.next() else {
-            return format!("guards that {}", if failed { "fail" } else { "hold" });
+            return format!(
+                "a {} comparison",
+                if failed { "failed" } else { "successful" }
+            );
         };
         let others = other.get(at).map_or(&[][..], |other| &other.rows);
         match shown.rows.iter().find(|row| !others.contains(row)) {
             Some((key, value, revision)) => {
                 let value = self.values.value(*value);
-                format!("{key} = {value} of revision {revision}")
+                format!("{key} = {value} (written at revision {revision})")
             }
             None => format!("{} keys", shown.count),
         }

@@ -129,11 +129,7 @@ impl Request {
     pub fn of(op: &Op, values: &mut Interner) -> Result<Request, OpError> {
         let wrong = || {
             let problem = format!("`{}` carries {}", op.f, op.value);
-            OpError::new(
-                op,
-                problem,
-                "what the format etcd-report makes of a request",
-            )
+            OpError::new(op, problem, "a request in the etcd-report format")
         };
         let arguments = op.value.as_items();
         let mut actions = |list: &Value| -> Option<Vec<Action>> {
@@ -233,7 +229,7 @@ impl Answer {
             }),
             _ => {
                 let problem = format!("`{}` was answered with {}", op.f, op.value);
-                Err(OpError::new(op, problem, "a revision and what was done"))
+                Err(OpError::new(op, problem, "a revision and the results"))
             }
         }
     }

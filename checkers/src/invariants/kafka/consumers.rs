@@ -4,6 +4,8 @@
 //! but what it showed is polled again; a subscription forgets the keys it does not ask for. What a
 //! group may bring about is counted only.
 
+use std::cmp::Ordering;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 
@@ -13,7 +15,7 @@ use super::order::Orders;
 use crate::OpType;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::Finding;
-use crate::check::words::Moment;
+use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
 /// Names of what is wrong: behind the position before, or too far ahead of it; within one operation
@@ -149,21 +151,24 @@ impl One<'_> {
             };
             let skipped: Vec<String> = (before + 1..position).map(value).collect();
             let key = self.history.key_text(key);
-            let left_out = match skipped.as_slice() {
-                [] => String::new(),
-                skipped => format!(" and left out {}", skipped.join(", ")),
+            let (title, problem) = match position.cmp(&before) {
+                Ordering::Greater => (
+                    "Skipped message",
+                    format!("skipping {}", words::list(&skipped)),
+                ),
+                Ordering::Equal => ("Duplicate message", "the same message twice".to_owned()),
+                Ordering::Less => (
+                    "Messages out of order",
+                    "but the log has them in the opposite order".to_owned(),
+                ),
             };
-            let after = earlier.map_or_else(
-                || " in the same operation".to_owned(),
-                |earlier| format!(" {}", earlier.end),
-            );
+            let within = earlier.map_or(" in one operation", |_| "");
             let summary = format!(
-                "process {} {} {} of key {key} {}, after {}{after}{left_out}",
+                "process {} {} {} and then {} on key {key}{within}, {problem}",
                 done.process,
                 names.did,
-                value(position),
-                done.end,
-                value(before)
+                value(before),
+                value(position)
             );
             let details = json!({
                 "key": key,
@@ -173,6 +178,7 @@ impl One<'_> {
             });
             let ends = earlier.into_iter().chain([done]).map(|done| done.end);
             Finding::new(anomaly, summary, &ends.collect::<Vec<Moment>>(), details)
+                .with_title(title)
         });
     }
 }

@@ -11,7 +11,7 @@ use super::order::Orders;
 use crate::OpType;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::Finding;
-use crate::check::words::Moment;
+use crate::check::words::{self, Moment};
 use crate::graph::cycles::shortest_of_any;
 use crate::graph::{GraphBuilder, WR};
 
@@ -40,16 +40,25 @@ pub(super) fn judge(
     let end = |number: u32| history.done[number as usize].end;
     let ends: Vec<Moment> = cycle.iter().map(|edge| end(edge.from)).collect();
     found.add("G1c", || {
+        let mut indices: Vec<u64> = ends.iter().map(|end| end.index).collect();
+        indices.sort_unstable();
+        let label = |number| indices.partition_point(|index| *index <= end(number).index);
         let told = cycle.iter().map(|edge| {
-            let [from, to] = [edge.from, edge.to].map(|number| end(number).index);
-            format!("op {to} polled what op {from} sent")
+            format!(
+                "T{} polled a message from T{}",
+                label(edge.to),
+                label(edge.from)
+            )
         });
         let told: Vec<String> = told.collect();
         let summary = format!(
-            "transactions saw each other's messages, so they have no order: {}",
-            told.join("; ")
+            "{}, so one of them saw an uncommitted message",
+            words::list(&told)
         );
         Finding::new("G1c", summary, &ends, json!({ "cycle": told }))
+            .with_title("Circular dependency")
+            .with_all_wrong()
+            .with_labels(indices)
     });
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::OpType;
 use crate::check::attempts::Origin;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::Finding;
-use crate::check::words::Moment;
+use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
 /// What is known of the logs.
@@ -102,22 +102,38 @@ impl Orders {
                 }
                 if values.len() > 1 {
                     found.add("inconsistent-offsets", || {
+                        let ends =
+                            sightings(history, *key, values.iter().map(|value| (*offset, *value)));
                         let texts = values.iter().map(|value| history.value_text(*value));
                         let texts: Vec<String> = texts.collect();
                         let key = history.key_text(*key);
-                        let summary =
-                            format!("offset {offset} of key {key} held {}", texts.join(" and "));
+                        let summary = format!(
+                            "offset {offset} of key {key} held different messages: {}",
+                            words::list(&texts)
+                        );
                         let details = json!({ "key": key, "offset": offset, "values": texts });
-                        Finding::new("inconsistent-offsets", summary, &[], details)
+                        Finding::new("inconsistent-offsets", summary, &ends, details)
+                            .with_title("Diverging logs")
+                            .with_all_wrong()
                     });
                 }
             }
             for (value, offsets) in places.iter().filter(|(_, offsets)| offsets.len() > 1) {
                 found.add("duplicate", || {
+                    let ends = sightings(
+                        history,
+                        *key,
+                        offsets.iter().map(|offset| (*offset, *value)),
+                    );
+                    let listed: Vec<String> = offsets.iter().map(i64::to_string).collect();
                     let (key, value) = (history.key_text(*key), history.value_text(*value));
-                    let summary = format!("{value} of key {key} stands at the offsets {offsets:?}");
+                    let summary = format!(
+                        "message {value} appears in key {key} at offsets {}",
+                        words::list(&listed)
+                    );
                     let details = json!({ "key": key, "value": value, "offsets": offsets });
-                    Finding::new("duplicate", summary, &[], details)
+                    Finding::new("duplicate", summary, &ends, details)
+                        .with_title("Duplicate message")
                 });
             }
         }
@@ -162,12 +178,13 @@ impl Orders {
                 found.add("lost-write", || {
                     let (key, value) = (history.key_text(*key), history.value_text(*value));
                     let summary = format!(
-                        "{value} was sent to key {key} {} and never polled, though a later message \
-                         was, {}",
-                        ends[0], ends[1]
+                        "message {value} was committed to key {key}, but no poll returned it, \
+                         though a later message was polled"
                     );
                     let details = json!({ "key": key, "value": value, "position": position });
                     Finding::new("lost-write", summary, &ends, details)
+                        .with_title("Lost write")
+                        .with_wrong([ends[0].index])
                 });
             }
         }
@@ -192,31 +209,62 @@ impl Orders {
                 let is_own = self.writers.get(&entry) == Some(&number);
                 let (anomaly, what, end) = match origin {
                     _ if is_own => {
-                        let what = "which it had sent itself and not committed";
+                        let what = "which the same transaction had sent but not yet committed";
                         ("precommitted-read", what.to_owned(), None)
                     }
                     Origin::Write => continue,
-                    Origin::Refused(refusal) => {
-                        ("G1a", format!("whose send {refusal}"), Some(refusal.end))
-                    }
+                    Origin::Refused(refusal) => (
+                        "G1a",
+                        format!("though the send {refusal}"),
+                        Some(refusal.end),
+                    ),
                     // Of those who only consume, nobody knows what was sent.
                     Origin::Nobody if self.writers.is_empty() => continue,
                     Origin::Nobody => {
-                        let what = "which nobody had sent";
+                        let what = "but no client had sent it";
                         ("thin-air-read", what.to_owned(), None)
                     }
                 };
                 found.add(anomaly, || {
                     let key = history.key_text(message.key);
                     let value = history.value_text(message.value);
-                    let summary =
-                        format!("the poll {} of key {key} showed {value}, {what}", done.end);
+                    let summary = format!(
+                        "process {} polled {value} from key {key}, {what}",
+                        done.process
+                    );
+                    let title = if is_own || end.is_some() {
+                        "Dirty read"
+                    } else {
+                        "Value never written"
+                    };
                     let details = json!({ "key": key, "value": value });
                     let ends: Vec<Moment> = end.into_iter().chain([done.end]).collect();
-                    Finding::new(anomaly, summary, &ends, details)
+                    Finding::new(anomaly, summary, &ends, details).with_title(title)
                 });
             }
         }
         Ok(())
     }
+}
+
+/// The operations that first reported the first two of these offset-value pairs.
+fn sightings(
+    history: &History,
+    key: ValueId,
+    pairs: impl Iterator<Item = (i64, ValueId)>,
+) -> Vec<Moment> {
+    let first = |(offset, value)| {
+        history.done.iter().find(|done| {
+            done.messages
+                .iter()
+                .any(|m| (m.key, m.offset, m.value) == (key, Some(offset), value))
+        })
+    };
+    let mut ends: Vec<Moment> = pairs
+        .take(2)
+        .filter_map(first)
+        .map(|done| done.end)
+        .collect();
+    ends.dedup();
+    ends
 }

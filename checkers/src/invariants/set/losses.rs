@@ -77,26 +77,25 @@ impl<'a> Losses<'a> {
     }
 
     /// The largest groups in words.
-    pub fn sentence(&self, set: &OneSet) -> String {
+    pub fn sentences(&self, set: &OneSet) -> Vec<String> {
         let mut largest: Vec<&Loss> = self.groups.iter().collect();
         largest.sort_by_key(|loss| std::cmp::Reverse(loss.count));
         largest.truncate(GROUPS_TOLD_MAX);
         largest.sort_by_key(|loss| loss.gone);
         let told = largest.into_iter().map(|loss| {
             let (first, last) = (set.element(loss.first.1), set.element(loss.last.1));
-            let elements = match loss.first == loss.last {
-                true => first.to_string(),
-                false => format!("{first} to {last}"),
+            let elements = match loss.count {
+                1 => format!("element {first} was"),
+                count => format!("{count} elements (first {first}, last {last}) were"),
             };
             format!(
-                "{} lost between {} and {}{}: {elements}",
-                loss.count,
+                "{elements} lost between {} and {}{}",
                 seconds(loss.there),
                 seconds(loss.gone),
                 self.circumstances(loss)
             )
         });
-        told.collect::<Vec<_>>().join("; ")
+        told.collect()
     }
 
     /// `, when n2 took over from n3`, or the faults that were in place.
@@ -115,7 +114,7 @@ impl<'a> Losses<'a> {
         let end = last.end.map_or("the end".to_owned(), seconds);
         let when = match last.end.is_some_and(|end| end < loss.there) {
             true => "after",
-            false => "under",
+            false => "during",
         };
         match first.fault == last.fault {
             true => format!(

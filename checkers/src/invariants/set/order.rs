@@ -64,11 +64,11 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let ops: Vec<Interval<Layers>> = calls.iter().map(|(of, _)| *of).collect();
     let [late, early] = layers::contradiction(&ops)?.map(|at| calls[at as usize].1);
     let summary = format!(
-        "{} can only have come before {}, which had ended when it began",
+        "the results require {} to take effect ahead of {}, which had already finished",
         late.told(set),
         early.told(set)
     );
-    Some(finding(summary, &[early, late]))
+    Some(finding(summary, &[early, late]).with_title("Writes seen out of order"))
 }
 
 /// An element that is shown in the first and not in the second.
@@ -97,12 +97,12 @@ fn fork(set: &OneSet, [smaller, larger]: [&Read; 2], missing_there: u32) -> Find
     let [one, other] = [missing_there, missing_here].map(|element| set.element(element));
     let reads = [smaller, larger].map(Call::Read);
     let summary = format!(
-        "{} showed {one} and not {other}, {} showed {other} and not {one}: no order of the adds \
-         explains both",
-        reads[0].told(set),
-        reads[1].told(set),
+        "one read saw element {one} but not {other}, and another saw {other} but not {one}. The \
+         two adds were seen in opposite orders"
     );
     finding(summary, &reads)
+        .with_title("Long fork")
+        .with_wrong([smaller, larger].map(|read| read.of.end.event.index))
 }
 
 fn finding(summary: String, calls: &[Call]) -> Finding {
@@ -116,11 +116,11 @@ impl Call<'_> {
     fn told(&self, set: &OneSet) -> String {
         match self {
             Call::Add(add) => format!(
-                "the add of {} begun {}",
+                "the add of {} that began {}",
                 set.element(add.element),
                 add.begin.event
             ),
-            Call::Read(read) => format!("the read begun {}", read.of.begin.event),
+            Call::Read(read) => format!("the read that began {}", read.of.begin.event),
         }
     }
 

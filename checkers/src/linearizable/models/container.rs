@@ -308,17 +308,25 @@ impl<'a> Items<'a> {
                 continue;
             };
             let Some(&item) = by_element.get(&element) else {
-                return Some(Err(untold(i, &[], "nothing put it in")));
+                return Some(Err(untold(i, &[], "no client had inserted that element")));
             };
             let item = &mut items[item as usize];
             if let Some(first) = item.take.replace(i) {
                 if op.is_indefinite() || ops[first as usize].is_indefinite() {
                     return None;
                 }
-                return Some(Err(untold(i, &[first], "it was taken before by")));
+                return Some(Err(untold(
+                    i,
+                    &[first],
+                    "the same element was also returned by",
+                )));
             }
             if op.finish < ops[item.put as usize].start {
-                return Some(Err(untold(i, &[item.put], "it had finished before")));
+                return Some(Err(untold(
+                    i,
+                    &[item.put],
+                    "it finished before the start of",
+                )));
             }
         }
         Some(Ok(Items {

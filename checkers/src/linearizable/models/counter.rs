@@ -105,7 +105,7 @@ impl Vocabulary for Counters {
     fn describe(&self, op: &CounterOp) -> String {
         match op {
             CounterOp::Add(n) => format!("add of {n}"),
-            CounterOp::AddAndGet(n, found) => format!("add of {n}, which made {found},"),
+            CounterOp::AddAndGet(n, found) => format!("add of {n} with result {found}"),
             CounterOp::Read(n) => format!("read of {n}"),
         }
     }

@@ -229,7 +229,7 @@ impl Vocabulary for KeyValues {
     fn describe_state(&self, state: &Held) -> String {
         match state {
             Held::Seen(text) => Value::str(text).to_string(),
-            Held::Unseen => "a string that no get or cas found the beginning of".to_owned(),
+            Held::Unseen => "a string that no client ever read".to_owned(),
         }
     }
 }

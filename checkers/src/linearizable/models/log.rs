@@ -83,8 +83,8 @@ impl Vocabulary for Logs {
                 match place(offset.unwrap_or(&op.value)) {
                     Some(place) => Ok(LogOp::Get(place, 0)),
                     None => {
-                        let problem = format!("the place of a get is {}", op.value);
-                        Err(OpError::new(op, problem, "a number from 0"))
+                        let problem = format!("the offset of a get is {}", op.value);
+                        Err(OpError::new(op, problem, "a non-negative integer"))
                     }
                 }
             }
@@ -109,7 +109,11 @@ impl Vocabulary for Logs {
             (LogOp::Read(_), None) if op.value.is_nil() => Ok(Some(LogOp::Read(Box::default()))),
             _ => {
                 let problem = format!("a `{}` returned {}", op.f, op.value);
-                Err(OpError::new(op, problem, "[offset value] or a list of all"))
+                Err(OpError::new(
+                    op,
+                    problem,
+                    "[offset value] or a list of all entries",
+                ))
             }
         }
     }
@@ -121,9 +125,9 @@ impl Vocabulary for Logs {
     fn describe(&self, op: &LogOp) -> String {
         let value = |id| self.values.value(id);
         match op {
-            LogOp::Append(id, Some(place)) => format!("append of {} at {place}", value(*id)),
+            LogOp::Append(id, Some(place)) => format!("append of {} at offset {place}", value(*id)),
             LogOp::Append(id, None) => format!("append of {}", value(*id)),
-            LogOp::Get(place, id) => format!("get of {} at {place}", value(*id)),
+            LogOp::Get(place, id) => format!("get of {} at offset {place}", value(*id)),
             LogOp::Read(ids) => format!("read of [{}]", names(&self.values, ids)),
         }
     }

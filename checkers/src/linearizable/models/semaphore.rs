@@ -38,7 +38,7 @@ impl Vocabulary for Semaphores {
     fn invoked(&mut self, op: &Op) -> Result<CounterOp, OpError> {
         let permits = number_or(op, 1)?;
         if permits < 1 {
-            let problem = format!("`{}` is about {permits} permits", op.f);
+            let problem = format!("`{}` asks for {permits} permits", op.f);
             return Err(OpError::new(op, problem, "at least one"));
         }
         Ok(CounterOp::Add(match op.f.as_ref() {

@@ -130,8 +130,8 @@ impl Vocabulary for Sets {
         match op {
             SetOp::Add(id) => format!("add of {}", value(*id)),
             SetOp::Remove(id) => format!("remove of {}", value(*id)),
-            SetOp::Contains(id, true) => format!("contains that found {}", value(*id)),
-            SetOp::Contains(id, false) => format!("contains that did not find {}", value(*id)),
+            SetOp::Contains(id, true) => format!("lookup that found {}", value(*id)),
+            SetOp::Contains(id, false) => format!("lookup that did not find {}", value(*id)),
             SetOp::Read(ids) => format!("read of {{{}}}", names(&self.values, ids)),
         }
     }
@@ -170,7 +170,7 @@ impl Vocabulary for Sets {
                 Err(exhausted) => return Err(exhausted),
             }
         }
-        let reason = "no order of the operations on this element explains it";
+        let reason = "no order of the operations on this element gives its result";
         Ok(Some(Direct {
             method: "elements",
             outcome: wrong.map_or(Ok(None), |about| Err(untold(about, &[], reason))),

@@ -1,4 +1,4 @@
-//! Why the zones of a register's values contradict each other, in words.
+//! Explains why the operations on a register contradict each other.
 
 use crate::history::intern::ValueId;
 use crate::linearizable::model::Interval;
@@ -8,7 +8,14 @@ use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
 type Ops<'a> = &'a [Interval<RegisterOp>];
 
-/// Tells the conflict. `value` writes a value.
+/// The kinds of conflict, as values of [`Contradiction::fault`]. For each of them, the first piece
+/// of the reason is a short clause for the summary, and the other pieces are the proof.
+pub(crate) const STALE: &str = "is stale";
+pub(crate) const UNWRITTEN: &str = "found a value that was never written";
+pub(crate) const REPLACED_TWICE: &str = "replaced a value a second time";
+pub(crate) const FROM_THE_FUTURE: &str = "found a value before it was written";
+
+/// Explains a conflict. `value` formats a value.
 pub(crate) fn contradiction(
     conflict: Conflict,
     ops: Ops<'_>,
@@ -16,42 +23,37 @@ pub(crate) fn contradiction(
     value: &dyn Fn(ValueId) -> String,
 ) -> Contradiction {
     match conflict {
-        Conflict::Unwritten { op } => Contradiction {
-            about: op,
-            story: vec![op],
-            fault: UNEXPLAINED,
-            reason: vec![Piece::text(match ops[op as usize].op.found() {
-                Some(found) => format!(
-                    "nothing that may have taken effect by then wrote {}, and the register began \
-                     as {}{}",
-                    value(found),
+        Conflict::Unwritten { op } => {
+            let found = value(ops[op as usize].op.found().unwrap_or(init));
+            Contradiction {
+                about: op,
+                story: vec![op],
+                fault: UNWRITTEN,
+                reason: vec![Piece::text(format!(
+                    "no client had written {found} and the initial value is {}{}",
                     value(init),
-                    if_held_before(ops, op, &value(found))
-                ),
-                None => "nothing wrote what it found".to_owned(),
-            })],
-        },
+                    if_held_before(ops, op, &found)
+                ))],
+            }
+        }
         Conflict::Replaced { first, second } => Contradiction {
             about: second,
             story: vec![first, second],
-            fault: UNEXPLAINED,
-            reason: vec![
-                Piece::text("the "),
-                Piece::Operation(first),
-                Piece::text(
-                    " had found the same value and replaced it, and nothing wrote that value again",
-                ),
-            ],
+            fault: REPLACED_TWICE,
+            reason: vec![Piece::text(
+                "Only one of them should have succeeded, because nothing restored the old value",
+            )],
         },
         Conflict::Circular { op } => Contradiction {
             about: op,
             story: vec![op],
             fault: UNEXPLAINED,
             reason: vec![Piece::text(
-                "what it found was written only by operations that come after it",
+                "its old value comes from a loop of compare-and-sets, none of which could run \
+                 first",
             )],
         },
-        Conflict::Early { earlier, later } => early(ops, earlier, later),
+        Conflict::Early { earlier, later } => early(ops, value, earlier, later),
         Conflict::Crossed {
             a_end,
             b_begin,
@@ -69,39 +71,50 @@ fn if_held_before(ops: Ops<'_>, op: u32, found: &str) -> String {
     match ops.iter().any(is_over) {
         true => String::new(),
         false => format!(
-            "; if it held {found} before the history, pass --init {found}, or --init unknown where \
-             keys held different values"
+            ". If the register started with {found}, pass --init {found} (or --init unknown if \
+             keys started with different values)"
         ),
     }
 }
 
-fn early(ops: Ops<'_>, earlier: u32, later: u32) -> Contradiction {
+/// `earlier` must take effect first, but `later` finished before it began.
+fn early(
+    ops: Ops<'_>,
+    value: &dyn Fn(ValueId) -> String,
+    earlier: u32,
+    later: u32,
+) -> Contradiction {
     let (first, second) = (ops[earlier as usize].op, ops[later as usize].op);
-    if second.found().is_some() && second.found() == first.written() {
+    let chain = [
+        Piece::text("the "),
+        Piece::Operation(later),
+        Piece::text(" finished before the "),
+        Piece::Operation(earlier),
+        Piece::text(
+            " began. Each value is written only once, so their values require the opposite order",
+        ),
+    ];
+    if let Some(written) = first.written() {
+        let written = value(written);
+        let clause = if second.found() == first.written() {
+            format!("the write of {written} had not begun yet")
+        } else {
+            format!("that value derives from {written}, whose write had not begun yet")
+        };
         return Contradiction {
             about: later,
             story: vec![later, earlier],
-            fault: UNEXPLAINED,
-            reason: vec![
-                Piece::text("it had finished before the "),
-                Piece::Operation(earlier),
-                Piece::text(" began"),
-            ],
+            fault: FROM_THE_FUTURE,
+            reason: [Piece::Text(clause)].into_iter().chain(chain).collect(),
         };
     }
-    Contradiction {
-        about: earlier,
-        story: vec![later, earlier],
-        fault: UNEXPLAINED,
-        reason: vec![
-            Piece::text("it began after the "),
-            Piece::Operation(later),
-            Piece::text(" had finished, which by the compare-and-sets between them came after it"),
-        ],
-    }
+    let mut found = crossed(ops, value, None, [later, later, earlier]);
+    found.reason.splice(1.., chain);
+    found
 }
 
-/// Of a value that was replaced by the time it was found.
+/// Explains a read of a value that had been replaced. The story ends with the operation that shows
+/// the replacement, followed by the stale operation.
 fn crossed(
     ops: Ops<'_>,
     value: &dyn Fn(ValueId) -> String,
@@ -116,37 +129,55 @@ fn crossed(
     let stale = ops[a_begin as usize].op.found();
     let stale = stale.map_or_else(|| held(a_begin), value);
     let newer = held(b_end);
+    let replaced = match ops[a_begin as usize].op {
+        RegisterOp::Read(_) => "that value",
+        _ => &stale,
+    };
     let mut reason = vec![
-        Piece::text(format!("{newer} had replaced {stale} by then. The ")),
+        Piece::text(format!("{newer} had replaced {replaced}")),
+        Piece::text("the "),
         Piece::Operation(b_end),
+        Piece::text(" finished before the "),
+        Piece::Operation(a_begin),
+        Piece::text(format!(" began. {newer} is newer than {stale}, because ")),
     ];
     match a_end {
-        None => reason.push(Piece::text(" had finished before this began")),
-        Some(a_end) if b_begin == b_end => reason.extend([
-            Piece::text(" began after the "),
-            Piece::Operation(a_end),
-            Piece::text(" had finished, and finished before this began"),
-        ]),
+        None => reason.push(Piece::text(format!(
+            "{stale} is the initial value, or derives from it by compare-and-set"
+        ))),
         Some(a_end) => reason.extend([
-            Piece::text(format!(
-                " had finished before this began; that {newer} is newer shows the "
-            )),
+            Piece::text("the "),
             Piece::Operation(b_begin),
-            Piece::text(", which began after the "),
+            Piece::text(" began after the "),
             Piece::Operation(a_end),
             Piece::text(" had finished"),
         ]),
     }
-    let mut story: Vec<u32> = a_end.into_iter().collect();
-    story.push(b_begin);
-    if b_end != b_begin {
-        story.push(b_end);
+    if a_end.is_some_and(|a_end| held(a_end) != stale || held(b_begin) != newer) {
+        reason.push(Piece::text(format!(
+            ". Compare-and-sets link the values of those two operations to {newer} and {stale}"
+        )));
     }
-    story.push(a_begin);
+    let source = |op: u32| {
+        let found = ops[op as usize].op.found()?;
+        (0..)
+            .zip(ops)
+            .find(|(_, op)| op.op.written() == Some(found))
+            .map(|(at, _)| at)
+    };
+    let newer_write = source(b_end).filter(|_| ops[b_end as usize].op.written().is_none());
+    let mut story: Vec<u32> = [source(a_begin), a_end, newer_write, Some(b_begin)]
+        .into_iter()
+        .flatten()
+        .filter(|op| ![b_end, a_begin].contains(op))
+        .collect();
+    story.sort_unstable();
+    story.dedup();
+    story.extend([b_end, a_begin]);
     Contradiction {
         about: a_begin,
         story,
-        fault: "is stale",
+        fault: STALE,
         reason,
     }
 }

@@ -16,17 +16,29 @@ impl History {
     pub(crate) fn misread(&self, misread: &Misread) -> Explanation {
         let value = self.data.values.value(misread.value);
         let key = self.data.keys.value(misread.key);
-        let why = match misread.fault {
-            Fault::ThinAir => "which nobody wrote",
-            Fault::Aborted => "which only operations that failed wrote",
-            Fault::Intermediate => "which its writer overwrote in the same transaction",
-            Fault::Internal => "though the transaction itself had written another value before",
-            Fault::Future => "which the transaction itself wrote only later",
+        let (title, why) = match misread.fault {
+            Fault::ThinAir => ("Value never written", "but no client wrote that value"),
+            Fault::Aborted => (
+                "Dirty read",
+                "though every write of that value was reported as failed",
+            ),
+            Fault::Intermediate => (
+                "Dirty read",
+                "though the writer replaced that value before it committed",
+            ),
+            Fault::Internal => (
+                "Own write not read",
+                "though the same transaction had written another value",
+            ),
+            Fault::Future => (
+                "Read from the future",
+                "a value that the same transaction wrote only later",
+            ),
         };
         let summary = format!(
             "{} read {value} {}, {why}",
             self.who(misread.unit),
-            self.of_key(misread.key)
+            self.source_key(misread.key)
         );
         let reader = self.span(misread.unit);
         let details = json!({
@@ -36,6 +48,9 @@ impl History {
         });
         Explanation {
             anomaly: misread.fault.name(),
+            title,
+            proof: Vec::new(),
+            wrong: vec![misread.unit],
             summary,
             units: vec![misread.unit],
             details,
@@ -50,28 +65,29 @@ impl History {
         let mut order = Vec::new();
         if found.source != INIT {
             order = path::path(self, &[], found.source, found.newer).unwrap_or_default();
-            // That one is older than the other is told in the details.
-            self.how_known(found.source, &order, found.newer, &mut units);
+            units.extend(units_of(&order));
             units.insert(0, found.source);
         }
-        let how = self.how_known(found.newer, &known, found.unit, &mut units);
-        let newer = self.value(found.newer, found.key);
-        let session = |unit| self.session_of(unit);
-        let why = match &known[..] {
-            [] => format!(
-                "which was there before its own write of {newer} {}",
-                self.at(found.newer)
-            ),
-            [read] if read.source == found.newer && session(read.reader) == session(found.unit) => {
-                format!(
-                    "which is older than the {newer} it had read {}",
-                    self.at(read.reader)
-                )
-            }
-            _ => format!("which is older than {newer}, and it knew of that{how}"),
-        };
+        units.extend(units_of(&known));
+        let (title, why) = self.why_stale(found, &known);
+        let mut proof = Vec::new();
+        if found.source != INIT {
+            proof.push(self.wrote(found.source, found.key));
+        }
+        proof.extend(self.sentences(&order));
+        proof.push(format!(
+            "{}, replacing {}",
+            self.wrote(found.newer, found.key),
+            self.value(found.source, found.key)
+        ));
+        proof.extend(self.sentences(&known));
+        proof.push(format!(
+            "{} therefore had to see {} or a newer value",
+            self.who_and_when(found.unit),
+            self.value(found.newer, found.key)
+        ));
         let summary = format!(
-            "{} read {}, {why}",
+            "{} read {}, though {why}",
             self.who(found.unit),
             self.old_value(found.source, found.key),
         );
@@ -85,69 +101,134 @@ impl History {
         });
         Explanation {
             anomaly,
+            title,
             summary,
+            proof,
+            wrong: vec![found.unit],
             units,
             details,
         }
     }
 
-    /// Units that must each come before the next, around a cycle.
+    /// A title, and how the reader had learned of the newer write.
+    fn why_stale(&self, found: &Overwritten, known: &[Step]) -> (&'static str, String) {
+        let newer = self.value(found.newer, found.key);
+        let Some(last) = known.last() else {
+            return (
+                "Own write not read",
+                format!("it had already replaced that value with {newer} itself"),
+            );
+        };
+        let seen = format!(
+            "{} {}",
+            self.value(last.source, last.key),
+            self.source_key(last.key)
+        );
+        let read = if last.reader == found.unit {
+            "the same transaction read"
+        } else {
+            "it had already read"
+        };
+        match (last.source == found.newer, last.key == found.key) {
+            (true, true) => ("Stale read", format!("{read} the newer value {newer}")),
+            (true, false) => (
+                "Read skew",
+                format!(
+                    "{read} {seen}. The transaction that wrote that value also set {} to the \
+                     newer value {newer}",
+                    self.key(found.key)
+                ),
+            ),
+            (false, _) => (
+                "Effect seen without its cause",
+                format!(
+                    "{read} {seen}. That write depends on the write of the newer value {newer} to \
+                     {}",
+                    self.key(found.key)
+                ),
+            ),
+        }
+    }
+
+    /// Explains a cycle in which each unit must precede the next.
     fn cyclic(&self, anomaly: &'static str, steps: &[Step]) -> Explanation {
         let mut units = Vec::new();
-        let told: Vec<String> = steps
-            .iter()
-            .take(STEPS_TOLD_MAX)
-            .map(|step| self.step(step))
-            .collect();
         for step in steps {
             units.extend([step.source, step.reader]);
             units.extend(step.because);
         }
         units.dedup();
-        let more = steps.len().saturating_sub(STEPS_TOLD_MAX);
-        let more = match more {
-            0 => String::new(),
-            more => format!("; and {more} steps more"),
-        };
-        let summary = self.disagreement(steps).unwrap_or_else(|| {
-            format!(
-                "no order of the operations fits, as each must come before the next and the last \
-                 before the first: {}{more}",
-                told.join("; then in that session or by it ")
+        let mut wrong: Vec<UnitId> = steps.iter().filter_map(conflicting_reader).collect();
+        let (title, summary) = if wrong.is_empty() {
+            wrong.extend(steps.iter().map(|step| step.reader));
+            (
+                "Circular dependency",
+                format!(
+                    "{}, but that write in turn depends on this operation",
+                    steps
+                        .first()
+                        .map(|step| self.step(step))
+                        .unwrap_or_default()
+                ),
             )
-        });
+        } else {
+            self.disagreement(steps)
+        };
+        let mut proof = self.sentences(steps);
+        proof.push(
+            "together with the order of each process's operations, these steps form a cycle"
+                .to_owned(),
+        );
         let details = json!({ "steps": self.steps(steps) });
         Explanation {
             anomaly,
+            title,
             summary,
+            proof,
+            wrong,
             units,
             details,
         }
     }
 
-    /// A cycle of two writes of one key, each of which somebody took for the newer; `None` of other
-    /// cycles.
-    fn disagreement(&self, steps: &[Step]) -> Option<String> {
-        let [one, other] = steps else { return None };
-        let (first, second) = (one.because?, other.because?);
-        let is_of_two = one.source == other.reader && one.reader == other.source;
-        let are_reads = first != one.reader && second != other.reader;
-        let (older, newer) = (
-            self.value(one.source, one.key),
-            self.value(one.reader, one.key),
-        );
-        (is_of_two && are_reads && one.key == other.key).then(|| {
-            format!(
-                "{} read {newer} {} though it knew of {older}, and {} read {older} though it knew of \
-                 {newer}: they do not agree which was written last",
-                self.who(first),
-                self.of_key(one.key),
-                self.who(second),
-            )
-        })
+    /// The title and summary of a cycle in which readers saw writes in conflicting orders.
+    fn disagreement(&self, steps: &[Step]) -> (&'static str, String) {
+        let view = |step: &Step| {
+            let reader = conflicting_reader(step)?;
+            let seen = match path::path(self, &[], step.source, reader).as_deref() {
+                Some([]) => "wrote",
+                Some([read]) if read.source == step.source && read.key == step.key => "read",
+                _ => "saw an effect of the write of",
+            };
+            Some(format!(
+                "{} {seen} {} and then read {} {}",
+                self.who(reader),
+                self.value(step.source, step.key),
+                self.value(step.reader, step.key),
+                self.source_key(step.key)
+            ))
+        };
+        let mut views: Vec<String> = steps.iter().filter_map(view).take(2).collect();
+        views.sort_unstable();
+        match (steps, &views[..]) {
+            ([a, b], [one, other])
+                if (a.source, a.reader, a.key) == (b.reader, b.source, b.key) =>
+            {
+                (
+                    "Disagreement on the last write",
+                    format!("{one}, but {other}. The two writes were seen in opposite orders"),
+                )
+            }
+            _ => (
+                "Writes seen out of order",
+                format!(
+                    "{}. This contradicts the order in which the values were written or seen \
+                     elsewhere",
+                    views.join(", and ")
+                ),
+            ),
+        }
     }
-
-    /// Any violation.
     pub(crate) fn explain(&self, violation: &Violation) -> Explanation {
         match violation {
             Violation::CyclicOrder(steps) => self.cyclic("cyclic-causality", steps),
@@ -158,61 +239,54 @@ impl History {
 
     fn wrote(&self, unit: UnitId, key: u32) -> String {
         let value = self.value(unit, key);
-        format!("{} wrote {value} to {}", self.who(unit), self.key(key))
+        format!(
+            "{} wrote {value} to {}",
+            self.who_and_when(unit),
+            self.key(key)
+        )
     }
 
     fn old_value(&self, source: UnitId, key: u32) -> String {
         let value = self.value(source, key);
-        let initial = if source == INIT { "the initial " } else { "" };
-        format!("{initial}{value} {}", self.of_key(key))
+        let initial = if source == INIT {
+            "the initial value "
+        } else {
+            ""
+        };
+        format!("{initial}{value} {}", self.source_key(key))
     }
 
-    /// How `from` was known to `to`, as the rest of a sentence.
-    fn how_known(
-        &self,
-        from: UnitId,
-        steps: &[Step],
-        to: UnitId,
-        units: &mut Vec<UnitId>,
-    ) -> String {
-        let mut told = String::new();
-        for step in steps.iter().take(STEPS_TOLD_MAX) {
-            units.extend([step.source, step.reader]);
-            if step.reader == to && step.source == from {
-                told += &format!(", by reading it {}", self.of_key(step.key));
-                continue;
-            }
-            told += &format!(
-                ", as {} read {} {} from {}",
-                self.who(step.reader),
-                self.value(step.source, step.key),
-                self.of_key(step.key),
-                self.who(step.source)
-            );
-        }
+    /// One sentence for each of the first steps.
+    fn sentences(&self, steps: &[Step]) -> Vec<String> {
+        let mut sentences: Vec<String> = steps
+            .iter()
+            .take(STEPS_TOLD_MAX)
+            .map(|step| self.step(step))
+            .collect();
         if steps.len() > STEPS_TOLD_MAX {
-            told += &format!(" and {} reads more", steps.len() - STEPS_TOLD_MAX);
+            sentences.push(format!("the chain has {} steps in all", steps.len()));
         }
-        told
+        sentences
     }
 
     fn step(&self, step: &Step) -> String {
+        let (value, key) = (self.value(step.source, step.key), self.source_key(step.key));
         match step.because {
             None => format!(
-                "{} read what {}",
-                self.who(step.reader),
-                self.wrote(step.source, step.key)
+                "{} read {value} {key}, written by {}",
+                self.who_and_when(step.reader),
+                self.who_and_when(step.source)
             ),
             Some(because) if because == step.reader => format!(
-                "{} before {} began",
+                "{} before {} began its write",
                 self.wrote(step.source, step.key),
-                self.who(step.reader)
+                self.who_and_when(step.reader)
             ),
             Some(because) => format!(
-                "{} before {}, which {} read though it knew of the other",
-                self.wrote(step.source, step.key),
-                self.wrote(step.reader, step.key),
-                self.who(because)
+                "{} read {} {key} when it already depended on the write of {value}, so {value} \
+                 must be the older value",
+                self.who_and_when(because),
+                self.value(step.reader, step.key)
             ),
         }
     }
@@ -235,8 +309,8 @@ impl History {
         steps.iter().map(json).collect()
     }
 
-    fn of_key(&self, key: u32) -> String {
-        format!("of {}", self.key(key))
+    fn source_key(&self, key: u32) -> String {
+        format!("from {}", self.key(key))
     }
 
     fn key(&self, key: u32) -> String {
@@ -245,4 +319,17 @@ impl History {
             key => format!("key {key}"),
         }
     }
+}
+
+/// The units of the steps that a proof spells out.
+fn units_of(steps: &[Step]) -> impl Iterator<Item = UnitId> {
+    steps
+        .iter()
+        .take(STEPS_TOLD_MAX)
+        .flat_map(|step| [step.source, step.reader])
+}
+
+/// The unit whose read orders the two writes of this step, if a read does.
+fn conflicting_reader(step: &Step) -> Option<UnitId> {
+    step.because.filter(|unit| *unit != step.reader)
 }

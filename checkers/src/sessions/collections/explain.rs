@@ -18,17 +18,28 @@ const LISTED_MAX: usize = 6;
 impl History {
     /// A read of an element that cannot be there.
     pub fn misread(&self, misread: &Misread) -> Finding {
-        let (name, why) = match misread.aborted {
-            Some(_) => ("aborted-read", "which only operations that failed added"),
-            None => ("thin-air-read", "which nobody added"),
+        let (name, title, why) = match misread.aborted {
+            Some(_) => (
+                "aborted-read",
+                "Dirty read",
+                "though every add of it was reported as failed",
+            ),
+            None => (
+                "thin-air-read",
+                "Value never written",
+                "but no client added it",
+            ),
         };
         let element = self.data.elements.value(misread.element);
         let key = self.data.keys.value(misread.key);
         let reader = self.span(misread.unit);
-        self.finding(Explanation {
+        let mut finding = self.finding(Explanation {
             anomaly: name,
+            title,
+            proof: Vec::new(),
+            wrong: vec![misread.unit],
             summary: format!(
-                "{} was shown {element} in {}, {why}",
+                "{} saw element {element} in {}, {why}",
                 self.who(misread.unit),
                 self.key(misread.key)
             ),
@@ -38,7 +49,11 @@ impl History {
                 "element": words::json(element),
                 "minimal": shrink::of_read(misread.aborted, reader, key),
             }),
-        })
+        });
+        finding
+            .ops
+            .splice(0..0, misread.aborted.map(|span| span.completed));
+        finding
     }
 
     pub fn told(&self, guarantee: Model, violation: &Violation) -> Finding {
@@ -46,24 +61,19 @@ impl History {
             Violation::Missing { read, add, why } => self.missing(guarantee, read, *add, *why),
             Violation::Order { read, early, late } => {
                 let summary = format!(
-                    "{} read {} with {} before {}, though {} came after {}",
+                    "{} read {} with {early} ahead of {late}, though {late} was added first",
                     self.who(read.unit),
                     self.key(read.key),
-                    self.element(*early),
-                    self.element(*late),
-                    self.added(*early),
-                    self.added(*late)
+                    early = self.element(*early),
+                    late = self.element(*late)
                 );
                 let units = vec![self.add(*late).unit, self.add(*early).unit, read.unit];
-                self.of_read(anomaly(guarantee), summary, units, read)
+                self.of_read(guarantee, "Writes seen out of order", summary, units, read)
             }
             Violation::Rewritten { read, before } | Violation::Forked { read, before } => {
-                let how = match guarantee {
-                    Model::MonotonicReads => "has another order than when",
-                    _ => "does not begin as",
-                };
                 let summary = format!(
-                    "{} read {} as {}, which {how} {} had read it: {}",
+                    "{} read {} as {}, but {} read it as {}. The lists disagree on the order of \
+                     the appends",
                     self.who(read.unit),
                     self.key(read.key),
                     self.list(read),
@@ -71,7 +81,8 @@ impl History {
                     self.list(before)
                 );
                 self.of_read(
-                    anomaly(guarantee),
+                    guarantee,
+                    "Diverging reads",
                     summary,
                     vec![before.unit, read.unit],
                     read,
@@ -92,17 +103,23 @@ impl History {
                 .copied()
                 .find(|shown| is_told(*shown))
         };
+        let element = self.element(add);
+        let title = match why {
+            Why::Own => "Own write not read",
+            Why::Seen => "Stale read",
+            Why::SameSession => "Writes seen out of order",
+            Why::ReadBefore | Why::Known => "Effect seen without its cause",
+            Why::Shorter => "Long fork",
+        };
         let because = match why {
-            Why::Own => "its own session had added that before".to_owned(),
+            Why::Own => format!("it had already added {element} itself"),
             Why::Seen => {
                 let earlier = self.session(own).find(|unit| {
                     let mut reads = self.reads_of(*unit).iter();
                     reads.any(|r| r.key == read.key && self.shown(r).contains(&add))
                 });
                 units.extend(earlier);
-                earlier.map_or_else(String::new, |unit| {
-                    format!("its session had been shown it {}", self.at(unit))
-                })
+                format!("it had seen {element} in an earlier read")
             }
             Why::SameSession => {
                 let is_told = |shown| {
@@ -113,28 +130,27 @@ impl History {
                 units.extend(later.map(|later| self.add(later).unit));
                 later.map_or_else(String::new, |later| {
                     format!(
-                        "it shows {}, which the same session added later",
-                        self.element(later)
+                        "it saw {}, which {} added after {element}",
+                        self.element(later),
+                        self.who(adder)
                     )
                 })
             }
-            Why::ReadBefore => "it shows what was added by one that had been shown it, or by one \
-                                that follows such a one"
-                .to_owned(),
-            Why::Known => "its session knew of that".to_owned(),
-            Why::Shorter => "another read, that shows no more elements, shows it: they are not \
-                             beginnings of one order"
-                .to_owned(),
+            Why::ReadBefore => format!("it saw an element whose add depends on {element}"),
+            Why::Known => {
+                format!("it had added or seen {element}, or an element that depends on it")
+            }
+            Why::Shorter => {
+                format!("another read saw {element} and missed an element that this read saw")
+            }
         };
         let summary = format!(
-            "{} read {} without {}, though {} and {because}",
+            "{} read {} and did not see element {element}, though {because}",
             self.who(read.unit),
-            self.key(read.key),
-            self.element(add),
-            self.added(add)
+            self.key(read.key)
         );
         units.push(read.unit);
-        self.of_read(anomaly(guarantee), summary, units, read)
+        self.of_read(guarantee, title, summary, units, read)
     }
 
     /// Units that each come before the next; waypoints are left out.
@@ -144,15 +160,18 @@ impl History {
         let mut units = Vec::new();
         for edge in cycle.iter().filter(|edge| is_unit(edge.from)) {
             units.push(edge.from);
-            let from = self.who(edge.from);
+            let from = self.who_and_when(edge.from);
             told.push(match edge.kind {
-                PROCESS => format!("{from} came before {} in its session", self.who(edge.to)),
-                WR => format!("{} was shown what {from} added", self.who(edge.to)),
-                _ if is_unit(edge.to) => format!(
-                    "a list shows what {from} added before what {} did",
-                    self.who(edge.to)
+                PROCESS => format!("{from} ran before {}", self.who_and_when(edge.to)),
+                WR => format!(
+                    "{} saw an element added by {from}",
+                    self.who_and_when(edge.to)
                 ),
-                _ => format!("a read shows what {from} added and not what the next did"),
+                _ if is_unit(edge.to) => format!(
+                    "a list shows an element from {from} ahead of one from {}",
+                    self.who_and_when(edge.to)
+                ),
+                _ => format!("a read saw the add by {from} but not the next add in this cycle"),
             });
         }
         let ends = units.iter().filter_map(|unit| self.span(*unit).time);
@@ -160,11 +179,14 @@ impl History {
             time: ends.max(),
             ..self.finding(Explanation {
                 anomaly: "cyclic-causality",
+                title: "Circular dependency",
                 summary: format!(
-                    "no order of the operations fits, as each must come before the next and the \
-                     last before the first: {}",
-                    told.join("; ")
+                    "the reads fit no order of the adds: each of {} operations must precede the \
+                     next, and the last must precede the first",
+                    units.len()
                 ),
+                proof: told.clone(),
+                wrong: units.clone(),
                 units,
                 details: json!({ "steps": told }),
             })
@@ -174,14 +196,18 @@ impl History {
     /// The finding of a read, the last of the units.
     fn of_read(
         &self,
-        anomaly: &'static str,
+        guarantee: Model,
+        title: &'static str,
         summary: String,
         units: Vec<u32>,
         read: &Read,
     ) -> Finding {
         self.finding(Explanation {
-            anomaly,
+            anomaly: anomaly(guarantee),
+            title,
             summary,
+            proof: Vec::new(),
+            wrong: vec![read.unit],
             units,
             details: json!({
                 "key": words::json(self.data.keys.value(read.key)),
@@ -192,14 +218,6 @@ impl History {
 
     fn element(&self, add: AddId) -> String {
         self.data.elements.value(self.add(add).element).to_string()
-    }
-
-    fn added(&self, add: AddId) -> String {
-        format!(
-            "{} added {}",
-            self.who(self.add(add).unit),
-            self.element(add)
-        )
     }
 
     fn list(&self, read: &Read) -> String {

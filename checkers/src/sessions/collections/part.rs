@@ -123,12 +123,12 @@ impl Judged for History {
         let ambiguous = self.data.ambiguous;
         if ambiguous > 0 {
             return Some(format!(
-                "{ambiguous} elements were added more than once: who sees them tells nothing; add \
-                 unique elements"
+                "{ambiguous} elements were added more than once, so their writers are unknown; \
+                 add unique elements"
             ));
         }
         let has_reads = !self.data.reads.all().is_empty();
-        (!has_reads).then(|| "no read succeeded: nothing shows what was seen".to_owned())
+        (!has_reads).then(|| "no read succeeded, so no element was observed".to_owned())
     }
 
     /// How a reader knew of what it lacks, or who else was shown it; how the late one of two

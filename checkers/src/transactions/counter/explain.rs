@@ -22,7 +22,7 @@ pub(super) fn reason(
         let (read, added) = read_beside(step.to, step.from)?;
         let (key, seen) = (history.key_text(read.key), history.seen_text(read));
         return Some(Reason {
-            why: format!("{to} read {key} = {seen}, out of reach without the {added} of {from}"),
+            why: format!("{to} saw {from}'s increment of {added} in key {key} = {seen}"),
             key: Some(read.key),
         });
     }
@@ -30,7 +30,7 @@ pub(super) fn reason(
         let (read, added) = read_beside(step.from, step.to)?;
         let (key, seen) = (history.key_text(read.key), history.seen_text(read));
         Some(Reason {
-            why: format!("{from} read {key} = {seen}, out of reach with the {added} of {to}"),
+            why: format!("{from} read key {key} = {seen} and missed {to}'s increment of {added}"),
             key: Some(read.key),
         })
     })
@@ -50,7 +50,10 @@ fn grown(history: &History<Counter>, step: &Step, from: &str, to: &str) -> Optio
         let [before, after] = [first, second].map(|(read, _)| history.seen_text(read));
         let how = if sign > 0 { "grows" } else { "falls" };
         (signed(&first) < signed(&second)).then(|| Reason {
-            why: format!("{to} read {key} = {after} after {from} read {before}, as it only {how}"),
+            why: format!(
+                "{from} read key {key} = {before}, an older value than the {after} that {to} read \
+                 (the counter only {how})"
+            ),
             key: Some(read.key),
         })
     })

@@ -34,13 +34,13 @@ const ORDERS: [(Model, Kinds, Anomaly, &str); 3] = [
         Model::StrictSerializable,
         REALTIME,
         Anomaly::NonserializableRealtime,
-        " that keeps real time",
+        " that respects real time",
     ),
     (
         Model::StrongSessionSerializable,
         PROCESS,
         Anomaly::NonserializableProcess,
-        " that keeps that of each process",
+        " that respects each process's order",
     ),
     (Model::Serializable, 0, Anomaly::Nonserializable, ""),
 ];
@@ -389,11 +389,13 @@ impl<'a, 'h> Placing<'a, 'h> {
         let history = self.evidence.history;
         let (placed, stuck) = self.furthest;
         let summary = format!(
-            "no order of the transactions{how} has every sum right: {} does not fit behind the \
-             longest there is, of {placed}",
+            "no order of the transactions{how} gives the sums that were read. The best order \
+             places {placed} of them and fails at {}",
             history.txn_name(stuck)
         );
         let details = json!({ "transactions": [history.txn_json(stuck)], "placed": placed });
-        history.finding(anomaly, summary, &[stuck], details)
+        history
+            .finding(anomaly, summary, &[stuck], details)
+            .with_title("No serial order")
     }
 }

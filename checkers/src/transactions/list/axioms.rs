@@ -31,7 +31,7 @@ use crate::transactions::Reason;
 use crate::transactions::axioms::{Versions, View};
 use crate::transactions::codes::{Code, CodeMap};
 use crate::transactions::evidence::Evidence;
-use crate::transactions::explain::{Labels, sentence};
+use crate::transactions::explain::Labels;
 use crate::transactions::history::{History, Mop, MopKind, Outcome, TxnId};
 
 pub(super) const VIEW: View<List> = View {
@@ -195,11 +195,7 @@ fn explain(
     if let Some(reason) = stale(history, units, found, [&one, &other]) {
         first.reason = reason;
     }
-    let summary = format!(
-        "{one} knew of {other}, yet read what {other} had already changed: {}",
-        sentence(&cycle)
-    );
-    history.cyclic(anomaly, summary, &cycle, &labels)
+    history.cyclic(anomaly, &cycle, &labels)
 }
 
 /// Adds the edges of a path, and those of sessions between its steps.

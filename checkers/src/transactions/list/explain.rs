@@ -48,7 +48,7 @@ fn read(history: &History<List>, step: &Step, from: &str, to: &str) -> Option<Re
     let (key, seen) = (history.key_text(read.key), history.seen_text(read));
     let element = history.codes.text(element);
     Some(Reason {
-        why: format!("{to} read {key} = {seen}, whose {element} {from} appended"),
+        why: format!("{to} saw {from}'s append of {element} in key {key} = {seen}"),
         key: Some(read.key),
     })
 }
@@ -76,16 +76,18 @@ impl Next {
     /// Why `to`, who appended it, comes after `from`, who did `mop`.
     pub fn reason(self, history: &History<List>, mop: &Mop, from: &str, to: &str) -> Reason {
         let (key, next) = (history.key_text(mop.key), history.codes.text(self.element));
-        let before = match mop.kind {
-            MopKind::Write => format!("appended {}", history.codes.text(mop.value)),
-            _ => format!("read {key} = {}", history.seen_text(mop)),
-        };
-        let unseen = match self.place {
-            Some(_) => "",
-            None => " (no read shows it, so it is behind all that are shown)",
-        };
+        let seen = history.seen_text(mop);
         Reason {
-            why: format!("{to} appended {next} to {key} after {from} {before}{unseen}"),
+            why: match (mop.kind, self.place) {
+                (MopKind::Write, Some(_)) => format!(
+                    "key {key} lists {from}'s append of {seen} ahead of {to}'s append of {next}"
+                ),
+                (MopKind::Write, None) => format!(
+                    "reads of key {key} show {from}'s append of {seen} but never {to}'s append of \
+                     {next}"
+                ),
+                _ => format!("{from} read key {key} = {seen} and missed {to}'s append of {next}"),
+            },
             key: Some(mop.key),
         }
     }

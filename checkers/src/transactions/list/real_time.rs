@@ -51,10 +51,10 @@ impl List {
                 let found = history.elements_text(&order[..touch.first as usize]);
                 let name = history.key_text(key);
                 let summary = format!(
-                    "{} found {name} = {found}, though {} had seen or appended more before it \
-                     began: the list is not linearizable",
-                    history.txn_name(touch.txn),
-                    history.txn_name(before.txn),
+                    "{} found key {name} = {found}, though {} had already seen or written a \
+                     longer list before that transaction began",
+                    history.who(touch.txn),
+                    history.who(before.txn),
                 );
                 Case {
                     summary,

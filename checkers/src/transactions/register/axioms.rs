@@ -38,6 +38,9 @@ fn explain(
         time: found.units.last().and_then(|unit| units.span(*unit).time),
         ..history.finding(anomaly, found.summary, &txns, details)
     }
+    .with_title(found.title)
+    .with_proof(&found.proof)
+    .with_wrong(found.wrong.iter().map(completed))
 }
 
 /// Transactions in the order of their invocations, which is that of sessions.

@@ -18,7 +18,7 @@ pub(super) fn reason(
         })?;
         let (key, seen) = (history.key_text(read.key), history.seen_text(read));
         return Some(Reason {
-            why: format!("{to} read {key} = {seen}, which {from} wrote"),
+            why: format!("{to} saw {from}'s write of {seen} to key {key}"),
             key: Some(read.key),
         });
     }
@@ -27,7 +27,7 @@ pub(super) fn reason(
         _ => mop.kind == MopKind::Read,
     };
     let mops = history.mops_of(step.from).iter().filter(of_kind);
-    let (sure, mop, next) = mops
+    let (_, mop, next) = mops
         .filter_map(|mop| {
             let (sure, next) = overwritten(history, mop, step.to)?;
             Some((sure, mop, next))
@@ -35,14 +35,13 @@ pub(super) fn reason(
         .min_by_key(|(sure, ..)| *sure)?;
     let (key, before) = (history.key_text(mop.key), history.codes.text(mop.value));
     let next = history.codes.text(next.value);
-    let did = if step.kind == WW { "wrote" } else { "read" };
-    let because = match sure {
-        0 => " (it had read that value)",
-        1 => " (the initial value)",
-        _ => " (by the order of the versions)",
-    };
     Some(Reason {
-        why: format!("{to} wrote {key} = {next} after {from} {did} {key} = {before}{because}"),
+        why: match step.kind {
+            WW => {
+                format!("{to}'s write of {next} to key {key} replaced {from}'s write of {before}")
+            }
+            _ => format!("{from} read key {key} = {before} and missed {to}'s write of {next}"),
+        },
         key: Some(mop.key),
     })
 }

@@ -28,8 +28,8 @@ pub(super) fn reason(history: &History<Set>, step: &Step, from: &str, to: &str) 
     };
     let (key, seen) = (history.key_text(read.key), history.seen_text(read));
     let why = match step.kind {
-        WR => format!("{to} read {key} = {seen}, whose {element} {from} added"),
-        _ => format!("{from} read {key} = {seen} without {element}, which {to} added"),
+        WR => format!("{to} saw {from}'s add of {element} in key {key} = {seen}"),
+        _ => format!("{from} read key {key} = {seen} and missed {to}'s add of {element}"),
     };
     let key = Some(read.key);
     Some(Reason { why, key })
@@ -55,8 +55,8 @@ fn order_of_adds(history: &History<Set>, step: &Step, from: &str, to: &str) -> O
     let seen = history.seen_text(read);
     Some(Reason {
         why: format!(
-            "{to} added {second} to {key} after {from} added {first}: {reader} read {seen} with \
-             {first} and without {second}"
+            "{reader} read key {key} = {seen} with {from}'s add of {first} but without {to}'s add \
+             of {second}"
         ),
         key: Some(read.key),
     })

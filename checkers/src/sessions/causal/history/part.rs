@@ -55,7 +55,15 @@ impl Judged for History {
         let mut misreads = self.data.misreads.clone();
         misreads.sort_by_key(|misread| (misread.fault, self.span(misread.unit).completed));
         let first = misreads.iter().take(Report::FINDINGS_MAX);
-        let findings = first.map(|misread| self.finding(self.misread(misread)));
+        let findings = first.map(|misread| {
+            let mut finding = self.finding(self.misread(misread));
+            let writer = misread
+                .writer
+                .map(|span| span.completed)
+                .filter(|index| !finding.ops.contains(index));
+            finding.ops.splice(0..0, writer);
+            finding
+        });
         (misreads.len(), findings.collect())
     }
 
@@ -70,14 +78,13 @@ impl Judged for History {
         let ambiguous = self.data.ambiguous_reads;
         if ambiguous > 0 {
             return Some(format!(
-                "{ambiguous} reads returned values that were written more than once: they tell \
-                 nothing; write unique values"
+                "{ambiguous} reads returned values that were written more than once, so their \
+                 writers are unknown; write unique values"
             ));
         }
         let is_prefix = claim == Model::Prefix;
-        is_prefix.then(|| {
-            "single reads of single registers cannot show whether a prefix was seen".to_owned()
-        })
+        is_prefix
+            .then(|| "reads of one register at a time cannot prove prefix consistency".to_owned())
     }
 
     /// For a cyclic conflict, the units through which the reader had learnt of the older write.
