@@ -361,11 +361,15 @@ fn a_stale_read_is_told_in_words() {
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(
         report.findings[0].summary,
-        "read of 3 at 0.005 s by process 2 is stale: 5 had replaced 3 by then. The write of 5 at \
-         0.003 s by process 1 began after the write of 3 at 0.001 s by process 0 had finished, and \
-         finished before this began"
+        "process 2 read 3, though 5 had replaced that value 1 ms before the read began"
     );
     assert_eq!(report.findings[0].ops, [1, 3, 5]);
+    assert_eq!(
+        report.findings[0].proof().expect("a proof"),
+        "The write of 5 by process 1 at 0.003 s finished before the read of 3 by process 2 at \
+         0.005 s began. 5 is newer than 3, because the write of 5 by process 1 at 0.003 s began \
+         after the write of 3 by process 0 at 0.001 s had finished."
+    );
 }
 
 #[test]
@@ -383,8 +387,7 @@ fn the_search_tells_what_could_have_been() {
     let report = recording.check("register");
     assert_eq!(
         report.findings[0].summary,
-        "key 7: read of 4 at 0.008 s by process 2 cannot be explained: just before it the register \
-         can only have held 3 or 5, whatever the order of the operations before and around it"
+        "process 2 read 4 from key 7, but the register could only have had 3 or 5 at that point"
     );
     assert_eq!(
         report.findings[0].details["possible_states"],
@@ -403,8 +406,7 @@ fn a_value_nobody_wrote_needs_no_search() {
     assert_eq!(report.figures["keys_by_writers"], 1);
     assert_eq!(
         report.findings[0].summary,
-        "read of 4 at 0.005 s by process 2 cannot be explained: nothing that may have taken effect \
-         by then wrote 4, and the register began as nil"
+        "process 2 read 4, but no client had written 4 and the initial value is nil"
     );
     let details = &report.findings[0].details;
     assert_eq!(details["possible_states"], serde_json::json!(["3"]));
@@ -422,10 +424,8 @@ fn a_value_that_only_a_refused_write_explains_is_told_with_its_error() {
     }
     recording.call(2, "read", 4);
     let finding = &recording.check("register").findings[0];
-    let told = ". Only the write of 4 by process 1 explains it, which its client called failed at \
-                0.003 s (timeout): either the store did what it refused, or the client says `fail` \
-                where it cannot know";
-    assert!(finding.summary.ends_with(told), "{}", finding.summary);
+    let expected = "the write of 4 by process 1 was reported as failed (timeout)";
+    assert!(finding.summary.contains(expected), "{}", finding.summary);
     assert!(finding.ops.contains(&3), "{:?}", finding.ops);
 }
 
@@ -439,7 +439,7 @@ fn an_element_that_only_a_refused_add_explains_is_told() {
     recording.call(2, "read", ints(&[3, 4]));
     let summary = &recording.check("linearizable-set").findings[0].summary;
     assert!(
-        summary.contains("Only the add of 4 by process 1 explains"),
+        summary.contains("the add of 4 by process 1 was reported as failed"),
         "{summary}"
     );
 }

@@ -202,7 +202,7 @@ fn an_own_write_that_is_not_seen_is_told() {
     assert_eq!(anomalies(&report), ["unseen-own-write"]);
     assert_eq!(
         report.findings[0].summary,
-        "process 2 (at 0.007 s) read 1 of key 7, which was there before its own write of 2 at 0.005 s"
+        "process 2 read 1 from key 7, though it had already replaced that value with 2 itself"
     );
     assert_eq!(report.findings[0].ops, [1, 5, 3, 7]);
     let all = [

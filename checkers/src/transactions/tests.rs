@@ -259,8 +259,9 @@ fn a_cycle_is_told_an_edge_at_a_time() {
     assert_eq!(anomalies(&report), ["G2-item"]);
     assert_eq!(
         report.findings[0].summary,
-        "transactions missed each other's writes, so they have no order (T1 → T2 → T1): T2 \
-         appended 2 to :x after T1 read :x = []; T1 appended 1 to :y after T2 read :y = []"
+        "T1 read key :x = [] and missed T2's append of 2. T2 read key :y = [] and missed T1's \
+         append of 1. Had they run one at a time, the second would have seen the first one's \
+         write"
     );
     assert_eq!(report.findings[0].ops, [0, 2, 1, 3]);
     assert_eq!(report.findings[0].details["cycle"][0]["kind"], "rw");
@@ -282,7 +283,9 @@ fn an_append_that_no_read_shows_is_behind_those_shown() {
     let report = recording.check("list-append");
     assert_eq!(anomalies(&report), ["G-single-item-realtime"]);
     assert!(
-        report.findings[0].summary.contains("no read shows it"),
+        report.findings[0]
+            .summary
+            .contains("missed T1's append of 1"),
         "{report:#?}"
     );
 }
@@ -451,8 +454,7 @@ fn what_a_search_refutes_is_told_with_what_forces_it() {
     assert_eq!(anomalies(&report), ["nonserializable", "nonsnapshot"]);
     assert_eq!(
         report.findings[0].summary,
-        "no serial order of the transactions explains what was read: T2 wrote :y = 7 after T1 \
-         read :y = 4; T1 read :x = 8, which T2 wrote. T3 wrote :y before T2 did, or else T3 wrote \
-         :y = 4 after T2 wrote :y = 7; T2 wrote :x = 8 after T3 read :x = nil (the initial value)"
+        "every order of the writes contradicts some read. In one such order, T2 read key :y = 4 \
+         and missed T1's write of 7, though T2 saw T1's write of 8 to key :x"
     );
 }

@@ -48,7 +48,7 @@ fn a_conserved_total_is_valid() {
     let transfers = json!({ "ok": 1, "failed": 1, "indefinite": 2 });
     assert_eq!(report.figures["transfers"], transfers);
     assert_eq!(report.figures["total_from"], "the opening of the accounts");
-    assert_eq!(report.promise, "a bank whose total is always 20");
+    assert_eq!(report.promise, "a constant total of 20");
 }
 
 #[test]
@@ -62,8 +62,8 @@ fn the_first_wrong_total_is_told_and_the_rest_counted() {
     let finding = &report.findings[0];
     assert_eq!(
         finding.summary,
-        "the read at 0.007 s by process 2 saw a total of 17 where 20 must be: 3 is missing; 2 \
-         reads are wrong in this way"
+        "process 2 read all accounts and saw a total of 17 instead of 20: 3 too little. In all, 2 \
+         reads have this problem"
     );
     assert_eq!(finding.ops, [6, 7]);
     assert_eq!(finding.details["read"], json!({ "0": 7, "1": 10 }));

@@ -287,8 +287,8 @@ fn a_stuck_breaker_is_told_with_its_times() {
     let report = steady(Fault::StaysOpen).check("breaker");
     assert_eq!(
         report.findings[0].summary,
-        "the circuit breaker of n4 was open at 0.827 s and still at 2.127 s; meanwhile a write made \
-         at 2.050 s was refused, though it rests for 1.000 s only"
+        "a write was still rejected while the circuit breaker of n4 was open. The breaker should \
+         have let a call through after 1.0 s"
     );
 }
 

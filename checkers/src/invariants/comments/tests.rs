@@ -19,8 +19,7 @@ fn a_row_is_not_seen_without_those_before_it() {
     assert_eq!(report.findings[0].ops, [1, 3, 11]);
     assert_eq!(
         report.findings[0].summary,
-        "the read at 0.011 s saw 2 but not 1, which had been acknowledged at 0.001 s before the \
-         insert of the other began"
+        "a read saw row 2 but not row 1, though 1 was acknowledged before the insert of 2 began"
     );
 }
 

@@ -19,8 +19,8 @@ fn reads_are_held_to_what_was_acknowledged_and_attempted() {
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(
         report.findings[0].summary,
-        "the read at 0.008 s returned 8, though the counter was at least 2 and at most 7; 1 of 3 \
-         reads are out of bounds"
+        "a read returned 8, though the adds so far make the counter at most 7. Reads out of \
+         bounds: 1 of 3"
     );
 }
 

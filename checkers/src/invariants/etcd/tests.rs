@@ -76,8 +76,8 @@ fn answers_are_those_of_one_server() {
     assert_eq!(anomalies(&report), ["wrong-answer"]);
     assert_eq!(
         report.findings[0].summary,
-        "the range at 0.006 s by process 1 was answered with a1 = 1 of revision 2 at revision 3, \
-         where one server would have said a1 = 2 of revision 3"
+        "the range by process 1 returned a1 = 1 (written at revision 2) at revision 3, but a \
+         single server would have returned a1 = 2 (written at revision 3)"
     );
 }
 

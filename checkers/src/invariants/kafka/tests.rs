@@ -93,7 +93,8 @@ fn each_anomaly_is_found() {
     assert_eq!(found(&report), ["lost-write"]);
     assert_eq!(
         report.findings[0].summary,
-        "1 was sent to key 1 at 0.001 s and never polled, though a later message was, at 0.003 s"
+        "message 1 was committed to key 1, but no poll returned it, though a later message was \
+         polled"
     );
     let mut back = Recording::default();
     sent(&mut back, 0, &[2]);
@@ -191,7 +192,7 @@ fn what_nobody_sent_is_told() {
     assert!(
         report.findings[0]
             .summary
-            .contains("showed 99, which nobody had sent")
+            .contains("polled 99 from key 1, but no client had sent it")
     );
     // Of consumers alone it is not known.
     let mut consumers = Recording::default();

@@ -18,8 +18,7 @@ fn two_holders_at_a_time_are_told() {
     assert_eq!(anomalies(&report), ["two-holders"]);
     assert_eq!(
         report.findings[0].summary,
-        "process 2 acquired the lock at 0.007 s, while process 1 held it since it acquired it at \
-         0.004 s"
+        "process 2 acquired the lock while process 1 still held it"
     );
 }
 

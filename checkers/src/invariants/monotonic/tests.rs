@@ -17,7 +17,7 @@ fn a_process_must_not_read_less_than_before() {
     assert_eq!(anomalies(&report), ["non-monotonic-read"]);
     assert_eq!(
         report.findings[0].summary,
-        "process 1 read 1 at 0.009 s, after it had read 2 at 0.005 s"
+        "process 1 read 1, though it had already read 2 and the value only grows"
     );
 }
 

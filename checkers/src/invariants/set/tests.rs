@@ -8,6 +8,11 @@ use super::*;
 use crate::check::report::NOTHING_TESTED;
 use crate::testing::recording::{Recording, anomalies, ints};
 
+fn first_proof(recording: &Recording) -> String {
+    let report = recording.check("set");
+    report.findings[0].proof().expect("a proof").to_owned()
+}
+
 #[test]
 fn a_set_that_keeps_everything_is_valid() {
     let mut recording = Recording::default();
@@ -34,8 +39,8 @@ fn a_lost_element_is_told() {
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(
         report.findings[0].summary,
-        "element 1 is lost: its add was acknowledged at 0.001 s, but the read begun at 0.006 s did \
-         not show it, nor did any begun later"
+        "element 1 was added successfully, but it is missing from the read that began at 0.006 s \
+         and from every later read"
     );
     assert_eq!(report.findings[0].ops, [1, 6, 7, 4]);
 }
@@ -63,10 +68,11 @@ fn what_is_lost_is_told_by_fault() {
     recording.call(0, "add", 4);
     recording.call(0, "read", ints(&[1]));
     let report = recording.check("set");
-    let summary = &report.findings[0].summary;
-    let told = "3 lost between 0.009 s and 0.011 s, after fault 1 (partition n1 | the rest, \
-                0.002 s to 0.007 s): 2 to 4";
-    assert!(summary.ends_with(told), "{summary}");
+    assert_eq!(
+        first_proof(&recording),
+        "3 elements (first 2, last 4) were lost between 0.009 s and 0.011 s, after fault 1 \
+         (partition n1 | the rest, 0.002 s to 0.007 s)."
+    );
     assert_eq!(report.findings[0].details["by_fault"][0]["count"], 3);
 }
 
@@ -83,18 +89,19 @@ fn what_was_acknowledged_before_a_fault_is_lost_with_it_and_not_with_the_one_bef
     fault(&mut recording, 2, "end");
     let mut unread = recording.clone();
     recording.call(0, "read", ints(&[]));
-    let summary = &recording.check("set").findings[0].summary;
-    let expected = "1 lost between 0.001 s and 0.007 s, under fault 1 (partition n1 | the rest, \
-                    0.004 s to 0.005 s): 1; 2 lost between 0.009 s and 0.013 s, under fault 2 \
-                    (partition n1 | the rest, 0.010 s to 0.011 s): 2 to 3";
-    assert!(summary.ends_with(expected), "{summary}");
+    let proof = first_proof(&recording);
+    let expected = "Element 1 was lost between 0.001 s and 0.007 s, during fault 1 (partition n1 \
+                    | the rest, 0.004 s to 0.005 s). 2 elements (first 2, last 3) were lost \
+                    between 0.009 s and 0.013 s, during fault 2 (partition n1 | the rest, 0.010 s \
+                    to 0.011 s).";
+    assert!(proof.ends_with(expected), "{proof}");
     // No read between the two tells which of them lost what.
     fault(&mut unread, 3, "begin");
     unread.call(0, "read", ints(&[]));
-    let summary = &unread.check("set").findings[0].summary;
-    let expected = "2 lost between 0.009 s and 0.014 s, under one of the faults 2 to 3 (0.010 s to \
-                    the end): 2 to 3";
-    assert!(summary.ends_with(expected), "{summary}");
+    let proof = first_proof(&unread);
+    let expected = "2 elements (first 2, last 3) were lost between 0.009 s and 0.014 s, during \
+                    one of the faults 2 to 3 (0.010 s to the end).";
+    assert!(proof.ends_with(expected), "{proof}");
 }
 
 /// The primary was deposed between two faults: neither of them was in place.
@@ -117,9 +124,9 @@ fn what_is_lost_with_a_leader_is_told_by_its_successor() {
     leads(&mut recording, "n2");
     recording.call(0, "read", ints(&[]));
     fault(&mut recording, 2, "begin");
-    let summary = &recording.check("set").findings[0].summary;
-    let expected = "1 lost between 0.004 s and 0.007 s, when n2 took over from n3: 1";
-    assert!(summary.ends_with(expected), "{summary}");
+    let proof = first_proof(&recording);
+    let expected = "Element 1 was lost between 0.004 s and 0.007 s, when n2 took over from n3.";
+    assert!(proof.ends_with(expected), "{proof}");
 }
 
 #[test]
@@ -146,7 +153,7 @@ fn a_stale_read_breaks_only_a_linearizable_set() {
     );
     assert_eq!(report.figures["stable_latency_ns"]["max"], 1_000_000);
     let summary = &report.findings[0].summary;
-    assert!(summary.ends_with("; late by up to 0.001 s"), "{summary}");
+    assert!(summary.contains("1 ms before this read began"), "{summary}");
 }
 
 #[test]
@@ -172,9 +179,8 @@ fn an_element_whose_add_was_called_failed_is_told_with_its_error() {
     let finding = &recording.check("set").findings[0];
     assert_eq!(
         finding.summary,
-        "the read at 0.003 s showed element 3, whose add its client called failed at 0.001 s \
-         (timeout): either the store did what it refused, or the client says `fail` where it \
-         cannot know"
+        "a read returned element 3, though its add was reported as failed (timeout). Either the \
+         store applied it anyway, or the client reports `fail` when the outcome is unknown"
     );
     assert_eq!(finding.ops, [2, 3, 1]);
 }
@@ -227,7 +233,7 @@ fn keys_are_sets_of_their_own() {
     assert!(
         report.findings[0]
             .summary
-            .starts_with("key 2: element 5 is lost")
+            .starts_with("for key 2, element 5 was added successfully, but")
     );
     assert_eq!(report.findings.len(), 1);
 }

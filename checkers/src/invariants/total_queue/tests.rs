@@ -29,7 +29,7 @@ fn lost_and_invented_elements_are_found() {
     assert_eq!(anomalies(&report), ["lost", "unexpected"]);
     assert_eq!(
         report.findings[0].summary,
-        "element 1 never came out; its enqueue was acknowledged at 0.001 s"
+        "element 1 was enqueued successfully but never dequeued"
     );
 }
 

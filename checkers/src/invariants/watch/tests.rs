@@ -49,8 +49,7 @@ fn a_stream_goes_on_where_it_ended() {
     assert_eq!(anomalies(&lost), ["lost-event"]);
     assert_eq!(
         lost.findings[0].summary,
-        "the watch by process 1 saw 3 at revision 30 at 0.011 s, after an event that it never \
-         saw: 2 at revision 20 (op 3)"
+        "the watch by process 1 saw 3 at revision 30, but never saw 2 at revision 20"
     );
 }
 

@@ -221,8 +221,7 @@ fn a_process_never_goes_back() {
     assert_eq!(finding.anomaly, "nonsequential");
     assert_eq!(
         finding.summary,
-        "read of 1 at 0.007 s by process 1 cannot be explained by any order that keeps that of \
-         each process: after the longest there is, the counter can only have held 2"
+        "process 1 read 1, but no interleaving of the processes' operations gives that result"
     );
     assert_eq!(finding.details["minimal_is_least"], true);
     assert_eq!(finding.details["minimal"].as_array().map(Vec::len), Some(2));

@@ -67,7 +67,7 @@ fn a_history_that_explodes_is_unknown_with_a_prefix() {
         );
         assert!(key["concurrent_indefinite"].as_u64() > Some(0), "{key}");
         let why = report.unknown.expect("a reason");
-        assert!(why.contains("no way was found past the read of"), "{why}");
+        assert!(why.contains("stalled on the read of"), "{why}");
     }
 }
 

@@ -120,7 +120,7 @@ fn a_key_hides_nothing() {
     ];
     let report = judged(&edn(stale), "", None, &Params::default());
     assert_eq!(report.validity, Validity::Invalid);
-    assert!(report.findings[0].summary.starts_with("key 3: "));
+    assert!(report.findings[0].summary.starts_with("for key 3, "));
 }
 
 #[test]

@@ -373,7 +373,7 @@ fn a_history_without_reads_is_valid_and_says_so() {
     recording.call(0, "write", 1);
     let report = recording.check("register");
     assert_eq!(report.validity, Validity::Valid);
-    assert!(report.warnings[0].contains("no operation reads"));
+    assert!(report.warnings[0].contains("has no reads"));
     recording.invoke(1, "read", Value::Nil);
     recording.fail(1, "read", Value::Nil);
     assert_eq!(recording.check("register").validity, Validity::Unknown);

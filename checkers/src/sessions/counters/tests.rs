@@ -94,8 +94,8 @@ fn a_lost_own_add_is_told() {
     assert_eq!(anomalies(&report), ["unseen-own-write"]);
     assert_eq!(
         report.findings[0].summary,
-        "process 0 read the counter as 0 at 0.003 s, having added 5 itself: with what others \
-         attempted it is at least 5 and at most 5"
+        "process 0 read the counter as 0 after it had added 5 itself. The value had to be at \
+         least 5"
     );
 }
 

@@ -51,7 +51,7 @@ fn an_own_write_is_missed_where_writes_are_linearizable() {
     assert_eq!(anomalies(&report), ["unseen-own-write"]);
     assert_eq!(
         report.findings[0].summary,
-        "process 1 (at 0.005 s) read 1 of key 1, which was there before its own write of 2 at 0.003 s"
+        "process 1 read 1 from key 1, though it had already replaced that value with 2 itself"
     );
     for guarantee in [Pram, Causal, CausalConvergence, CausalMemory] {
         assert!(

@@ -171,9 +171,9 @@ fn no_order_is_monotonic_and_has_the_own_write() {
     assert_eq!(broken, ["read-your-writes", "monotonic-reads"]);
     assert_eq!(
         report.findings[0].summary,
-        "read-your-writes and monotonic-reads do not hold together: process 0 (at 0.005 s) read 2 of \
-         key 1 though it knew of 1, and process 0 (at 0.007 s) read 1 though it knew of 2: they do \
-         not agree which was written last"
+        "process 0 read 2 and then read 1 from key 1, but process 0 wrote 1 and then read 2 from \
+         key 1. The two writes were seen in opposite orders. Taken one at a time, read-your-writes \
+         and monotonic-reads allow this; together they do not"
     );
 }
 

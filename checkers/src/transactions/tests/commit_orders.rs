@@ -263,8 +263,8 @@ fn stale_reads_are_told_with_what_was_known() {
                 .collect::<Vec<_>>()
         })
     };
-    let why = "T1 knew of T2, yet read what T2 had already changed: T2 appended 2 to :y after T1 \
-               read :y = []; T1 read :x = [1], whose 1 T2 appended";
+    let why = "T2 read key :y = [] and missed T1's append of 2, though T2 saw T1's append of 1 in \
+               key :x = [1]";
     let (x, y) = (("x", list(&[1])), ("y", Value::Nil));
     let [view, atomic, causal] = told([x.clone(), y.clone()]);
     assert_eq!(view, [("nonatomic-view", why.to_owned())]);

@@ -224,10 +224,9 @@ fn edges_of_sets_and_counters_are_told_with_their_reasons() {
     let report = judged(&sets, Vocabulary::Sets, StrictSerializable);
     let summary = &report.findings[0].summary;
     assert!(
-        summary.contains("read :x = #{} without 7, which"),
+        summary.contains("T2 read key :x = #{} and missed T1's add of 7"),
         "{summary}"
     );
-    assert!(summary.contains("added"), "{summary}");
     let counters = calls(&[
         "0 ok [[:inc :x 1] [:inc :y 1]]",
         "1 ok [[:inc :x 1] [:inc :y 1]]",
@@ -236,8 +235,11 @@ fn edges_of_sets_and_counters_are_told_with_their_reasons() {
     ]);
     let report = judged(&counters, Vocabulary::Counters, Serializable);
     let summary = &report.findings[0].summary;
-    assert!(summary.contains("read :x = 2 after"), "{summary}");
-    assert!(summary.contains("as it only grows"), "{summary}");
+    assert!(
+        summary.contains(":x = 1, an older value than the 2"),
+        "{summary}"
+    );
+    assert!(summary.contains("the counter only grows"), "{summary}");
 }
 
 /// What is no micro-operation of the vocabulary is refused with what was expected.

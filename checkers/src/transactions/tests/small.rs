@@ -155,7 +155,7 @@ fn who_writes_what_a_register_held_at_first_is_not_told_by_reads() {
         .expect("a history");
     assert_eq!(report.validity, Validity::Unknown);
     let why = report.unknown.expect("a reason");
-    assert!(why.contains("which held it at first"), "{why}");
+    assert!(why.contains("also its initial value"), "{why}");
 }
 
 /// A session goes on after a transaction of unknown outcome, wherever that took place.

@@ -246,7 +246,7 @@ fn every_model_reads_its_functions_and_finds_a_planted_anomaly() {
         assert_eq!(report.validity, Validity::Invalid, "{model}");
         let summary = &report.findings[0].summary;
         assert!(
-            summary.contains("cannot be explained"),
+            summary.starts_with("process 0 ") && report.findings[0].title().is_some(),
             "{model}: {summary}"
         );
     }
