@@ -1,4 +1,4 @@
-//! Checkers of one property each, which needs no search: a file is the property and nothing else.
+//! Checkers that each test one invariant without a search.
 
 pub mod bank;
 pub mod breaker;

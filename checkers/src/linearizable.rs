@@ -2,12 +2,12 @@
 //! objects*, TOPLAS 1990): every operation seems to take effect at one instant between its
 //! invocation and its completion.
 //!
-//! The property is local (theorem 1 there), so every key is decided alone, by the cheapest sound
-//! method: a [direct one](vocabulary::Vocabulary::decide) where the object has one for such
-//! histories, else the [`search`]. Keys are shared out over the threads of the budget.
+//! The property is local (their theorem 1), so each key is checked separately: by a [direct
+//! method](vocabulary::Vocabulary::decide) if one applies, and otherwise by the [`search`]. Keys
+//! are spread over the budget's threads.
 //!
-//! For the same objects, [sequential consistency](sequential) asks for one order of all that keeps
-//! that of each process.
+//! [Sequential consistency](sequential) instead requires a single order of all operations that
+//! respects each process's order.
 
 mod beam;
 mod by_key;
@@ -45,20 +45,20 @@ use calls::Calls;
 use judge::Judge;
 use vocabulary::Vocabulary;
 
-/// Judges objects of one kind, one for each key.
+/// Checks objects of one kind, one for each key.
 pub struct Linearizable<V: Vocabulary> {
     calls: Calls<V>,
     witness: bool,
-    /// Asked for sequential consistency instead.
+    /// Check sequential consistency instead of linearizability.
     sequential: bool,
-    /// And the writes of each key are known to be linearizable.
+    /// Assume that the writes to each key are linearizable.
     writes_in_time: bool,
-    /// Judges what follows from that, until it meets an event it cannot take.
+    /// Checks a weaker, cheaper model. Dropped at the first event that it rejects.
     follows: Option<Box<dyn Checker>>,
 }
 
 impl<V: Vocabulary> Linearizable<V> {
-    /// Judges by sequential consistency if [`Params::consistency`] is that alone.
+    /// Checks sequential consistency if that is the only model in [`Params::consistency`].
     pub fn new(vocabulary: V, params: &Params) -> Linearizable<V> {
         let sequential = params.consistency == [Consistency::Sequential];
         let follows = sequential.then(|| vocabulary.before_sequential(params));
@@ -83,7 +83,7 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
         Ok(())
     }
 
-    /// The order of each process is in completions too.
+    /// Completions alone are enough to show each process's order.
     fn takes_ends_alone(&self) -> bool {
         self.sequential
     }

@@ -1,4 +1,4 @@
-//! Independent keys for checkers that know one object only: each key has a checker of its own.
+//! Runs a separate single-object checker for each independent key.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,6 @@ use crate::history::CallId;
 use crate::history::intern::Interner;
 use crate::{Op, Value};
 
-/// Makes the checker of one key.
 type Make = Box<dyn Fn() -> Box<dyn Checker> + Send>;
 
 /// A checker for each key, or one for a history without keys.
@@ -23,7 +22,7 @@ pub(crate) struct PerKey {
 
 struct Part {
     checker: Box<dyn Checker>,
-    /// Its calls are numbered on their own, by their numbers in the history.
+    /// Maps call numbers in the whole history to call numbers within this key.
     numbers: HashMap<usize, usize>,
 }
 
@@ -94,7 +93,7 @@ impl Checker for PerKey {
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let (keys, keyless) = (self.keys, self.keyless);
-        // The number of nil is taken, whether it is a key or not.
+        // The interner reserves an id for nil even if no operation has that key.
         let parts = self.parts.into_iter().zip(0u32..);
         let parts = parts.filter(|(part, _)| !part.numbers.is_empty());
         let reports = parts.map(|(part, id)| of_key(keys.value(id), part.checker.finish(budget)));
@@ -103,31 +102,34 @@ impl Checker for PerKey {
     }
 }
 
-/// The report with the key in everything that is told.
+/// Adds the key to the report's findings and `unknown` reason.
 fn of_key(key: &Value, mut report: Report) -> Report {
-    let told = |finding: &mut Finding| {
+    let add_key = |finding: &mut Finding| {
         finding.summary = format!("for key {key}, {}", finding.summary);
         finding.add("independent_key", Some(words::json(key)));
     };
-    report.findings.iter_mut().for_each(told);
-    if let Some(reason) = report.unknown.as_mut().filter(|reason| !is_silent(reason)) {
+    report.findings.iter_mut().for_each(add_key);
+    if let Some(reason) = report
+        .unknown
+        .as_mut()
+        .filter(|reason| !is_untested(reason))
+    {
         *reason = format!("key {key}: {reason}");
     }
     report
 }
 
-/// Whether a key was not tested, which says nothing of the others.
-fn is_silent(reason: &str) -> bool {
+/// Whether the key was not tested. Such a key does not affect the overall verdict.
+fn is_untested(reason: &str) -> bool {
     reason.ends_with("nothing was tested")
 }
 
-/// The reports of two keys as one.
 fn and(mut one: Report, mut other: Report) -> Report {
-    let silent = |report: &Report| report.unknown.as_deref().is_some_and(is_silent);
-    if silent(&one) && !silent(&other) {
+    let untested = |report: &Report| report.unknown.as_deref().is_some_and(is_untested);
+    if untested(&one) && !untested(&other) {
         std::mem::swap(&mut one, &mut other);
     }
-    if !silent(&other) {
+    if !untested(&other) {
         one.validity = one.validity.and(other.validity);
         one.unknown = one.unknown.or(other.unknown);
         for claim in &mut one.claims {

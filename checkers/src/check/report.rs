@@ -1,4 +1,4 @@
-//! What a checker answers: a validity, the findings behind it, and figures.
+//! The result of a check: a verdict, its findings and some figures.
 
 use std::collections::BTreeSet;
 
@@ -9,16 +9,16 @@ use crate::check::words::{Moment, paragraph};
 use crate::consistency::Model;
 use crate::history::Warnings;
 
-/// The reason for `unknown` where a history shows nothing.
+/// The `unknown` reason if no operation succeeded.
 pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tested";
-/// The same where something succeeded, but no violation could have shown.
+/// The `unknown` reason if operations succeeded, but none could have revealed a violation.
 pub(crate) const NOTHING_SHOWN: &str = "no read succeeded, so the store's contents were never \
                                         observed: nothing was tested";
-/// Said of a valid history in which nobody read.
+/// The note on a valid history without reads.
 pub(crate) const NOTHING_ASKED: &str =
     "the history has no reads, so nothing could contradict the writes";
 
-/// The answer of one check.
+/// The verdict of one check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Validity {
@@ -36,7 +36,7 @@ impl Validity {
         }
     }
 
-    /// The validity of two parts together: a violation anywhere decides, doubt comes next.
+    /// Combines two verdicts: invalid wins over unknown, and unknown over valid.
     pub fn and(self, other: Validity) -> Validity {
         match (self, other) {
             (Validity::Invalid, _) | (_, Validity::Invalid) => Validity::Invalid,
@@ -46,24 +46,24 @@ impl Validity {
     }
 }
 
-/// One thing a checker found: an anomaly with its evidence, told in words first.
+/// An anomaly with its evidence.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
     /// The anomaly's name in the field's terms, kebab-case: `lost`, `wrong-total`,
     /// `nonlinearizable`.
     pub anomaly: &'static str,
-    /// One sentence an engineer understands without the papers.
+    /// One to three plain sentences, without an initial capital or a final period.
     pub summary: String,
-    /// Indices of the operations it is about, in the order of the story.
+    /// History indices of the operations involved.
     pub ops: Vec<u64>,
-    /// Nanoseconds since the start of the run at which it shows, where the history has times.
+    /// When the anomaly became visible, in nanoseconds since the start of the run, if known.
     pub time: Option<i64>,
-    /// Everything else, for programs.
+    /// Machine-readable evidence.
     pub details: serde_json::Value,
 }
 
 impl Finding {
-    /// A finding about these events, in the order of the story; it shows at the last of them.
+    /// A finding about `events`. It takes its time from the last event.
     pub(crate) fn new(
         anomaly: &'static str,
         summary: String,
@@ -136,19 +136,18 @@ impl Finding {
         self.details["labels"][index.to_string()].as_str()
     }
 
-    /// The indices of all operations it takes: those it tells of, and those of the smallest part of
-    /// the history that shows the same.
+    /// The indices in `ops`, followed by the indices of the minimal counterexample.
     pub fn events(&self) -> impl Iterator<Item = u64> + '_ {
         let minimal = &self.details["minimal"];
         let indices = minimal["ops"].as_array().into_iter().flatten();
-        // Checkers of objects tell more of each operation than that.
+        // Linearizability checkers list whole operations instead of indices.
         let calls = minimal.as_array().into_iter().flatten();
         let calls = calls.flat_map(|call| [&call["invoke"], &call["complete"]]);
         let minimal = indices.chain(calls).filter_map(serde_json::Value::as_u64);
         self.ops.iter().copied().chain(minimal)
     }
 
-    /// Adds to what programs are told, if there is something to add.
+    /// Adds a field to `details`, unless `detail` is `None`.
     pub(crate) fn add(&mut self, name: &str, detail: Option<serde_json::Value>) {
         if let Some(detail) = detail {
             self.details[name] = detail;
@@ -156,42 +155,40 @@ impl Finding {
     }
 }
 
-/// The answer of a checker with its evidence.
+/// A checker's verdict with its evidence.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// The checker that answered: `bank`, `linearizable`, `set`.
+    /// The checker's name: `bank`, `linearizable`, `set`.
     pub checker: &'static str,
-    /// What was promised, as a noun phrase: "linearizable registers".
+    /// The property that was checked, as a noun phrase: "a constant total of 80".
     pub promise: String,
     pub validity: Validity,
-    /// The answer about each consistency model that was claimed, where there are several.
+    /// The verdict for each claimed consistency model.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<Claim>,
-    /// What was taken for granted of the store, by its name.
+    /// Names of the assumptions made about the store.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub assumed: Vec<&'static str>,
-    /// Why the answer is `unknown`; `None` otherwise.
+    /// The reason for an `unknown` verdict.
     pub unknown: Option<String>,
-    /// No violation could have shown, whatever the store did.
+    /// The history could not have revealed a violation, whatever the store did.
     #[serde(skip)]
     pub shows_nothing: bool,
-    /// Evidence, most telling first. At most [`Report::FINDINGS_MAX`]; `figures` has the full
-    /// counts.
+    /// Most important first, and at most [`Report::FINDINGS_MAX`]. `figures` has the full counts.
     pub findings: Vec<Finding>,
     /// Counts and measures by name.
     pub figures: serde_json::Map<String, serde_json::Value>,
-    /// Oddities of the history that leave it a meaning.
+    /// Problems in the history that did not prevent the check.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// Where one was asked for and the answer is `valid`: orders that explain the history.
+    /// Orders that explain a valid history, if they were requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub witness: Vec<Witness>,
 }
 
-/// The answer about one consistency model.
+/// The verdict for one consistency model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Claim {
-    /// The model's name.
     pub model: &'static str,
     pub validity: Validity,
 }
@@ -205,20 +202,21 @@ impl Claim {
     }
 }
 
-/// An order of operations in which each could have had its result, checked by replaying it.
+/// An order of operations that produces the recorded results, verified by replay.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Witness {
-    /// The object they are about; null if there is only one.
+    /// The object's key, or null if the history has a single object.
     pub key: serde_json::Value,
-    /// Indices of their completions, or of the invocations of indefinite ones that took effect.
+    /// Completion indices. An operation that took effect but never completed has its invocation
+    /// index.
     pub ops: Vec<u64>,
-    /// What the object is after each of them, of the first [`Witness::STATES_MAX`].
+    /// The object's state after each of the first [`Witness::STATES_MAX`] operations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub states: Vec<String>,
 }
 
 impl Witness {
-    /// States told of one order at the most; each may be as large as the object.
+    /// The limit on listed states, each of which may be as large as the object.
     pub const STATES_MAX: usize = 1000;
 }
 
@@ -243,7 +241,7 @@ impl Report {
         }
     }
 
-    /// Makes the answer `unknown` for this reason, unless a violation was found already.
+    /// Makes the verdict `unknown`, unless a violation was already found.
     pub fn doubt(&mut self, reason: impl Into<String>) {
         self.validity = self.validity.and(Validity::Unknown);
         if self.validity == Validity::Unknown {
@@ -251,7 +249,7 @@ impl Report {
         }
     }
 
-    /// Takes findings, the first of them, each of which is a violation.
+    /// Adds findings up to the limit. Any finding makes the report invalid.
     pub(crate) fn convict(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
         self.findings.truncate(Report::FINDINGS_MAX);
@@ -260,8 +258,8 @@ impl Report {
         }
     }
 
-    /// Takes every answer back, a violation too, since the history lacks what they would rest on.
-    /// Findings stay, as what was seen.
+    /// Makes every verdict `unknown`, even a violation, because the history cannot support it. The
+    /// findings stay.
     pub fn withdraw(&mut self, reason: impl Into<String>) {
         self.validity = Validity::Unknown;
         self.unknown = Some(reason.into());
@@ -270,8 +268,8 @@ impl Report {
         }
     }
 
-    /// Ends a check that is done with its findings: any is a violation. True if nothing stands in
-    /// the way of calling a history without them valid: something succeeded, and the budget held.
+    /// Sets the verdict from the findings. Returns false if the check was inconclusive, because no
+    /// operation succeeded or the budget ran out.
     pub(crate) fn conclude(&mut self, succeeded: u64, exhausted: Option<Exhausted>) -> bool {
         self.convict([]);
         if succeeded == 0 {
@@ -284,7 +282,6 @@ impl Report {
         false
     }
 
-    /// Adds what pairing found odd.
     pub(crate) fn warn(&mut self, warnings: &Warnings) {
         self.warnings
             .extend(warnings.first.iter().map(ToString::to_string));
@@ -295,7 +292,7 @@ impl Report {
         }
     }
 
-    /// The answers to several claims as one; `None` of none.
+    /// Merges the reports for several claims. Returns `None` if there are no reports.
     pub(crate) fn joined(reports: impl Iterator<Item = Report>) -> Option<Report> {
         let mut report = reports.reduce(join)?;
         report.findings.truncate(Report::FINDINGS_MAX);
@@ -307,8 +304,8 @@ impl Report {
     }
 }
 
-/// Both reports as one: figures of the first come first. Where both judged a claim, a violation
-/// decides, and the second where the first found none.
+/// Merges two reports, preferring the figures of the first. If both checked a claim, the second
+/// verdict applies unless the first found a violation.
 fn join(mut one: Report, other: Report) -> Report {
     let doubted = one.unknown.take();
     let mut claims = one.claims.iter();
@@ -328,7 +325,7 @@ fn join(mut one: Report, other: Report) -> Report {
     if one.validity == Validity::Unknown {
         one.unknown = Some(reasons.join("; "));
     }
-    // Of each claim the first finding before the second of any.
+    // Interleave the findings, so that every claim is represented near the top.
     let mut rest = other.findings.into_iter();
     let mut findings = Vec::with_capacity(one.findings.len() + rest.len());
     for finding in one.findings {

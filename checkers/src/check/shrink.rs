@@ -1,15 +1,15 @@
-//! The smallest part of something that suffices: delta debugging (Zeller & Hildebrandt,
-//! *Simplifying and isolating failure-inducing input*, IEEE TSE 2002).
+//! Minimizes counterexamples by delta debugging (Zeller & Hildebrandt, *Simplifying and isolating
+//! failure-inducing input*, IEEE TSE 2002).
 //!
-//! What a finding takes is found by judging parts of the history again, within limits of its own:
-//! a search that runs into one leaves the finding with more than it takes, or with all of it.
-//! Guarantees are kept by parts of what keeps them: by a history without some units, and without
-//! what was read from those, or by some keys alone. So the units a finding names are taken together
-//! with those that wrote what they read, and left out as long as the rest shows the same. Where
-//! that does not show it, all units on its keys are begun with, else the whole history.
+//! A unit is an operation or a transaction. A valid history stays valid when units are removed
+//! along with the reads of their writes, or when it is restricted to some keys. Shrinking starts
+//! from the units of a finding and the writers of the values they read, and removes units while the
+//! rest still shows the anomaly. If that start does not show the anomaly, shrinking starts from all
+//! units on the same keys, and then from the whole history. It has its own limits; if it reaches
+//! one, the counterexample may not be minimal.
 //!
-//! Linearizability has a way of [its own](crate::linearizable): a call that is left out there may
-//! take the only explanation of another with it, and a call that merely loses its deadline cannot.
+//! Linearizability has [its own method](crate::linearizable): removing an operation could remove
+//! the only explanation of another, so that method removes deadlines instead.
 
 use std::collections::BTreeSet;
 
@@ -20,18 +20,17 @@ use crate::check::budget::Budget;
 use crate::history::Span;
 use crate::history::Value;
 
-/// Findings of a report that are made small.
+/// How many findings of a report are minimized.
 pub(crate) const FINDINGS_SHRUNK_MAX: usize = 4;
-/// Operations or transactions to begin with at the most; more take too long for what they tell.
+/// The largest starting set. Larger ones take too long to shrink.
 pub(crate) const UNITS_MAX: usize = 600;
-/// Parts judged for one finding.
+/// How many sub-histories are checked for one finding.
 const TRIES_MAX: usize = 300;
-/// Steps of each search on a part.
+/// The step limit for checking one sub-history.
 pub(crate) const STEPS_MAX: u64 = 1 << 18;
 
-/// A history of units, operations or transactions, of which parts can be judged again.
+/// A history whose sub-histories can be checked again.
 pub(crate) trait Parts {
-    /// Their number.
     fn units(&self) -> u32;
 
     fn span(&self, unit: u32) -> Span;
@@ -39,18 +38,18 @@ pub(crate) trait Parts {
     /// The keys a unit reads or writes.
     fn touched(&self, unit: u32) -> Vec<u32>;
 
-    /// What sentences call a key; `None` if it is the only one.
+    /// The key's display name, or `None` if the history has a single object.
     fn key_name(&self, key: u32) -> Option<String>;
 
-    /// These units and all without which nobody could have read what they did of these keys,
-    /// ascending; `None` where they are too many.
+    /// These units and, transitively, the writers of the values they read from `keys`, in ascending
+    /// order. Returns `None` if there are too many.
     fn with_sources(&self, story: &[u32], keys: &[u32]) -> Option<Vec<u32>>;
 }
 
-/// Units and keys to begin with, ascending.
+/// The units and keys to start from, ascending.
 type Start = (Vec<u32>, Vec<u32>);
 
-/// All that is reached from some units, ascending; `None` where it is more than can be shrunk.
+/// The units reachable from `open`, ascending, or `None` if there are too many to shrink.
 pub fn reached<S: IntoIterator<Item = u32>>(
     mut open: Vec<u32>,
     from: impl Fn(u32) -> S,
@@ -67,9 +66,8 @@ pub fn reached<S: IntoIterator<Item = u32>>(
     Some(all.into_iter().collect())
 }
 
-/// The smallest part that shows what a finding about these events does, for its details. `more` are
-/// units it does not name and may need. `shows` judges some units by what they did with some keys,
-/// as [`Minimal::of`] asks it.
+/// The minimal counterexample for a finding about `events`, as JSON. `more` lists further units
+/// that it may need. `shows` checks some units restricted to some keys; see [`Minimal::of`].
 pub(crate) fn minimal<H: Parts>(
     history: &H,
     events: &[u64],
@@ -119,18 +117,18 @@ pub(crate) fn minimal<H: Parts>(
     })
 }
 
-/// What is left of a history that shows the same.
+/// A sub-history that still shows the anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Minimal {
     /// Numbers of operations or transactions.
     pub kept: Vec<u32>,
-    /// None can be left out; else the tries or the budget ended before that was known.
+    /// No unit can be removed. False if the tries or the budget ran out first.
     pub is_least: bool,
 }
 
 impl Minimal {
-    /// The part of `kept` that still shows it, if `kept` does and is not too large. `shows` judges
-    /// within the budget it is given, and has no answer where that is at its end.
+    /// Shrinks `kept`. Returns `None` if it is too large or does not show the anomaly. `shows`
+    /// returns `None` when its budget runs out.
     pub fn of(
         mut kept: Vec<u32>,
         whole: &Budget,
@@ -140,7 +138,7 @@ impl Minimal {
             steps: whole.steps.min(STEPS_MAX),
             ..*whole
         };
-        // A part may take too few steps for any of its own to look at the clock.
+        // Check the clock here: a small search may finish before it does so itself.
         let in_time = |kept: &[u32]| {
             let meter = budget.meter();
             meter.check_clock().ok().filter(|()| meter.may_shrink())?;
@@ -158,13 +156,13 @@ impl Minimal {
         Some(Minimal { kept, is_least })
     }
 
-    /// For the details of a finding: the events, and the keys where there are any.
+    /// The `minimal` field of a finding's details.
     pub fn json(&self, ops: impl IntoIterator<Item = u64>, keys: &[String]) -> Json {
         minimal_json(ops, keys, self.is_least)
     }
 }
 
-/// What shows a read that nothing explains: the read and the operation that wrote it, if one did.
+/// The minimal counterexample for an impossible read: the read and its writer, if any.
 pub(crate) fn of_read(writer: Option<Span>, reader: Span, key: &Value) -> Json {
     let spans = writer.into_iter().chain([reader]);
     let key = (!key.is_nil()).then(|| key.to_string());
@@ -172,7 +170,6 @@ pub(crate) fn of_read(writer: Option<Span>, reader: Span, key: &Value) -> Json {
     minimal_json(ops, key.as_slice(), true)
 }
 
-/// A minimal part for the details of a finding.
 fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: bool) -> Json {
     let mut ops: Vec<u64> = ops.into_iter().collect();
     ops.sort_unstable();
@@ -184,7 +181,7 @@ fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: b
     json
 }
 
-/// The keys that two of the units touch, or the only one does; ascending.
+/// The keys that at least two units touch, ascending. For a single unit, all its keys.
 fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
     let enough = units.len().min(2);
     let mut touches: Vec<u32> = Vec::new();
@@ -201,9 +198,8 @@ fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
         .collect()
 }
 
-/// Takes chunks of what is kept away as long as the rest suffices, large ones first, then one by
-/// one until none can go. `None` where `suffices` has no answer any more; `kept` sufficed all
-/// along.
+/// Removes ever smaller chunks from `kept` while the rest still suffices. Stops and returns `None`
+/// if `suffices` does; `kept` then holds the last set that sufficed.
 pub fn least<T: Clone>(
     kept: &mut Vec<T>,
     suffices: &mut dyn FnMut(&[T]) -> Option<bool>,
@@ -221,7 +217,7 @@ pub fn least<T: Clone>(
                 at = chunk.end;
             }
         }
-        // One by one again until none goes: what one needed may have gone after it.
+        // Repeat until nothing changes: removing one item can make an earlier one unnecessary.
         if size <= 1 && kept.len() == before {
             return Some(());
         }
@@ -236,7 +232,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// What suffices is to hold some of the needed sets; nothing of the rest is kept.
+        /// Only the needed items remain.
         #[test]
         fn nothing_can_be_left_out(
             needed in prop::collection::vec(0u8..40, 0..6),
@@ -253,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_suffices_when_the_answers_end() {
+    fn interrupted_shrinking_keeps_a_sufficient_set() {
         let mut kept: Vec<u8> = (0..32).collect();
         let mut left = 3;
         let ended = least(&mut kept, &mut |kept| {

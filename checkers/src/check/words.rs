@@ -1,4 +1,4 @@
-//! Pieces of the sentences in findings.
+//! Formatting helpers for the text of findings.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use crate::Op;
 use crate::history::{Span, Value};
 
-/// An event as findings speak of it: by the clock where the history has times, else by its index.
+/// An event of the history. It is displayed as its time, or as its index if it has no time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Moment {
     pub index: u64,
@@ -43,7 +43,7 @@ impl fmt::Display for Moment {
     }
 }
 
-/// ` of key 3`; nothing where there is one object only.
+/// ` of key 3`, or nothing if the history has a single object.
 pub(crate) fn of_key(key: &Value) -> String {
     match key {
         Value::Nil => String::new(),
@@ -117,7 +117,7 @@ pub(crate) fn seconds(nanoseconds: i64) -> String {
     format!("{:.3} s", nanoseconds as f64 / 1e9).replace("-0.000", "0.000")
 }
 
-/// `1`, `1 or 2`, `1, 2 or 3`; nothing is `nothing`.
+/// `nothing`, `1`, `1 or 2`, `1, 2 or 3`, `1, 2, 3, 4 or 7 more`.
 pub(crate) fn either(items: &[String]) -> String {
     joined(items, "or")
 }
@@ -136,7 +136,7 @@ fn joined(items: &[String], word: &str) -> String {
     }
 }
 
-/// The value for programs: numbers, strings and nil as JSON has them, the rest in its EDN form.
+/// Converts nil, booleans, integers and strings to JSON, and other values to EDN text.
 pub(crate) fn json(value: &Value) -> Json {
     match value {
         Value::Nil => Json::Null,
@@ -147,8 +147,8 @@ pub(crate) fn json(value: &Value) -> Json {
     }
 }
 
-/// The end of a call that its client called failed, for findings that show an effect of it: "whose
-/// write …".
+/// The completion of a failed operation whose effect was nevertheless observed. It is displayed as
+/// the rest of a sentence that starts "the write of 3".
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Refusal {
     pub end: Moment,
@@ -156,7 +156,7 @@ pub(crate) struct Refusal {
 }
 
 impl Refusal {
-    /// Characters of an error that are told; it may be a whole traceback.
+    /// Errors are cut to this length, because one may hold a whole traceback.
     const ERROR_CHARS_MAX: usize = 120;
 
     pub fn of(op: &Op) -> Refusal {
@@ -167,20 +167,18 @@ impl Refusal {
     }
 }
 
-/// What clients said of calls that failed.
+/// The errors of failed operations.
 #[derive(Debug, Default)]
 pub(crate) struct Errors {
     by_number: FxHashMap<usize, Value>,
 }
 
 impl Errors {
-    /// Notes the error of a call, if its end has one.
     pub fn note(&mut self, number: usize, end: &Op) {
         let error = end.error.as_ref().map(|error| (number, error.clone()));
         self.by_number.extend(error);
     }
 
-    /// How the call failed that ended so.
     pub fn refusal(&self, number: usize, end: Moment) -> Refusal {
         Refusal {
             end,
@@ -197,7 +195,7 @@ impl fmt::Display for Refusal {
                 .chars()
                 .take(Self::ERROR_CHARS_MAX)
                 .collect();
-            // Line breaks and colours are the client's, not ours: they are quoted as in a value.
+            // Escape line breaks and colour codes that come from the client.
             match text.contains(char::is_control) {
                 true => write!(f, " ({text:?})")?,
                 false => write!(f, " ({text})")?,
@@ -210,7 +208,7 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// An error as it is read: `timeout`, and of several parts `declined: timeout`.
+/// Formats an error as `timeout`, or as `declined: timeout` if it has several parts.
 fn in_words(error: &Value) -> String {
     let name = |part: &Value| part.as_name().map(str::to_owned);
     let parts = error.as_items().unwrap_or(std::slice::from_ref(error));
@@ -223,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_are_told_without_brackets() {
+    fn errors_are_reported_without_brackets() {
         let [declined, timeout] = ["declined", "timeout"].map(Value::str);
         assert_eq!(in_words(&timeout), "timeout");
         assert_eq!(

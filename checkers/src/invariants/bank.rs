@@ -1,6 +1,6 @@
 //! The bank: accounts whose balances always add up to the same total.
 //!
-//! After Jepsen's `bank` test. A transfer moves money in one transaction, a read sees all accounts
+//! Based on Jepsen's `bank` test. A transfer moves money in one transaction, a read sees all accounts
 //! in one transaction, so under snapshot isolation or stronger every read sees the opening total.
 //! The total is checked per read, in one pass and constant memory per call.
 
@@ -23,7 +23,7 @@ use balances::{Balances, account_number, head, listed};
 
 pub const FUNCTIONS: &[&str] = &["read", "transfer", "open"];
 
-/// Judges a bank.
+/// Checks a bank.
 ///
 /// `open` takes `{:accounts n :balance b}` and opens accounts `0..n`; `transfer` takes
 /// `{:from a :to b :amount n}`; an ok `read` carries a map from account to balance. Accounts are
@@ -35,18 +35,17 @@ pub struct Bank {
     receivers: BTreeSet<i64>,
     opened: Opening,
     negative_balances: bool,
-    /// By number: the calls that have not completed.
+    /// Pending calls, by number.
     open: FxHashMap<usize, Call>,
     transfers: Ends,
     reads: Ends,
     reads_before_opening: u64,
-    /// Reads with something wrong, the first of each anomaly.
+    /// The first wrong read of each anomaly.
     found: Kept<&'static str, Finding, 1>,
-    /// Of wrong totals, the difference farthest from zero.
+    /// The largest deviation from the expected total.
     worst: i128,
 }
 
-/// Where the total comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TotalFrom {
     Given,
@@ -54,10 +53,10 @@ enum TotalFrom {
     FirstRead,
 }
 
-/// Whether the accounts are there for sure.
+/// Whether the accounts are known to exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Opening {
-    /// The history has no `open`: they were there before it.
+    /// The history has no `open`, so the accounts existed from the start.
     Before,
     Begun,
     /// Acknowledged.
@@ -67,11 +66,11 @@ enum Opening {
 #[derive(Debug, Clone, Copy)]
 struct Call {
     index: u64,
-    /// Whether the accounts were there for sure when it began.
+    /// Whether the accounts were known to exist when the call began.
     opened: bool,
 }
 
-/// Calls by how they ended; those without completion count as indefinite.
+/// Call counts by outcome. Calls that never completed count as indefinite.
 #[derive(Debug, Default, Clone, Copy)]
 struct Ends {
     invoked: u64,
@@ -94,7 +93,7 @@ const NEGATIVE: &str = "negative-balance";
 const MISSING: &str = "missing-account";
 const UNEXPECTED: &str = "unexpected-account";
 
-/// What can be wrong with a read, most telling first.
+/// Most important first.
 const ANOMALIES: [&str; 4] = [WRONG_TOTAL, NEGATIVE, MISSING, UNEXPECTED];
 
 impl Bank {
@@ -133,7 +132,7 @@ impl Bank {
         let opened = match self.opened {
             Opening::Before => true,
             Opening::Begun => false,
-            // Nobody knows when a completion without an invocation began.
+            // Without an invocation, the call may have started before the accounts were opened.
             Opening::Done => op.kind == OpType::Invoke,
         };
         let index = op.index;
@@ -194,7 +193,7 @@ impl Bank {
             .filter(|(_, balance)| balance.is_some_and(|b| b < 0))
             .map(|(account, _)| *account)
             .collect();
-        // Accounts that are not as they should be explain a wrong total.
+        // Missing or unexpected accounts already explain a wrong total.
         let is_whole = missing.is_empty() && unexpected.is_empty();
         if is_whole {
             self.judge_total(op, call, balances);
@@ -358,7 +357,7 @@ fn receiver(op: &Op) -> Result<i64, OpError> {
     ))
 }
 
-/// Accounts the `open` operation of a history may name.
+/// The most accounts that an `open` may create.
 const ACCOUNTS_MAX: i64 = 1 << 20;
 
 /// How many accounts are opened, and the balance of each.

@@ -1,11 +1,10 @@
-//! Circuit breakers, one for each node (Nygard, *Release It!*, 2007, section 5.2): from closed they
-//! go to open, from there to half-open, and from there to either. While one is open, calls fail at
-//! once; when it has rested, it lets one through.
+//! Circuit breakers, one per node (Nygard, *Release It!*, 2007, section 5.2). A breaker goes from
+//! closed to open, then to half-open, and then to closed or open. While it is open, calls fail
+//! immediately. After a cool-down (its rest), it lets one call through.
 //!
-//! Told by `write`s, which need what is behind the breaker, and by what nodes answer when asked for
-//! their `breaker`: its last states, each with when it began. If two answers end with the same
-//! state since the same time, it was in that state all the while, and every write between them met
-//! it so.
+//! A `write` needs the service behind the breaker. A `breaker` query returns the recent states with
+//! their start times. If two answers end with the same state and start time, the breaker was in
+//! that state for every write between them.
 
 mod answer;
 
@@ -32,20 +31,20 @@ const SERVED: &str = "served-while-open";
 const HELD_UP: &str = "held-up-while-open";
 const STUCK: &str = "stuck-breaker";
 
-/// How much longer than its rest a breaker may refuse calls, in nanoseconds: it need not look at
-/// its clock all the time.
+/// How long after its cool-down a breaker may still reject calls, because it need not poll its
+/// clock continuously.
 const MARGIN_NS: i64 = 200_000_000;
-/// How long a call may take that fails at once, in nanoseconds, while its node answers others.
+/// How long a fast failure may take after the node has answered a later call.
 const AT_ONCE_NS: i64 = 500_000_000;
 
-/// Judges breakers. An ok `breaker` carries `{:rest_ms n :states [[state since] …]}`, the present
-/// state last, `since` by any clock that tells it from those before.
+/// Checks breakers. An ok `breaker` carries `{:rest_ms n :states [[state since] …]}`, with the
+/// current state last. `since` may use any clock that distinguishes the states.
 #[derive(Default)]
 pub struct Breaker {
     names: Names,
-    /// By the numbers of their names.
+    /// Indexed by interned name.
     nodes: Vec<Node>,
-    /// When the calls under way began, by their numbers.
+    /// The start of each pending call, by number.
     begun: FxHashMap<usize, Moment>,
     answers: u64,
     opened: u64,
@@ -55,15 +54,15 @@ pub struct Breaker {
 #[derive(Default)]
 struct Node {
     seen: Option<Seen>,
-    /// Writes under way, by their numbers: when the node first answered what was asked later.
+    /// For each pending write, when the node first answered a later query.
     waiting: BTreeMap<usize, Option<Moment>>,
-    /// Of the writes that began since `seen`, the first to end of each kind that it rules out.
+    /// For each anomaly, the first write since `seen` that contradicts that state.
     suspects: BTreeMap<&'static str, Suspect>,
-    /// When states began that the one before cannot become.
+    /// The start times of illegal transitions that were already reported.
     skipped: FxHashSet<i64>,
 }
 
-/// The state a breaker was last seen in, and when that was first told.
+/// A breaker's last known state, and when it was first reported.
 #[derive(Clone, Copy)]
 struct Seen {
     stage: Stage,
@@ -71,12 +70,12 @@ struct Seen {
     at: Moment,
 }
 
-/// A write that should not have ended so, if the breaker is still in the same state.
+/// A write whose outcome is wrong if the breaker turns out not to have changed state.
 #[derive(Clone, Copy)]
 struct Suspect {
     begin: Moment,
     end: Moment,
-    is_told: bool,
+    is_reported: bool,
 }
 
 impl Breaker {
@@ -90,8 +89,8 @@ impl Breaker {
         id
     }
 
-    /// Takes what a node said of its breaker in the call of this number.
-    fn told(&mut self, id: usize, number: usize, begin: Moment, end: Moment, answer: &Answer) {
+    /// Processes a node's answer to query `number`.
+    fn answered(&mut self, id: usize, number: usize, begin: Moment, end: Moment, answer: &Answer) {
         let (node, name) = (&mut self.nodes[id], self.names.name(id as u32));
         self.answers += 1;
         for passed_over in node.waiting.range_mut(..number).map(|(_, passed)| passed) {
@@ -108,14 +107,14 @@ impl Breaker {
         match node.seen {
             Some(seen) if seen.stage == present => {
                 for (&anomaly, suspect) in &mut node.suspects {
-                    if suspect.end.index < begin.index && !suspect.is_told {
-                        suspect.is_told = true;
-                        let finding = || convicted(anomaly, name, seen, *suspect, end);
+                    if suspect.end.index < begin.index && !suspect.is_reported {
+                        suspect.is_reported = true;
+                        let finding = || write_finding(anomaly, name, seen, *suspect, end);
                         self.found.add(anomaly, finding);
                     }
                 }
             }
-            // It took long, and is older than the last one.
+            // Ignore a slow answer that a newer one has overtaken.
             Some(seen) if begin.index < seen.at.index && present.since < seen.stage.since => {}
             _ => {
                 self.opened += u64::from(present.state == State::Open);
@@ -131,7 +130,7 @@ impl Breaker {
 }
 
 impl Node {
-    /// Takes the end of a write.
+    /// Processes the completion of a write.
     fn written(&mut self, number: usize, kind: OpType, begin: Moment, end: Moment) {
         let passed_over = self.waiting.remove(&number).flatten();
         let met = self.seen.filter(|seen| seen.at.index < begin.index);
@@ -154,7 +153,7 @@ impl Node {
             self.suspects.entry(anomaly).or_insert(Suspect {
                 begin,
                 end,
-                is_told: false,
+                is_reported: false,
             });
         }
     }
@@ -170,8 +169,8 @@ fn skipped(name: &str, from: State, to: State, at: Moment) -> Finding {
     Finding::new(SKIPPED_STATE, summary, &[at], details).with_title("Skipped breaker state")
 }
 
-/// A write between two answers, the last at `last`, that told of the same state.
-fn convicted(
+/// The finding for a write between two answers with the same state. `last` is the second answer.
+fn write_finding(
     anomaly: &'static str,
     name: &str,
     seen: Seen,
@@ -233,7 +232,7 @@ impl Checker for Breaker {
         }
         let begin = self.begun.remove(&call.number).unwrap_or(at);
         if let Some(answer) = answer {
-            self.told(id, call.number, begin, at, &answer);
+            self.answered(id, call.number, begin, at, &answer);
         } else if is_write {
             self.nodes[id].written(call.number, op.kind, begin, at);
         }

@@ -1,13 +1,12 @@
-//! Inserts that are seen in the order of real time: strict serializability of comments.
+//! Checks that inserts become visible in real-time order, as strict serializability requires.
 //!
-//! After Jepsen's `comments` and `causal-reverse` tests. Rows are inserted one by one, each by a
-//! transaction, often into tables of different nodes, and a read returns all there are. If an
-//! insert was acknowledged before another began, no read may see the second without the first.
-//! Serializability alone allows it. That a read lacks what was acknowledged before it began is not
-//! looked at here: see the model `set`.
+//! Based on Jepsen's `comments` and `causal-reverse` tests. Each row is inserted by its own
+//! transaction, often on a different node, and a read returns all rows. If one insert was
+//! acknowledged before another began, no read may see the second without the first. Serializability
+//! alone allows that. To detect stale reads, use the `set` model.
 //!
-//! For a read, what was acknowledged before the last begun insert it shows must all be there: O(n
-//! log n) for n elements of reads.
+//! Each read must contain every row acknowledged before its newest row's insert began. The check
+//! takes O(n log n) for n rows read.
 
 use serde_json::json;
 
@@ -36,8 +35,7 @@ struct Insert {
     at: Moment,
 }
 
-/// Judges rows, of one table for each key. `write` or `insert` carries the row, an ok `read` all
-/// rows.
+/// Checks one table per key. `write` or `insert` carries the row, and an ok `read` all rows.
 #[derive(Default)]
 pub struct Comments {
     tables: Interner,

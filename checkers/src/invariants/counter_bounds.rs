@@ -1,10 +1,10 @@
 //! A counter whose reads stay within bounds.
 //!
-//! After Jepsen's `counter` checker. When a read returns, the counter is at least the sum of what
-//! was acknowledged before the read began, and at most the sum of what was attempted before it
-//! ended; decrements count the other way round. Adds that certainly failed count for nothing.
-//! O(n), and weaker than linearizability: each read is judged alone. Where some reads are marked as
-//! final the counter is one that converges, and only these are judged.
+//! Based on Jepsen's `counter` checker. A read must be at least the sum of the adds acknowledged
+//! before it began, and at most the sum of the adds attempted before it ended. Decrements count the
+//! other way round, and failed adds are ignored. The check is O(n), and weaker than linearizability
+//! because each read is checked alone. If some reads are marked final, the counter only has to
+//! converge, and only those reads are checked.
 
 use serde_json::{Value as Json, json};
 
@@ -19,7 +19,7 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["add", "read"];
 
-/// Judges counters, one for each key. `add` carries the number added, which may be negative, an ok
+/// Checks counters, one for each key. `add` carries the number added, which may be negative, an ok
 /// `read` the value.
 #[derive(Default)]
 pub struct CounterBounds {
@@ -39,12 +39,12 @@ struct Event {
 struct Call {
     key: ValueId,
     kind: OpType,
-    /// What an add adds; what an ok read returned.
+    /// The amount added, or the value read.
     value: i64,
     is_read: bool,
     is_final: bool,
     at: Moment,
-    /// What had been acknowledged when a read began.
+    /// The adds acknowledged before this read began.
     acknowledged: Sums,
 }
 
@@ -89,7 +89,7 @@ impl Checker for CounterBounds {
 
     fn finish(mut self: Box<Self>, _budget: &Budget) -> Report {
         let mut report = Report::new("counter-bounds", "a counter that matches its adds");
-        // By key, what was acknowledged and what was attempted.
+        // The acknowledged and attempted sums of each key.
         let mut sums = vec![[Sums::default(); 2]; self.keys.len()];
         let (mut reads, mut errors) = (0u64, 0u64);
         let converges = self.calls.iter().any(|call| call.is_final);

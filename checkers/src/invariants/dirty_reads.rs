@@ -1,9 +1,9 @@
-//! Values of transactions that failed are never seen.
+//! Checks that no read returns a value from a failed transaction.
 //!
-//! After Jepsen's `dirty-reads` tests. Each `write` sets all rows to one unique value in a
-//! transaction; a `read` returns all rows. A value whose write certainly failed must not be in any
-//! (Adya 1999, G1a). Rows that differ show a transaction half done, which read atomicity forbids
-//! and read committed does not: they are counted, and told only beside a dirty read.
+//! Based on Jepsen's `dirty-reads` tests. Each `write` sets all rows to one unique value in a
+//! transaction, and a `read` returns all rows. No read may contain a value whose write failed (Adya
+//! 1999, G1a). Differing rows show a half-applied transaction. Read committed allows that, so such
+//! reads are only counted.
 
 use serde_json::json;
 
@@ -18,7 +18,7 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["write", "read"];
 
-/// Judges rows that are written together. An ok `read` carries the list of all rows.
+/// Checks rows that are written together. An ok `read` carries the list of all rows.
 #[derive(Default)]
 pub struct DirtyReads {
     values: Interner,
@@ -115,7 +115,7 @@ mod tests {
     use crate::testing::recording::{Recording, anomalies, ints};
 
     #[test]
-    fn only_what_certainly_failed_is_dirty() {
+    fn only_failed_writes_are_dirty() {
         let mut recording = Recording::default();
         recording.call(0, "write", 1);
         recording.invoke(0, "write", 2);
@@ -128,7 +128,7 @@ mod tests {
         let report = recording.check("dirty-reads");
         assert_eq!(report.validity, Validity::Valid);
         assert_eq!(report.figures["inconsistent_reads"], 1);
-        // Also where it was seen before the writer gave up.
+        // The read is dirty even if it completed before the write failed.
         recording.invoke(2, "write", 4);
         recording.call(1, "read", ints(&[4, 1]));
         recording.fail(2, "write", 4).error = Some(Value::keyword("timeout"));

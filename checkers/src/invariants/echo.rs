@@ -1,4 +1,4 @@
-//! Answers that are what was sent, as Maelstrom's first workload asks for.
+//! Checks that each reply echoes its request, as in Maelstrom's first workload.
 
 use rustc_hash::FxHashMap;
 use serde_json::json;
@@ -15,10 +15,10 @@ pub const FUNCTIONS: &[&str] = &["echo"];
 
 const ALTERED: &str = "altered-echo";
 
-/// Judges echoes. An ok `echo` carries what was sent, or a message with it as its `echo`.
+/// An ok `echo` carries the value sent, or a message with that value in its `echo` field.
 #[derive(Default)]
 pub struct Echo {
-    /// By number: what calls sent, and when, that have not ended.
+    /// The value and start of each pending call, by number.
     sent: FxHashMap<usize, (Value, Moment)>,
     answered: u64,
     altered: Kept<&'static str, Finding>,
@@ -66,7 +66,7 @@ mod tests {
     use crate::testing::recording::{Recording, anomalies};
 
     #[test]
-    fn an_answer_is_what_was_sent_or_a_message_with_it() {
+    fn replies_may_be_bare_or_wrapped() {
         let mut recording = Recording::default();
         recording.call(0, "echo", Value::str("a"));
         let message = |echo: &str| Value::Map(vec![(Value::keyword("echo"), Value::str(echo))]);

@@ -1,17 +1,15 @@
-//! etcd's keys, whose revisions say in which order they were changed.
+//! Checks etcd histories by replaying them in revision order.
 //!
-//! A search for an order of all requests, as etcd's own tests make it, can take hours and
-//! gigabytes. It is not needed: each change has a revision of its own, and each answer names the
-//! newest there was, so the order is known. What is left is to carry the requests out in it and
-//! compare:
+//! etcd's own tests search for an order of all requests, which can take hours and gigabytes. No
+//! search is needed: each change has a unique revision, and each answer includes the latest one.
+//! The replay checks that:
 //!
-//! - every answer is what a single server would have given at its revision;
-//! - every change that somebody watched was asked for, by a request with that answer or by one
-//!   without any;
-//! - nobody was shown a revision older than one that was known before he asked.
+//! - every answer matches the answer of a single server at that revision;
+//! - every watched change comes from a request with that revision, or from an unanswered request;
+//! - no request gets an older revision than one that was known before it began.
 //!
-//! O(n log n) for n requests and changes. Reads of a past revision are judged by their content
-//! alone, as any server may answer them from what it has.
+//! The check takes O(n log n) for n requests and changes. Reads of a past revision are checked only
+//! by content, because any server may answer them locally.
 
 mod replay;
 mod request;
@@ -46,12 +44,12 @@ pub const FUNCTIONS: &[&str] = &[
 const OLD_REVISION: &str = "old-revision";
 const WATCHES_DISAGREE: &str = "watches-disagree";
 
-/// Judges what etcd's robustness tests recorded, as the format `etcd-report` reads it.
+/// Checks reports from etcd's robustness tests, in the `etcd-report` format.
 #[derive(Default)]
 pub struct Etcd {
     values: Interner,
     calls: Vec<Call>,
-    /// What was changed with each revision, as watches showed it.
+    /// The changes of each revision, as reported by watches.
     watched: BTreeMap<i64, Vec<Change>>,
     found: Kept<&'static str, Finding>,
     events: u32,
@@ -63,7 +61,7 @@ struct Call {
     process: i64,
     request: Request,
     answer: Option<Answer>,
-    /// When it began and ended, by the clock and by the count of events.
+    /// The start and end as moments. `began` and `ended` are the event positions.
     begin: Moment,
     end: Moment,
     began: u32,
@@ -71,7 +69,7 @@ struct Call {
 }
 
 impl Call {
-    /// Its place among all: what changes something comes before what reads the same revision.
+    /// The sort key of the request. A write precedes the reads of its revision.
     fn rank(&self) -> Option<(i64, bool)> {
         let answer = self.answer.as_ref()?;
         self.request
@@ -138,7 +136,7 @@ impl Checker for Etcd {
 }
 
 impl Etcd {
-    /// Takes what was seen to change with a revision, in which a key changes once at the most.
+    /// Records a watched change. A key changes at most once per revision.
     fn watch(&mut self, revision: i64, change: Change, op: &Op) {
         let known = self.watched.entry(revision).or_default();
         let Some(same) = known.iter().find(|known| known.key == change.key) else {
@@ -160,7 +158,7 @@ impl Etcd {
         });
     }
 
-    /// Finds who was shown less than was known before he asked.
+    /// Finds requests that got an older revision than one known before they began.
     fn find_old_revisions(&mut self) {
         let mut ends: Vec<&Call> = self
             .calls

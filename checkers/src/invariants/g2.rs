@@ -1,10 +1,9 @@
 //! Predicates and inserts: Adya's phenomenon G2.
 //!
-//! After Jepsen's `adya` test. For each key two transactions look for rows that match a predicate,
-//! each in its own and the other's table, and insert one if there is none. Serializable, at most
-//! one of the two can insert: had both, each would have overwritten the predicate read of the
-//! other, a cycle of two anti-dependencies (Adya 1999, G2). Snapshot isolation allows it. What the
-//! transactions read is not recorded, and need not be.
+//! Based on Jepsen's `adya` test. For each key, two transactions search two tables for rows that
+//! match a predicate, and insert a row if they find none. Under serializability at most one can
+//! insert. Otherwise each would miss the other's row, a cycle of two anti-dependencies (Adya 1999,
+//! G2) that snapshot isolation allows. The reads need not be recorded.
 
 use rustc_hash::FxHashMap;
 use serde_json::json;
@@ -20,7 +19,7 @@ use crate::{Op, OpType};
 
 pub const FUNCTIONS: &[&str] = &["insert"];
 
-/// Judges pairs of guarded inserts. `insert` carries the key, or `[key ids]` as Jepsen has it.
+/// Checks pairs of guarded inserts. `insert` carries the key, or `[key ids]` as Jepsen has it.
 #[derive(Default)]
 pub struct GuardedInserts {
     keys: Interner,
@@ -127,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_tried_is_unknown() {
+    fn keys_without_two_attempts_are_unknown() {
         let mut recording = Recording::default();
         assert_eq!(recording.check("g2").validity, Validity::Unknown);
         recording.call(0, "insert", Value::Int(1));

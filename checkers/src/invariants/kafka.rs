@@ -1,21 +1,23 @@
-//! Logs of messages as Kafka has them: sent to a key, given an offset, polled in order.
+//! Kafka-style logs: messages are sent to a key, get an offset, and are polled in order.
 //!
-//! After Jepsen's `kafka` workload. Values are unique for each key. The order of a key's messages
-//! is that of their offsets, known from acknowledged sends and from polls; positions are counted
-//! without the gaps that transactions leave between offsets.
+//! Based on Jepsen's `kafka` workload. Values are unique per key. Offsets, taken from acknowledged
+//! sends and from polls, order each key's messages. Positions are offsets without the gaps that
+//! transactions leave.
 //!
-//! Wrong are: an offset with two values (`inconsistent-offsets`), a value at two (`duplicate`), an
-//! acknowledged message that no poll shows though a later one was polled (`lost-write`), a poll of
-//! what nobody had sent (`thin-air-read`), of what only failed sends wrote (`G1a`) or of what its
-//! own transaction has not committed yet (`precommitted-read`), a consumer that goes back
-//! (`nonmonotonic-poll`) or leaves a message out (`poll-skip`), within one operation too (`int-…`),
-//! a producer whose messages end up in another order than it sent them (`nonmonotonic-send`), and
-//! transactions that each read what the other sent (`G1c`).
+//! The anomalies are:
+//! - an offset with two values (`inconsistent-offsets`), or a value at two offsets (`duplicate`);
+//! - an acknowledged message that was never polled, though a later one was (`lost-write`);
+//! - a poll of a message that was never sent (`thin-air-read`), whose send failed (`G1a`), or that
+//!   its own transaction has not committed (`precommitted-read`);
+//! - a consumer that goes back (`nonmonotonic-poll`) or skips a message (`poll-skip`), with the
+//!   prefix `int-` if that happens within one operation;
+//! - a producer whose messages are reordered (`nonmonotonic-send`);
+//! - transactions that read each other's messages (`G1c`).
 //!
-//! Counted and allowed are messages of others between those of one operation (`int-send-skip`),
-//! acknowledged ones nobody has got to yet (`unseen`), and consumers that go back or on between two
-//! polls after they subscribed: their group may have given the key to another in between, as in
-//! Jepsen's `allowed-error-types`. Those that were assigned their keys have no such excuse.
+//! Three things are counted but allowed: other producers' messages between the sends of one
+//! operation (`int-send-skip`), messages not yet polled (`unseen`), and jumps between two polls of
+//! a subscribed consumer. As in Jepsen's `allowed-error-types`, a group rebalance can explain such
+//! a jump. Consumers with assigned keys must not jump.
 
 mod consumers;
 mod cycles;
@@ -41,15 +43,15 @@ pub const FUNCTIONS: &[&str] = &[
     "debug-topic-partitions",
 ];
 
-/// Judges logs. `send`, `poll` and `txn` carry micro-operations: `[:send k v]`, in whose place an
-/// acknowledged one has `[:send k [offset v]]`, and `[:poll]`, in whose place an ok one has
-/// `[:poll {k [[offset v] …]}]`. `subscribe` and `assign` carry the keys a consumer wants.
+/// Checks logs. `send`, `poll` and `txn` carry micro-operations. `[:send k v]` completes as `[:send
+/// k [offset v]]`, and `[:poll]` as `[:poll {k [[offset v] …]}]`. `subscribe` and `assign` carry
+/// the keys to consume.
 #[derive(Default)]
 pub struct Kafka {
     history: History,
 }
 
-/// What was found, eight findings of each anomaly at the most.
+/// At most eight findings per anomaly.
 type Found = Kept<&'static str, Finding, 8>;
 
 impl Checker for Kafka {

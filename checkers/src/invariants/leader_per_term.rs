@@ -18,8 +18,8 @@ pub const FUNCTIONS: &[&str] = &["inspect"];
 
 const TWO_LEADERS: &str = "two-leaders";
 
-/// Judges elections, of one group for each key. An ok `inspect` carries who leads, as somebody sees
-/// it: `[leader term]` or `{:leader n :term t}`; a leader of nil says nothing.
+/// Checks the elections of one group per key. An ok `inspect` carries `[leader term]` or `{:leader
+/// n :term t}`. A nil leader is ignored.
 #[derive(Default)]
 pub struct LeaderPerTerm {
     groups: Interner,
@@ -28,7 +28,7 @@ pub struct LeaderPerTerm {
     found: Kept<&'static str, Finding>,
 }
 
-/// Who was first seen to lead a term.
+/// The first leader reported for a term.
 #[derive(Debug, Clone)]
 struct Seen {
     leader: Value,

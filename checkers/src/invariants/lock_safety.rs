@@ -4,12 +4,11 @@
 //! of its `release`, or to the end of the history. Two certain holds of a key must not overlap. An
 //! acquire of unknown outcome is no certain hold.
 //!
-//! A lock with a lease cannot keep that: a holder that was paused does not know that its lease ran
-//! out. Such locks hand out *fencing tokens* (Kleppmann, *How to do distributed locking*, 2016),
-//! which a resource checks. Where an acquire returns a token, holds may overlap, and each token
-//! must be larger than every one handed out before its acquire was invoked, and is handed out once.
-//! Only who acquires again what it still holds, as it may with a reentrant lock, can be handed the
-//! same token.
+//! A lock with a lease cannot guarantee that, because a paused holder does not know that its lease
+//! has expired. Such locks issue *fencing tokens* for the resource to check (Kleppmann, *How to do
+//! distributed locking*, 2016). If acquires return tokens, holds may overlap. Each token must then
+//! be unique, and larger than every token issued before its acquire began. Only a holder that
+//! re-enters its lock may get the same token again.
 
 use std::collections::BTreeMap;
 
@@ -27,10 +26,10 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["acquire", "release"];
 
-/// Judges locks, one for each key. An ok `acquire` may carry a fencing token, an integer.
+/// Checks locks, one for each key. An ok `acquire` may carry a fencing token, an integer.
 #[derive(Default)]
 pub struct LockSafety {
-    /// By open acquire: the largest token handed out before it began.
+    /// For each pending acquire, the largest token issued before it began.
     before: FxHashMap<usize, Token>,
     keys: Interner,
     locks: FxHashMap<u32, Lock>,
@@ -42,13 +41,13 @@ pub struct LockSafety {
 const TWO_HOLDERS: &str = "two-holders";
 const NOT_LARGER: &str = "token-not-larger";
 
-/// A lock as certain knowledge has it.
+/// The definite state of a lock.
 #[derive(Debug, Default)]
 struct Lock {
     /// By process.
     holders: BTreeMap<i64, Hold>,
     largest: Option<Token>,
-    /// By token: who was handed it last.
+    /// The last recipient of each token.
     tokens: FxHashMap<i64, Hold>,
 }
 
@@ -58,7 +57,7 @@ struct Hold {
     at: Moment,
 }
 
-/// A fencing token and who was handed it.
+/// A fencing token and its recipient.
 #[derive(Debug, Clone, Copy)]
 struct Token {
     number: i64,
@@ -102,11 +101,11 @@ impl LockSafety {
         if lock.largest.is_none_or(|largest| largest.number < number) {
             lock.largest = Some(token);
         }
-        let is_still_its =
+        let is_reentry =
             |before: &Token| held_it && before.by.process == process && before.number == number;
         let again = lock.tokens.insert(number, hold);
         let again = again.filter(|by| by.process != process);
-        let before = before.filter(|before| number <= before.number && !is_still_its(before));
+        let before = before.filter(|before| number <= before.number && !is_reentry(before));
         let before = before.or(again.map(|by| Token { number, by }));
         if let Some(before) = before {
             let what = format!(
@@ -152,7 +151,7 @@ impl Checker for LockSafety {
                 self.before
                     .extend(lock.largest.map(|largest| (call.number, largest)));
             } else {
-                // From here on it may have let go.
+                // The release may take effect at any time after its invocation.
                 lock.holders.remove(&call.process);
             }
             return Ok(());

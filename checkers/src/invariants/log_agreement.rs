@@ -1,7 +1,7 @@
 //! Replicated logs that agree: of any two committed logs one is a prefix of the other (the log
 //! matching and state machine safety properties of Raft, Ongaro & Ousterhout 2014, figure 3).
 //!
-//! Every entry is compared with the first one seen at its place. O(entries read).
+//! Each entry is compared with the first one seen at its position, in O(entries read).
 
 use serde_json::json;
 
@@ -18,8 +18,8 @@ pub const FUNCTIONS: &[&str] = &["read"];
 
 const DIVERGING: &str = "diverging-log";
 
-/// Judges logs, one for each key. An ok `read` carries the committed entries of one replica from
-/// the first on, or `{:from place :entries […]}` for a part.
+/// Checks one log per key. An ok `read` carries all committed entries of one replica, or `{:from
+/// position :entries […]}` for a part of them.
 #[derive(Default)]
 pub struct LogAgreement {
     keys: Interner,
@@ -30,17 +30,17 @@ pub struct LogAgreement {
     found: Kept<&'static str, Finding>,
 }
 
-/// What was first seen at a place.
+/// The first entry seen at a position.
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     id: ValueId,
     at: Moment,
 }
 
-/// Entries a log may have.
+/// The maximum length of a log.
 const ENTRIES_MAX: usize = 1 << 28;
 
-/// No entry of this place was seen.
+/// Marks a position that no read has covered.
 const UNSEEN: ValueId = ValueId::MAX;
 
 impl LogAgreement {

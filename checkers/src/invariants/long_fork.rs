@@ -1,8 +1,8 @@
 //! Long fork: two reads that saw two writes in opposite orders.
 //!
-//! After Jepsen's `long-fork` test. Each key is written once, and a read looks at a group of keys
-//! in one transaction. Under snapshot isolation or any total order of writes, of two reads of a
-//! group one saw all that the other saw. Parallel snapshot isolation (Sovran et al.,
+//! Based on Jepsen's `long-fork` test. Each key is written once, and a read covers a group of keys
+//! in one transaction. Under snapshot isolation, or any total order of writes, one of any two reads
+//! of a group sees every write that the other sees. Parallel snapshot isolation (Sovran et al.,
 //! *Transactional storage for geo-replicated systems*, SOSP 2011) allows forks.
 //!
 //! Sets are a chain under inclusion iff, sorted by size, each includes the one before: O(n log n).
@@ -24,19 +24,19 @@ pub const FUNCTIONS: &[&str] = &["read", "write", "txn"];
 
 const MICRO_OPS: &str = "one [w key value], or a group of [r key value]";
 
-/// Judges groups of registers that are written once. A transaction is `[[w key value]]` or
+/// Checks groups of registers that are written once. A transaction is `[[w key value]]` or
 /// `[[r key value] …]`; reads of the same keys make a group.
 #[derive(Default)]
 pub struct LongFork {
     keys: Interner,
     values: Interner,
-    /// The value that was written or read of each key, and whether it was seen to be another.
+    /// The value of each key. `rewritten` is the first key that had a second value.
     written: BTreeMap<ValueId, ValueId>,
     rewritten: Option<ValueId>,
     groups: BTreeMap<Vec<ValueId>, Vec<Seen>>,
 }
 
-/// What a read saw of its group.
+/// One read of a group.
 #[derive(Debug, Clone)]
 struct Seen {
     at: Moment,

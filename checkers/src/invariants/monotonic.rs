@@ -1,8 +1,8 @@
-//! A register that only grows, read by processes that never see it shrink.
+//! Checks that no process sees an increasing register decrease.
 //!
-//! After Jepsen's `monotonic` tests. Each process's reads of a key must not decrease: a read that
-//! returns less than one before it by the same process went to a replica further behind. Reads by
-//! different processes are not compared. O(n), and nothing need be known of the writes.
+//! Based on Jepsen's `monotonic` tests. A read that returns less than the same process read earlier
+//! went to a lagging replica. Reads by different processes are not compared. The check is O(n) and
+//! ignores the writes.
 
 use rustc_hash::FxHashMap;
 use serde_json::json;
@@ -20,7 +20,7 @@ pub const FUNCTIONS: &[&str] = &["inc", "read"];
 
 const NON_MONOTONIC: &str = "non-monotonic-read";
 
-/// Judges growing registers, one for each key. An ok `read` carries an integer, or nil before the
+/// Checks growing registers, one for each key. An ok `read` carries an integer, or nil before the
 /// first `inc`.
 #[derive(Default)]
 pub struct Monotonic {
@@ -28,14 +28,14 @@ pub struct Monotonic {
     /// The largest read of each process and key.
     largest: FxHashMap<(i64, u32), Read>,
     reads: u64,
-    /// Reads that some read before could have contradicted.
+    /// The number of reads that had an earlier read to compare with.
     compared: u64,
     found: Kept<&'static str, Finding>,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Read {
-    /// Nothing is less than every number.
+    /// `None` sorts below every number.
     value: Option<i64>,
     at: Moment,
 }
@@ -56,15 +56,15 @@ impl Monotonic {
             return;
         }
         self.found.add(NON_MONOTONIC, || {
-            let told = |value: Option<i64>| {
+            let text = |value: Option<i64>| {
                 value.map_or_else(|| "nothing".to_owned(), |value| value.to_string())
             };
             let summary = format!(
                 "process {process} read {}{}, though it had already read {} and the value only \
                  grows",
-                told(value),
+                text(value),
                 words::from_key(key),
-                told(before.value)
+                text(before.value)
             );
             let details = json!({
                 "key": words::json(key),

@@ -1,9 +1,8 @@
 //! Keys written one after another are seen in that order.
 //!
-//! After Jepsen's `sequential` test. A client writes subkeys 0, 1, … of a key, each in a
-//! transaction of its own; a reader reads them backwards, the last written first. Once it has seen
-//! one, all it reads afterwards were written before: none may be missing. Sequential consistency
-//! forbids it, serializability alone does not.
+//! Based on Jepsen's `sequential` test. A client writes subkeys 0, 1, … of a key in separate
+//! transactions, and a reader reads them in reverse order. Once the reader has seen one subkey, it
+//! must see all earlier ones. Sequential consistency requires this; serializability alone does not.
 
 use serde_json::json;
 
@@ -19,9 +18,8 @@ pub const FUNCTIONS: &[&str] = &["read", "write"];
 
 const OUT_OF_ORDER: &str = "out-of-order";
 
-/// Judges sequences of subkeys. `write` carries the key; an ok `read` carries `[key subkeys]`, or
-/// the subkeys alone where the history is keyed: what each held, the last written first, nil where
-/// it was not there.
+/// Checks sequences of subkeys. `write` carries the key. An ok `read` carries `[key subkeys]`, or
+/// only the subkeys in a keyed history. They are listed newest first, with nil for a missing one.
 #[derive(Default)]
 pub struct SequentialKeys {
     all: u64,

@@ -1,9 +1,9 @@
-//! A growing set: whatever was added is in every read that follows.
+//! A grow-only set: every added element must appear in all later reads.
 //!
-//! After Jepsen's `set-full` checker. An element is *known* from the moment its add was
-//! acknowledged or a read that showed it completed. A read begun later must show it. An element the
-//! last such reads lack is *lost*; one that lacked only for a while is *stale*. Where that may not
-//! be, and nothing of it is found, one [order] of all adds must explain the reads.
+//! Based on Jepsen's `set-full` checker. An element is *known* once its add is acknowledged or a
+//! read returns it. Every read that starts later must contain it. An element is *lost* if the last
+//! such reads miss it, and *stale* if it was missing only for a while. A linearizable set must also
+//! have one [order] of all adds that explains the reads.
 
 mod elements;
 mod losses;
@@ -27,26 +27,26 @@ use losses::Losses;
 
 pub const FUNCTIONS: &[&str] = &["add", "broadcast", "read"];
 
-/// Adds an element that is to reach all nodes, sooner or later: to appear late breaks nothing.
+/// An add that only has to reach all nodes eventually, so stale reads are allowed.
 const BROADCAST: &str = "broadcast";
 
 /// Elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
-/// The position of a beginning that was not recorded: it may have been at any time.
+/// The position of a missing invocation, which may have happened at any time.
 const BEFORE_ALL: u32 = 0;
 
-/// Judges sets, one for each key. `add` and `broadcast` carry an element, an ok `read` all of them.
+/// Checks sets, one for each key. `add` and `broadcast` carry an element, an ok `read` all of them.
 pub struct Set {
     linearizable: bool,
     keys: Interner,
     sets: Vec<OneSet>,
-    /// By number: the calls that have not completed.
+    /// Pending calls, by number.
     open: FxHashMap<usize, Call>,
     timeline: Timeline,
     /// Events of clients so far, counted from 1.
     events: u32,
-    /// Some calls are known by their ends alone, so others may have left no trace at all.
+    /// Some invocations are missing, so calls that never completed may be missing entirely.
     begins_missing: bool,
     adds_ok: u64,
     reads_ok: u64,
@@ -75,7 +75,6 @@ impl Set {
         }
     }
 
-    /// Begins a call at this moment.
     fn begin(&mut self, call: CallId, op: &Op, begin: Moment) {
         let key = self.keys.intern(keys::of(op));
         if self.sets.len() <= key as usize {

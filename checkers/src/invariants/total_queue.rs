@@ -1,13 +1,11 @@
-//! A queue judged as a whole: what goes in comes out.
+//! Checks that everything enqueued is dequeued, in any order.
 //!
-//! After Jepsen's `total-queue` checker: order is not looked at. Every acknowledged enqueue must be
-//! dequeued by the end, and nothing may be dequeued that nobody tried to enqueue, or only in calls
-//! that failed. Elements that
-//! come out more often than they went in are counted, and allowed: at-least-once queues do that.
+//! Based on Jepsen's `total-queue` checker. Every acknowledged enqueue must be dequeued by the end,
+//! and every dequeued element needs an enqueue that did not fail. Duplicates are counted but
+//! allowed, because at-least-once queues produce them.
 //!
-//! A dequeue whose outcome is unknown may have taken an element. Where there are as many of those
-//! as lost elements, the answer is `unknown`; so it is if the queue should have been drained, and
-//! no drain succeeded.
+//! The verdict is `unknown` if dequeues with unknown outcomes could account for all missing
+//! elements, or if every drain failed.
 
 use serde_json::json;
 
@@ -24,35 +22,33 @@ pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
 /// Elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
-/// Judges a queue. `enqueue` carries the element, an ok `dequeue` the element taken or nil, an ok
+/// Checks a queue. `enqueue` carries the element, an ok `dequeue` the element taken or nil, an ok
 /// `drain` all elements taken.
 #[derive(Default)]
 pub struct TotalQueue {
     elements: Interner,
     counts: Vec<Counts>,
-    /// Dequeues that may have taken an element unseen, and drains that may have taken any number:
-    /// those without an answer.
+    /// Dequeues and drains without an answer, which may have removed elements.
     unseen_dequeues: u64,
     unseen_drains: u64,
-    /// Drains that were asked for, and those that were answered.
+    /// The number of drains invoked.
     drains: u64,
     answered_drains: u64,
 }
 
-/// What happened to an element.
 #[derive(Debug, Clone, Copy, Default)]
 struct Counts {
     attempts: u64,
-    /// Attempts that failed, say their clients.
+    /// Attempts that were reported as failed.
     refused: u64,
     acknowledged: u64,
     dequeued: u64,
-    /// The event that shows it: its last acknowledgement or dequeue.
+    /// The element's last dequeue or, failing that, its last acknowledgement.
     at: Moment,
 }
 
 impl Counts {
-    /// Whether it cannot have been put in.
+    /// Whether no enqueue of the element can have succeeded.
     fn is_unexpected(&self) -> bool {
         self.attempts == self.refused
     }
@@ -99,7 +95,7 @@ impl TotalQueue {
         Ok(())
     }
 
-    /// A finding about the elements of which `count` says there are some.
+    /// The total of `count`, and a finding about the elements for which it is nonzero.
     fn finding(
         &self,
         anomaly: &'static str,

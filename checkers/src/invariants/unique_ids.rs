@@ -1,4 +1,4 @@
-//! A generator of identifiers that never repeats one. After Jepsen's `unique-ids` checker.
+//! A generator of identifiers that never repeats one. Based on Jepsen's `unique-ids` checker.
 
 use serde_json::{Map, json};
 
@@ -16,11 +16,11 @@ pub const FUNCTIONS: &[&str] = &["generate"];
 /// Identifiers listed in the finding.
 const IDS_LISTED_MAX: usize = 20;
 
-/// Judges a generator. An ok `generate` carries the identifier.
+/// Checks a generator. An ok `generate` carries the identifier.
 #[derive(Default)]
 pub struct UniqueIds {
     ids: Interner,
-    /// By identifier: how often it was given, and the first two times.
+    /// For each identifier: how often it was issued, and its first two occurrences.
     given: Vec<Given>,
     attempted: usize,
     acknowledged: u64,

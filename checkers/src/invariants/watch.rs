@@ -1,10 +1,9 @@
 //! Watches: streams of events that are ordered, unique, complete and resumable.
 //!
-//! As etcd promises of its watches: events come in the order of their revisions, none comes twice,
-//! none is left out between two that come, and a watch resumed goes on where it ended. Each process
-//! has one stream of each key; all its watches of it, one after another, are that stream, so that
-//! resuming must neither repeat nor lose an event. An event is *known* by its revision from an
-//! acknowledged write that returned one, or from any stream.
+//! These are etcd's guarantees: events arrive in revision order, without duplicates or gaps, and a
+//! resumed watch continues where it stopped. All watches of one key by one process form a single
+//! stream. An event is *known* if an acknowledged write returned its revision, or if any stream
+//! contains it.
 
 use std::collections::BTreeMap;
 
@@ -24,13 +23,13 @@ pub const FUNCTIONS: &[&str] = &["write", "watch"];
 
 const EVENTS: &str = "a list of events [revision value]";
 
-/// Judges streams of events, of one register for each key. An ok `write` carries its value, or
-/// `[value revision]`; `watch` carries the events it saw, also where it ended in an error.
+/// Checks the event streams of one register per key. An ok `write` carries its value or `[value
+/// revision]`. A `watch` carries the events it saw, even if it ended in an error.
 #[derive(Default)]
 pub struct Watch {
     keys: Interner,
     values: Interner,
-    /// By key and revision: the value, and the operation that told.
+    /// The known events, by key and revision.
     known: BTreeMap<(ValueId, i64), Event>,
     streams: BTreeMap<(ValueId, i64), Vec<Event>>,
     /// By key and value.
@@ -40,7 +39,7 @@ pub struct Watch {
 
 type Found = Kept<&'static str, Finding>;
 
-/// An event as an operation told of it.
+/// An event as one operation reported it.
 #[derive(Debug, Clone, Copy)]
 struct Event {
     revision: i64,
@@ -58,22 +57,22 @@ impl Watch {
     }
 
     fn write(&mut self, call: usize, op: &Op, key: ValueId) {
-        let told = (key, self.values.intern(&op.value));
+        let reported = (key, self.values.intern(&op.value));
         if op.kind == OpType::Invoke {
-            self.attempts.begin(call, op, told);
+            self.attempts.begin(call, op, reported);
             return;
         }
         let asked = self.attempts.asked(call);
         // A value may be a pair itself.
         let revised = match op.value.as_items() {
-            Some([value, revision]) if asked != Some(told) => {
+            Some([value, revision]) if asked != Some(reported) => {
                 revision.as_int().map(|revision| (value, revision))
             }
             _ => None,
         };
         let written = match revised {
             Some((value, _)) => (key, self.values.intern(value)),
-            None => told,
+            None => reported,
         };
         self.attempts.end(call, op, written);
         if op.kind == OpType::Ok {
@@ -106,7 +105,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Judges a stream by itself and by what is known.
+    /// Checks a stream's order, and compares it with the known events.
     fn judge(
         &self,
         (key, process): (ValueId, i64),
@@ -158,7 +157,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Known events between the first and the last of a stream that it left out.
+    /// Finds known events that a stream skipped.
     fn gaps(&self, (key, process): (ValueId, i64), stream: &[Event], found: &mut Found) {
         let revisions = stream.iter().map(|event| event.revision);
         let mut seen: Vec<i64> = revisions.collect();
@@ -178,7 +177,8 @@ impl Watch {
         }
     }
 
-    /// The last of the events is the stream's own; one before it is what it contradicts.
+    /// The last of `events` belongs to the stream. The one before it, if any, is the event it
+    /// contradicts.
     fn finding(
         &self,
         anomaly: &'static str,
@@ -186,7 +186,7 @@ impl Watch {
         events: &[Event],
         what: &str,
     ) -> Finding {
-        let tell = |event: &Event| {
+        let describe = |event: &Event| {
             format!(
                 "{} at revision {}",
                 self.values.value(event.value),
@@ -195,14 +195,14 @@ impl Watch {
         };
         let own = &events[events.len() - 1];
         let other = match events {
-            [other, _] => format!(" {}", tell(other)),
+            [other, _] => format!(" {}", describe(other)),
             _ => String::new(),
         };
         let key = self.keys.value(key);
         let summary = format!(
             "the watch{} by process {process} saw {}, {what}{other}",
             words::of_key(key),
-            tell(own)
+            describe(own)
         );
         let revisions: Vec<i64> = events.iter().map(|event| event.revision).collect();
         let details = json!({

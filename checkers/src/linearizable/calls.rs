@@ -10,16 +10,16 @@ use crate::linearizable::moments::Moments;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::{Op, OpType, Value};
 
-/// Events of clients a check takes: positions are 32 bits wide.
+/// The limit on client events, because positions are 32 bits wide.
 const EVENTS_MAX: usize = u32::MAX as usize - 3;
 
 /// How a call ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
     Ok,
-    /// With an answer that tells nothing.
+    /// Succeeded, but the result carries no information.
     Nothing,
-    /// Without effect, says its client.
+    /// The client reported that the call had no effect.
     Refused,
     /// Indefinite, or never completed.
     Open,
@@ -66,7 +66,7 @@ impl<V: Vocabulary> Calls<V> {
             return Err(OpError::new(op, "the history is too long", expected));
         }
         if op.kind == OpType::Invoke {
-            // One with this number is there if another check of the same history refused it.
+            // Drop a leftover call with this number: another checker may have rejected its event.
             self.calls.truncate(call.number);
             return self.begin(call, op);
         }
@@ -118,14 +118,14 @@ impl<V: Vocabulary> Calls<V> {
         Ok(())
     }
 
-    /// Adds the event to the columns; its position.
+    /// Stores the event and returns its position.
     fn note(&mut self, op: &Op) -> u32 {
         self.events.push(op);
         self.events.len() as u32
     }
 
-    /// The call as an operation of its object; `None` where it certainly or possibly happened
-    /// without a trace: failed calls, and reads nobody knows the answer of.
+    /// The call as an operation on its object. Returns `None` for calls that constrain nothing:
+    /// failed calls, and reads without a result.
     pub fn interval(&self, call: u32) -> Option<Interval<V::Op>> {
         let call = &self.calls[call as usize];
         let (op, finish) = match call.end {
@@ -143,7 +143,7 @@ impl<V: Vocabulary> Calls<V> {
         })
     }
 
-    /// What a call may have done that its client called failed; `None` of the others.
+    /// The effect that a failed call would have had, or `None` for other calls.
     pub fn refused(&self, call: u32) -> Option<Interval<V::Op>> {
         let call = &self.calls[call as usize];
         let is_refused = call.end == End::Refused;
@@ -155,22 +155,22 @@ impl<V: Vocabulary> Calls<V> {
         })
     }
 
-    /// By key its calls, in the order of their invocations.
+    /// Each key's calls, in invocation order.
     pub fn by_key(&self) -> Rows {
         let calls = (0..).zip(&self.calls);
         Rows::new(self.keys.len(), calls.map(|(i, call)| (call.key, i)))
     }
 }
 
-/// Calls as their history tells of them, whatever the object is.
+/// A view of the calls that is independent of the object's type.
 pub(crate) trait Told {
-    /// What they are on: "register".
+    /// The kind of object: "register".
     fn object(&self) -> &'static str;
 
-    /// The call, but for what it did.
+    /// The call without its operation.
     fn call(&self, call: u32) -> Call<()>;
 
-    /// What it did: "read of 3".
+    /// Describes the operation: "read of 3".
     fn describe(&self, call: u32) -> String;
 
     fn key(&self, key: ValueId) -> &Value;
@@ -178,7 +178,6 @@ pub(crate) trait Told {
     /// The event at a position; `None` for [`NEVER`].
     fn moment(&self, position: u32) -> Option<Moment>;
 
-    /// How a refused call ended.
     fn refusal(&self, call: u32) -> Option<Refusal>;
 }
 

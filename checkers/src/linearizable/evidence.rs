@@ -1,4 +1,4 @@
-//! Violations told in words, with the operations they are about.
+//! Builds findings for linearizability and sequential consistency.
 
 mod headline;
 
@@ -18,20 +18,19 @@ use crate::linearizable::vocabulary::Piece;
 /// Concurrent operations listed in one finding.
 const CONCURRENT_MAX: usize = 40;
 
-/// Operations of a linearized prefix whose indices a finding gives: the last ones.
+/// How many operations from the end of a linearized prefix a finding lists.
 const PREFIX_MAX: usize = 200;
 
-/// The anomaly that every method finds, and that of sequential consistency.
 const NONLINEARIZABLE: &str = "nonlinearizable";
 const NONSEQUENTIAL: &str = "nonsequential";
 
-/// All that is known of why a key has no order.
+/// The evidence that a key is not linearizable.
 pub(crate) struct Evidence<'a> {
     pub cause: &'a Cause,
-    /// Where a search got stuck, if one was made.
+    /// Where the search got stuck, if one ran.
     pub stuck: Option<&'a Stuck>,
     pub core: Option<Core>,
-    /// Calls that explain it and that their clients called failed.
+    /// Failed calls that would explain the result if they had taken effect.
     pub refused: Vec<u32>,
     /// Whether the operation with the wrong result is read-only.
     pub is_read: bool,
@@ -41,7 +40,7 @@ pub(crate) struct Evidence<'a> {
     pub last_write: Option<u32>,
 }
 
-/// Tells of one key's operations, each by its number among `calls`.
+/// Describes one key's operations, which are identified by their positions in `calls`.
 pub(crate) struct Explainer<'a> {
     pub history: &'a dyn Told,
     pub key: u32,
@@ -49,7 +48,7 @@ pub(crate) struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    /// The key in words: the subject of a sentence, with its colon.
+    /// `key 3: `, or nothing if the history has a single object.
     fn subject(&self) -> String {
         match self.history.key(self.key) {
             Value::Nil => String::new(),
@@ -57,7 +56,6 @@ impl Explainer<'_> {
         }
     }
 
-    /// The key for programs.
     pub fn key(&self) -> Json {
         words::json(self.history.key(self.key))
     }
@@ -66,7 +64,7 @@ impl Explainer<'_> {
         self.history.call(self.calls[op as usize])
     }
 
-    /// When it began and by when it must have taken effect.
+    /// The interval in which the operation must take effect.
     fn interval(&self, op: u32) -> Interval<()> {
         let call = self.call(op);
         Interval {
@@ -84,7 +82,8 @@ impl Explainer<'_> {
         self.history.describe(self.calls[op as usize])
     }
 
-    /// The operation with when it finished (else began) and by whom.
+    /// The operation with its process and completion time (or invocation time if it never
+    /// completed).
     pub fn described(&self, op: u32) -> String {
         let call = self.call(op);
         let moment = self.history.moment(call.finish);
@@ -97,7 +96,7 @@ impl Explainer<'_> {
         )
     }
 
-    /// The index of its completion, else of its invocation.
+    /// The index of the operation's completion, or of its invocation if it never completed.
     pub fn index(&self, op: u32) -> u64 {
         let call = self.call(op);
         let moment = self.history.moment(call.finish);
@@ -134,22 +133,22 @@ impl Explainer<'_> {
         ops.iter().map(|op| self.json(*op)).collect()
     }
 
-    /// The finding: in words what cannot be explained and why, and for programs, in `details`:
+    /// Builds the finding. Its `details` hold:
     ///
-    /// - `key`: the object; `method`: what decided;
-    /// - `operation`: the one that cannot be placed (`op`, `key`, `process`, `invoke` and
-    ///   `complete` as indices, `begin_ns` and `end_ns`, `indefinite`);
-    /// - `possible_states`: what the object can have been just before it, at most 16;
-    /// - `concurrent`: the operations around it, at most 40 of `concurrent_count`;
-    /// - `linearized`: how many operations before it have an order, `last_linearized`: the last of
-    ///   them, `prefix`: the indices of the last 200, in that order;
-    /// - `minimal`: operations that have no order whatever the others did, `minimal_is_least`:
-    ///   whether none of them can be left out;
-    /// - `contradiction`: the operations named in words, where a direct method decided.
+    /// - `key`: the object; `method`: the algorithm that decided;
+    /// - `operation`: the operation that fits no order (`op`, `key`, `process`, the indices
+    ///   `invoke` and `complete`, `begin_ns`, `end_ns`, `indefinite`);
+    /// - `possible_states`: up to 16 states that the object could have had just before it;
+    /// - `concurrent`: up to 40 of the `concurrent_count` operations that overlap it;
+    /// - `linearized`: the length of the longest valid order; `last_linearized`: its last
+    ///   operation; `prefix`: the indices of its last 200 operations;
+    /// - `minimal`: operations that fit no order whatever the others did; `minimal_is_least`:
+    ///   whether all of them are needed;
+    /// - `contradiction`: the conflicting operations, if a direct method decided.
     pub fn finding(&self, evidence: &Evidence<'_>) -> Finding {
         let cause = evidence.cause;
         let mut headline = self.headline(evidence);
-        let told = match cause {
+        let contradiction = match cause {
             Cause::Stuck(..) => None,
             Cause::Contradiction(_, found) => Some(found),
         };
@@ -157,12 +156,12 @@ impl Explainer<'_> {
         let concurrent = self.concurrent_with(about);
         if let Some(stuck) = evidence
             .stuck
-            .filter(|_| told.is_none() || about != cause.about())
+            .filter(|_| contradiction.is_none() || about != cause.about())
         {
             headline.proof.push(self.dead_end(stuck));
         }
         let listed = &concurrent[..concurrent.len().min(CONCURRENT_MAX)];
-        let story = match told {
+        let story = match contradiction {
             Some(found) => found.story.clone(),
             None => {
                 let last_write = evidence.last_write.filter(|op| !listed.contains(op));
@@ -176,7 +175,7 @@ impl Explainer<'_> {
             "concurrent": self.list(listed),
             "concurrent_count": concurrent.len(),
         });
-        if let Some(found) = told {
+        if let Some(found) = contradiction {
             details["contradiction"] = self.list(&found.story).into();
         }
         if let Some(stuck) = evidence.stuck {
@@ -192,9 +191,8 @@ impl Explainer<'_> {
         finding
     }
 
-    /// The finding that no order keeps that of each process. Its `details` are as of the other,
-    /// but for what real time tells: `key`, `method`, `operation`, `possible_states`, the prefix
-    /// and what is minimal.
+    /// Builds the finding for a violation of sequential consistency. Its `details` are as in
+    /// [`Self::finding`], without the fields about concurrent operations.
     pub fn without_order(&self, stuck: &Stuck, core: Option<Core>) -> Finding {
         let mut details = json!({
             "key": self.key(),
@@ -288,9 +286,9 @@ impl Explainer<'_> {
             .collect()
     }
 
-    /// How far a decision came that was not made, and what was too much: `key`, `operations`,
-    /// `configurations` visited, `longest_linearized_prefix`, and as of a finding the `operation`
-    /// that no attempt got past with what is known of it; `reason` says it in words.
+    /// Reports how far an undecided search got. The details hold `key`, `operations`,
+    /// `configurations` visited, `longest_linearized_prefix`, the `operation` that blocked the
+    /// search, and the `reason` in words.
     pub fn unfinished(
         &self,
         exhausted: Exhausted,

@@ -1,5 +1,5 @@
-//! Why a key is not linearizable: what cannot be placed, what it meets, and the least of the
-//! history that shows it. The verdict stands already; what there is no budget for is left out.
+//! Gathers the evidence that a key is not linearizable. The verdict is already final, so evidence
+//! that exceeds the budget is left out.
 
 use crate::check::budget::Meter;
 use crate::check::report::Finding;
@@ -13,21 +13,21 @@ use crate::linearizable::refused;
 use crate::linearizable::search::Search;
 use crate::linearizable::trial::has_order;
 
-/// Steps of the searches that say what states were possible, where a direct method decided.
+/// The step limit for finding the possible states after a direct method has decided.
 const STEPS_MAX: u64 = 1 << 20;
-/// Memory of such a search, which holds every state it meets: large ones are soon too many.
+/// The memory limit for that search, which keeps every state it visits.
 const BYTES_MAX: u64 = 32 << 20;
-/// Steps of a try to shrink for each operation; one that takes more keeps what it would leave out.
+/// Steps per operation for one shrink attempt. An attempt that needs more removes nothing.
 const TRY_STEPS_PER_OP: u64 = 20;
-/// Steps of a try for a history of any size.
+/// Base steps for one shrink attempt.
 const TRY_STEPS: u64 = 1000;
 
-/// Steps of a try to shrink so many operations.
+/// The step limit for a shrink attempt on `ops` operations.
 pub(crate) fn try_steps(ops: usize) -> u64 {
     TRY_STEPS + TRY_STEPS_PER_OP * ops as u64
 }
 
-/// Makes the finding about a key, one of `count` that share what explaining may cost.
+/// Builds the finding for one of `count` keys, which share the budget for explanations.
 pub(crate) fn explain(
     found: &Operations<'_>,
     cause: &Cause,
@@ -88,7 +88,7 @@ fn was_once_correct(object: &Numbered, ops: &[Interval<OpId>], stuck: &Stuck) ->
     false
 }
 
-/// Searches operations known to have no order, for where they go wrong.
+/// Finds where the search gets stuck on operations that are known to be nonlinearizable.
 fn search(object: &Numbered, ops: &[Interval<OpId>], meter: &mut Meter<'_>) -> Option<Stuck> {
     match Search::new(object, ops).run(meter) {
         Ok(Decision::Impossible(furthest)) => Some(Stuck::new(object, furthest)),
@@ -96,8 +96,8 @@ fn search(object: &Numbered, ops: &[Interval<OpId>], meter: &mut Meter<'_>) -> O
     }
 }
 
-/// The least of the operations that shows it, from `story` on if that is given. A try to leave some
-/// out, of so many operations as `try_steps` is given, may take the steps it gives.
+/// A minimal set of operations that shows the violation, starting from `story` if given.
+/// `try_steps` maps the size of a shrink attempt to its step limit.
 pub(crate) fn core(
     object: &Numbered,
     ops: &[Interval<OpId>],

@@ -1,7 +1,7 @@
-//! Decides key after key, on all threads there are; explains only thereafter.
+//! Checks the keys in parallel, then explains the results.
 //!
-//! Evidence is made once every key is decided, so that neither a shrinking history nor a witness
-//! that is hard to find takes time from a decision, or makes one unknown.
+//! Evidence is gathered only after every key is decided, so that shrinking and witness searches
+//! cannot use up the time that a verdict needs.
 
 use std::sync::OnceLock;
 
@@ -16,38 +16,35 @@ use crate::linearizable::outcome::{Cause, Outcome, Stuck, Verdict};
 use crate::linearizable::search::Search;
 use crate::linearizable::summary;
 
-/// The name of the general method in figures.
+/// Method names, as they appear in figures.
 const SEARCH: &str = "search";
-/// That of many tries side by side.
 const BEAM: &str = "beam";
 
-/// Configurations that a search may visit for each operation before it has to wait for the other
-/// keys. Most come to an end within one.
+/// Configurations per operation that a search may visit before it yields to other keys. Most
+/// searches need at most one.
 const STEPS_BEFORE_OTHERS: u64 = 4;
 
-/// Configurations that a search may visit for each operation before tries side by side take its
-/// place.
-const STEPS_BEFORE_TRIES: u64 = 64;
+/// Configurations per operation that a search may visit before beam search takes over.
+const STEPS_BEFORE_BEAM: u64 = 64;
 
-/// Tries side by side that may find an order where a search does not soon: few are fast, many find
-/// more.
+/// Beam widths to try. A narrow beam is faster; a wide one finds more orders.
 const WIDTHS: [usize; 2] = [32, 128];
 
-/// Steps that each of them may take for an operation.
-const STEPS_A_TRY: usize = 4;
+/// Steps per operation and unit of beam width.
+const BEAM_STEPS: usize = 4;
 
-/// Judges objects within a budget.
+/// Checks objects within a budget.
 pub(crate) struct Judge<'a> {
     pub objects: &'a dyn Objects,
     pub budget: &'a Budget<'a>,
-    /// Asked for an order that explains what is valid.
+    /// Whether to report an order that explains a valid history.
     pub witness: bool,
-    /// Whether an order that keeps that of processes also keeps the writes of each key in time.
+    /// Whether a sequential order must also keep each key's writes in real-time order.
     pub writes_in_time: bool,
 }
 
 impl<'a> Judge<'a> {
-    /// What `make` makes of every item, in their order.
+    /// Maps `items` in parallel, keeping their order.
     pub fn on_all_threads<I: Sync, T: Send + Sync>(
         &self,
         items: &[I],
@@ -60,21 +57,21 @@ impl<'a> Judge<'a> {
         made.into_iter().filter_map(OnceLock::into_inner).collect()
     }
 
-    /// The share of one thread in the budget.
+    /// One thread's share of the budget.
     pub fn meter(&self) -> Meter<'a> {
         let mut budget = *self.budget;
         budget.bytes /= budget.workers.count().max(1) as u64;
         budget.meter()
     }
 
-    /// Decides every key: first those that need no search or a short one, then the others, small
-    /// ones first, so that one hard key does not use up the time the others need.
+    /// Decides the easy keys first and then the rest, smallest first, so that one hard key does not
+    /// use up the time that the others need.
     pub fn decide(&self) -> Vec<Outcome> {
         let keys = 0..self.objects.keys();
         let keys: Vec<u32> = keys
             .filter(|key| !self.objects.calls(*key).is_empty())
             .collect();
-        let decided = self.on_all_threads(&keys, |key| self.decide_soon(*key));
+        let decided = self.on_all_threads(&keys, |key| self.decide_quickly(*key));
         let waits =
             |(at, outcome): (usize, &Result<_, usize>)| Some((*outcome.as_ref().err()?, at));
         let mut waiting: Vec<(usize, usize)> =
@@ -98,7 +95,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// The answer about a key that there was no time to look at.
+    /// The outcome for a key that was skipped because the budget ran out.
     fn not_begun(&self, key: u32, exhausted: Exhausted) -> Outcome {
         let explainer = Explainer {
             history: self.objects.history(),
@@ -113,9 +110,9 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Decides a key by a direct method or a short search; else says how many operations want a
-    /// longer one.
-    fn decide_soon(&self, key: u32) -> Result<Outcome, usize> {
+    /// Tries a direct method or a short search. Fails with the key's operation count if a longer
+    /// search is needed.
+    fn decide_quickly(&self, key: u32) -> Result<Outcome, usize> {
         let mut meter = self.meter();
         let decided = meter
             .check_clock()
@@ -141,17 +138,16 @@ impl<'a> Judge<'a> {
         })
     }
 
-    /// Decides a key that a short search did not: by a longer one, by tries side by side, or by a
-    /// search for as long as there is time.
+    /// Tries a longer search, then beam search, then a search with the remaining budget.
     fn search_long(&self, key: u32, ops: usize) -> Outcome {
-        let longer = self.meter().fresh(STEPS_BEFORE_TRIES * ops as u64);
+        let longer = self.meter().fresh(STEPS_BEFORE_BEAM * ops as u64);
         let outcome = self.search(key, longer);
         if !matches!(outcome.verdict, Verdict::Unknown(_)) {
             return outcome;
         }
         let found = self.objects.operations(&[key]);
         for width in WIDTHS {
-            let mut meter = self.meter().fresh((STEPS_A_TRY * width * ops) as u64);
+            let mut meter = self.meter().fresh((BEAM_STEPS * width * ops) as u64);
             let order = beam::linearization(&found.object, &found.ops, width, &mut meter);
             let explains = |order: &Vec<u32>| replays(&found.object, &found.ops, order);
             if let Some(order) = order.ok().flatten().filter(explains) {
@@ -181,8 +177,8 @@ impl<'a> Judge<'a> {
             }
             Err(exhausted) => {
                 let stuck = Stuck::new(&found.object, search.furthest());
-                let told = found.explainer();
-                Verdict::Unknown(told.unfinished(exhausted, Some(&stuck), search.visited()))
+                let explainer = found.explainer();
+                Verdict::Unknown(explainer.unfinished(exhausted, Some(&stuck), search.visited()))
             }
         };
         Outcome {
@@ -193,7 +189,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Findings about the keys that went wrong first, in the order of the history.
+    /// Findings for the earliest violations, in history order.
     fn explain_first(&self, outcomes: &[Outcome]) -> Vec<Finding> {
         let causes: Vec<(u32, &Cause)> = outcomes
             .iter()
@@ -213,7 +209,7 @@ impl<'a> Judge<'a> {
         })
     }
 
-    /// An order for every key; one that cannot be found in time is missing, with a warning.
+    /// Adds a witness for each key, and warns if the budget does not allow all of them.
     fn add_witnesses(&self, outcomes: &[Outcome], report: &mut Report) {
         let witnesses = self.on_all_threads(outcomes, |outcome| {
             let Verdict::Valid(order) = &outcome.verdict else {
@@ -232,7 +228,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// The order given, or else one that a search finds, if replaying it explains every operation.
+    /// Verifies `order` by replay, searching for an order first if none is given.
     fn witness(&self, key: u32, order: Option<&[u32]>) -> Option<Witness> {
         let found = self.objects.operations(&[key]);
         let order = match order {

@@ -1,4 +1,4 @@
-//! The objects whose histories can be checked, a file each.
+//! The built-in object models, one per file.
 
 pub(crate) mod container;
 mod counter;
@@ -34,7 +34,6 @@ use crate::Op;
 use crate::check::OpError;
 use crate::history::intern::{Interner, ValueId};
 
-/// The number an event carries.
 fn number(op: &Op) -> Result<i64, OpError> {
     op.value.as_int().ok_or_else(|| {
         let problem = format!("the value of `{}` is {}", op.f, op.value);
@@ -42,7 +41,7 @@ fn number(op: &Op) -> Result<i64, OpError> {
     })
 }
 
-/// The number an event carries, or `absent` where it carries nil.
+/// The event's integer value, or `absent` if the value is nil.
 fn number_or(op: &Op, absent: i64) -> Result<i64, OpError> {
     if op.value.is_nil() {
         return Ok(absent);
@@ -50,7 +49,7 @@ fn number_or(op: &Op, absent: i64) -> Result<i64, OpError> {
     number(op)
 }
 
-/// Values as one reads them in a collection.
+/// The values, separated by spaces.
 fn names(values: &Interner, ids: &[ValueId]) -> String {
     let names = ids.iter().map(|id| values.value(*id).to_string());
     names.collect::<Vec<String>>().join(" ")

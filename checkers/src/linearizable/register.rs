@@ -1,11 +1,12 @@
-//! Registers with read, write and compare-and-set, and what may be left out of their histories.
+//! Registers with read, write and compare-and-set.
 //!
 //! A read carries the value it returned, a write the value written, a compare-and-set `[old new]`.
-//! A read that returned nil found nil, or what the register began with if nobody wrote nil; so it
-//! is with zero where nobody says what registers begin with.
-//! Knossos instead lets it match any value, because its registers are never nil and recorders write
-//! nil for a result they lost; histories made for it are judged alike with
-//! [`Params::nil_read_is_unknown`]. The two agree wherever the register may still be nil.
+//! A read of nil counts as a read of the initial value, unless a client wrote nil. So does a read
+//! of zero if no initial value is given.
+//!
+//! Knossos instead lets nil match any value, because its registers are never nil and its recorders
+//! write nil for a lost result. [`Params::nil_read_is_unknown`] selects that behaviour. The two
+//! agree while the register may still be nil.
 
 pub(super) mod conflict;
 pub mod zones;
@@ -28,7 +29,6 @@ use zones::{Conflict, Zones};
 /// An operation on a register, with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RegisterOp {
-    /// Returned this value.
     Read(ValueId),
     Write(ValueId),
     /// Found `old` and wrote `new`.
@@ -41,7 +41,7 @@ pub enum RegisterOp {
 }
 
 impl RegisterOp {
-    /// The value it leaves behind, if it writes.
+    /// The value that the operation writes, if any.
     pub fn written(self) -> Option<ValueId> {
         match self {
             RegisterOp::Write(value) | RegisterOp::Cas { new: value, .. } => Some(value),
@@ -49,7 +49,7 @@ impl RegisterOp {
         }
     }
 
-    /// The value it must find, if it must find one.
+    /// The value that the register must hold for the operation to succeed, if any.
     pub fn found(self) -> Option<ValueId> {
         match self {
             RegisterOp::Read(value) | RegisterOp::Cas { old: value, .. } => Some(value),
@@ -58,7 +58,6 @@ impl RegisterOp {
     }
 }
 
-/// One register.
 #[derive(Debug, Clone, Copy)]
 pub struct Register {
     pub init: ValueId,
@@ -93,13 +92,12 @@ impl Model for Register {
     }
 }
 
-/// How histories write registers.
 pub(crate) struct Registers {
     failed_cas_informs: bool,
     nil_read_is_unknown: bool,
     values: Interner,
     init: ValueId,
-    /// Values that stand for the initial one, unless somebody tried to write them.
+    /// Values that are treated as the initial value, unless a client tried to write them.
     blank: Vec<ValueId>,
 }
 
@@ -158,7 +156,8 @@ impl Vocabulary for Registers {
     }
 
     fn refused(&mut self, call: &RegisterOp, op: &Op) -> Option<RegisterOp> {
-        // A compare-and-set that failed because the store was away says nothing of its value.
+        // A compare-and-set that failed because the store was unavailable says nothing about the
+        // value.
         let declined = op.error.as_ref().is_none_or(is_declined);
         match *call {
             RegisterOp::Cas { old, .. } if self.failed_cas_informs && declined => {
@@ -172,7 +171,7 @@ impl Vocabulary for Registers {
         (!matches!(call, RegisterOp::Read(_))).then_some(*call)
     }
 
-    /// Which values tell that nobody had written a register: see
+    /// Maps values that mean "never written" to the initial value: see
     /// [`InitialValue`](crate::check::InitialValue).
     fn settled(&self, call: &RegisterOp) -> RegisterOp {
         let settled = |value| match self.blank.contains(&value) {
@@ -208,8 +207,8 @@ impl Vocabulary for Registers {
         Some(Box::new(sessions::Checker::new(claims, params)))
     }
 
-    /// A write had when it was acknowledged, and when somebody had found its value, if no other
-    /// writes that.
+    /// A write has taken effect once it is acknowledged or, if its value is unique, once that value
+    /// is read.
     fn taken(&self, ops: &[Interval<RegisterOp>]) -> Vec<u32> {
         let mut writers: FxHashMap<ValueId, u32> = FxHashMap::from_iter([(self.init, 1)]);
         let mut found: FxHashMap<ValueId, u32> = FxHashMap::default();
@@ -225,7 +224,8 @@ impl Vocabulary for Registers {
         let taken = ops.iter().map(|op| {
             let value = op.op.written().filter(|value| writers[value] == 1);
             let found = value.and_then(|value| found.get(&value));
-            // Whoever found it before it was written says nothing of when that was.
+            // A write cannot take effect before it starts, even if a read returned its value
+            // earlier.
             found.map_or(op.finish, |found| op.finish.min(*found.max(&op.start)))
         });
         taken.collect()
@@ -243,9 +243,10 @@ impl Vocabulary for Registers {
     ) -> Result<Option<Direct>, Exhausted> {
         meter.step(Zones::BYTES_PER_OP * ops.len() as u64)?;
         let value = |id| self.values.value(id).to_string();
-        let tell = |found| conflict::contradiction(found, ops, self.init, &value);
+        let explain = |found| conflict::contradiction(found, ops, self.init, &value);
         let Some(mut zones) = Zones::new(ops, self.init) else {
-            let outcome = unwritten(ops, self.init).map(|op| Err(tell(Conflict::Unwritten { op })));
+            let outcome =
+                unwritten(ops, self.init).map(|op| Err(explain(Conflict::Unwritten { op })));
             return Ok(outcome.map(|outcome| Direct {
                 method: "writers",
                 outcome,
@@ -254,7 +255,7 @@ impl Vocabulary for Registers {
         meter.check_clock()?;
         let outcome = match zones.decide() {
             Decision::Linearizable => Ok(order.then(|| zones.linearization())),
-            Decision::Impossible(found) => Err(tell(found)),
+            Decision::Impossible(found) => Err(explain(found)),
         };
         Ok(Some(Direct {
             method: "zones",
@@ -263,8 +264,8 @@ impl Vocabulary for Registers {
     }
 }
 
-/// The first operation that found a value which nothing that had begun by its end writes: no
-/// search is needed to tell that it is wrong.
+/// The first operation that observed a value before any write of that value had started. Such an
+/// operation is wrong in every order, so no search is needed.
 fn unwritten(ops: &[Interval<RegisterOp>], init: ValueId) -> Option<u32> {
     let mut first_write: FxHashMap<ValueId, u32> = FxHashMap::from_iter([(init, 0)]);
     for op in ops {
@@ -280,11 +281,11 @@ fn unwritten(ops: &[Interval<RegisterOp>], init: ValueId) -> Option<u32> {
     ops.iter().position(is_unwritten).map(|op| op as u32)
 }
 
-/// Leaves out the indefinite operations whose value nothing found.
+/// Drops indefinite operations whose value was never observed.
 ///
-/// Such an operation never has to take effect: in any linearization that holds it, the next one to
-/// look at the register comes after another write. Indefinite compare-and-sets keep what they would
-/// have found alive, so the values found are closed over them first.
+/// Such an operation never has to take effect: in any linearization, another write replaces its
+/// value before the next read. An observed indefinite compare-and-set makes its old value observed
+/// too, so the transitive closure is computed first.
 pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
     if !ops.iter().any(|op| op.is_indefinite()) {
         return;

@@ -1,10 +1,9 @@
-//! Sequential consistency: whether one order of all operations keeps that of each process.
+//! Sequential consistency: one order of all operations that respects each process's order.
 //!
-//! A linearizable history has one, and linearizability is cheap to decide, so it is asked first;
-//! then what follows from sequential consistency, where a checker of that is given. Then each key
-//! that is not linearizable is searched alone, since an order of all operations is one of those of
-//! each key; then all keys together. Where writes are known to be linearizable, that one order also
-//! keeps those of each key in real time.
+//! The cheap checks run first: linearizability, which implies sequential consistency, and then a
+//! weaker model if the object has a checker for one. Next, each nonlinearizable key is searched
+//! separately, and finally all keys together. If writes are assumed to be linearizable, the order
+//! must also keep each key's writes in real-time order.
 
 use rustc_hash::FxHashMap;
 
@@ -21,17 +20,18 @@ use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::outcome::{Outcome, Stuck, Verdict};
 use crate::linearizable::process_order::{OfProcess, ProcessOrder, replays_in_process_order};
 
-/// Operations that are shrunk to the least that has no order; more take too long, since any
-/// process may wait for any other.
+/// The largest history that is shrunk. Larger ones take too long, because any process may lag
+/// behind any other.
 const SHRUNK_OPS_MAX: usize = 2000;
 
 /// Operations of some keys, each with its process.
-struct Together<'a> {
+struct JointSearch<'a> {
     judge: &'a Judge<'a>,
     found: Operations<'a>,
     explainer: Explainer<'a>,
     searched: Vec<Interval<OfProcess<OpId>>>,
-    /// When each had certainly taken effect, where writes are to be in time.
+    /// When each operation had certainly taken effect. Set only if writes must be in real-time
+    /// order.
     taken: Option<Vec<u32>>,
 }
 
@@ -41,8 +41,8 @@ enum Answer {
     Unknown(Exhausted, Stuck),
 }
 
-/// Judges all keys together. `outcomes` says which of them are linearizable; `follows` judges by
-/// something that follows.
+/// Checks all keys together. `outcomes` says which keys are linearizable, and `follows` checks a
+/// weaker model.
 pub(crate) fn conclude(
     judge: &Judge<'_>,
     outcomes: &[Outcome],
@@ -75,9 +75,9 @@ pub(crate) fn conclude(
     search(judge, &keys, &doubtful, report);
 }
 
-/// Searches the doubtful keys one by one, then all together.
+/// Searches the `doubtful` keys one by one, then all keys together.
 fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report) {
-    let mut alone = judge.on_all_threads(doubtful, |key| Together::of(judge, &[*key]).decide());
+    let mut alone = judge.on_all_threads(doubtful, |key| JointSearch::of(judge, &[*key]).decide());
     let mut wrong: Vec<(u32, usize)> = Vec::new();
     for (number, (answer, _)) in alone.iter().enumerate() {
         if let Answer::Invalid(stuck) = answer {
@@ -94,14 +94,14 @@ fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report
         let share = OPS_TRIED_MAX / wrong.len();
         let finding = |(_, number): &(u32, usize)| match &alone[*number].0 {
             Answer::Invalid(stuck) => {
-                Some(Together::of(judge, &[doubtful[*number]]).finding(stuck, share))
+                Some(JointSearch::of(judge, &[doubtful[*number]]).finding(stuck, share))
             }
             _ => None,
         };
         report.findings = wrong.iter().filter_map(finding).collect();
         return;
     }
-    let together = Together::of(judge, keys);
+    let together = JointSearch::of(judge, keys);
     let answer = match alone.pop().filter(|_| keys.len() == 1) {
         Some((answer, _)) => answer,
         None => {
@@ -113,10 +113,9 @@ fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report
     together.report(answer, report);
 }
 
-/// Adds an order of all keys together for a history known to have one; with a warning if it cannot
-/// be found in time.
+/// Adds a witness for a valid history, or a warning if the budget runs out first.
 fn add_witness(judge: &Judge<'_>, keys: &[u32], report: &mut Report) {
-    let together = Together::of(judge, keys);
+    let together = JointSearch::of(judge, keys);
     match together.decide() {
         (answer @ Answer::Valid(_), _) => together.report(answer, report),
         _ => report.warnings.push(
@@ -127,8 +126,8 @@ fn add_witness(judge: &Judge<'_>, keys: &[u32], report: &mut Report) {
     }
 }
 
-impl<'a> Together<'a> {
-    fn of(judge: &'a Judge<'a>, keys: &[u32]) -> Together<'a> {
+impl<'a> JointSearch<'a> {
+    fn of(judge: &'a Judge<'a>, keys: &[u32]) -> JointSearch<'a> {
         let found = judge.objects.operations(keys);
         let taken = judge.writes_in_time.then(|| judge.objects.taken(keys));
         let taken = taken.map(|taken| found.ops.iter().map(|op| taken[&op.start]).collect());
@@ -144,7 +143,7 @@ impl<'a> Together<'a> {
                 op: op.op,
             })
         });
-        Together {
+        JointSearch {
             judge,
             searched: searched.collect(),
             taken,
@@ -209,7 +208,7 @@ impl<'a> Together<'a> {
         self.explainer.without_order(stuck, core)
     }
 
-    /// The least of the operations that has no order, whatever the others did.
+    /// A minimal set of operations that fits no order, whatever the others did.
     fn core(&self, share: usize) -> Option<Core> {
         if self.searched.len() > SHRUNK_OPS_MAX {
             return None;
@@ -222,7 +221,7 @@ impl<'a> Together<'a> {
                 let all = &self.searched;
                 let of = |op: &Interval<OfProcess<OpId>>| {
                     let at = all.partition_point(|other| other.start < op.start);
-                    // One that need not happen in this try never had.
+                    // An operation that is optional in this attempt has no deadline.
                     let is_kept = all[at].finish == op.finish;
                     if is_kept { taken[at] } else { NEVER }
                 };

@@ -1,4 +1,4 @@
-//! Sums the answers about keys up.
+//! Combines the per-key outcomes into one verdict.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::linearizable::outcome::{Outcome, Unfinished, Verdict};
 /// Keys named in the figures of a report.
 const KEYS_LISTED_MAX: usize = 100;
 
-/// The figures and the validity of all outcomes, which are in the order of their keys.
+/// Sets the report's figures and validity. `outcomes` is in key order.
 pub(crate) fn conclude(history: &dyn Told, outcomes: &[Outcome], report: &mut Report) {
     let name = |key: u32| words::json(history.key(key));
     let mut methods: BTreeMap<&'static str, u64> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Both methods against all orders, and against anomalies planted in valid histories.
+//! Tests both register methods against brute force and planted anomalies.
 
 mod budgets;
 
@@ -17,7 +17,7 @@ use register::zones::Zones;
 use register::{Register, RegisterOp, Registers};
 use search::Search;
 
-/// One drawn event of a small history: a process that is idle invokes, a busy one completes.
+/// A generated event: an idle process invokes, and a busy one completes.
 #[derive(Debug, Clone)]
 struct Step {
     process: i64,
@@ -25,7 +25,7 @@ struct Step {
     a: i64,
     b: i64,
     outcome: u8,
-    /// A read that tells the truth, and a compare-and-set that expects it.
+    /// Whether a read returns, or a compare-and-set expects, the actual value.
     honest: bool,
 }
 
@@ -156,7 +156,7 @@ fn intervals(calls: &Calls<Registers>) -> Vec<Interval<RegisterOp>> {
     ops
 }
 
-/// Compares both methods with all orders, and replays what they say is a linearization.
+/// Compares both methods with brute force, and replays their linearizations.
 fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool, TestCaseError> {
     let calls = lowered(recording, params);
     let model = calls.vocabulary.model();
@@ -186,7 +186,7 @@ fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool,
         let due: Vec<_> = sooner.iter().filter(|op| op.finish < before).collect();
         prop_assert!(furthest.prefix.len() >= due.len());
     }
-    // With room for every try, none is given up that could be right.
+    // A wide enough beam is exhaustive.
     let beam = beam::linearization(&model, &ops, 10_000, &mut Budget::unlimited().meter());
     let beam = beam.expect("no limit");
     prop_assert_eq!(beam.is_some(), expected, "beam on {:?}", &ops);
@@ -212,7 +212,7 @@ fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool,
     Ok(expected)
 }
 
-/// As many cases, or what `PROPTEST_CASES` says.
+/// Runs `default` cases, unless `PROPTEST_CASES` is set.
 pub(super) fn cases(default: u32) -> ProptestConfig {
     let told = ProptestConfig::default().cases;
     let is_told = std::env::var_os("PROPTEST_CASES").is_some();
@@ -248,7 +248,7 @@ proptest! {
 }
 
 #[test]
-fn the_small_histories_are_of_both_kinds() {
+fn the_small_histories_are_both_valid_and_invalid() {
     use proptest::strategy::ValueTree;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for distinct in [true, false] {
@@ -303,7 +303,7 @@ fn generated_histories_are_valid_and_planted_anomalies_are_found() {
     }
 }
 
-/// Appends calls on key 0 that nothing overlaps, each a millisecond.
+/// Appends a call on key 0 that overlaps no other.
 fn append(recording: &mut Recording, f: &'static str, value: i64) {
     for kind in [OpType::Invoke, OpType::Ok] {
         let op = recording.event(Process::Client(1_000_000), kind, f, value);
@@ -352,7 +352,7 @@ fn an_indefinite_write_may_absorb() {
 }
 
 #[test]
-fn a_stale_read_is_told_in_words() {
+fn a_stale_read_is_explained() {
     let mut recording = Recording::default();
     recording.call(0, "write", 3);
     recording.call(1, "write", 5);
@@ -373,7 +373,7 @@ fn a_stale_read_is_told_in_words() {
 }
 
 #[test]
-fn the_search_tells_what_could_have_been() {
+fn the_search_reports_the_possible_states() {
     let mut recording = Recording::default();
     recording.call(0, "write", 4);
     recording.call(0, "write", 3);
@@ -415,7 +415,7 @@ fn a_value_nobody_wrote_needs_no_search() {
 }
 
 #[test]
-fn a_value_that_only_a_refused_write_explains_is_told_with_its_error() {
+fn a_read_of_a_failed_write_shows_its_error() {
     let mut recording = Recording::default();
     recording.call(0, "write", 3);
     for value in [4, 5] {
@@ -429,9 +429,9 @@ fn a_value_that_only_a_refused_write_explains_is_told_with_its_error() {
     assert!(finding.ops.contains(&3), "{:?}", finding.ops);
 }
 
-/// A refused call is behind a set, too, that others had a part in.
+/// The failed add is identified even among successful ones.
 #[test]
-fn an_element_that_only_a_refused_add_explains_is_told() {
+fn a_read_of_a_failed_add_is_reported() {
     let mut recording = Recording::default();
     recording.call(0, "add", 3);
     recording.invoke(1, "add", 4);
@@ -461,7 +461,7 @@ fn nothing_tested_is_unknown() {
 }
 
 #[test]
-fn a_register_begins_as_told() {
+fn the_initial_value_is_configurable() {
     let mut recording = Recording::default();
     recording.call(0, "read", 9);
     assert_eq!(recording.check("register").validity, Validity::Invalid);

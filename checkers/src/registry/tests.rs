@@ -1,4 +1,4 @@
-//! The table of models and the choice of one.
+//! The table of models, and model detection.
 
 mod findings;
 mod objects;
@@ -40,7 +40,7 @@ fn names_and_aliases_are_unique() {
 }
 
 #[test]
-fn functions_tell_the_model() {
+fn the_model_is_detected_from_functions() {
     let cases: [(&[&'static str], &str); 7] = [
         (&["read", "transfer"], "bank"),
         (&["open", "read"], "bank"),
@@ -61,7 +61,7 @@ fn functions_tell_the_model() {
 }
 
 #[test]
-fn counters_are_told_from_sets_with_keys_and_without() {
+fn counters_are_distinguished_from_sets() {
     let pair = |key: i64, value: Value| Value::List(vec![key.into(), value]);
     for (shown, expected) in [(Value::Int(5), "counter"), (ints(&[5]), "set")] {
         let mut plain = Recording::default();
@@ -82,7 +82,7 @@ fn counters_are_told_from_sets_with_keys_and_without() {
     }
 }
 
-/// What is spread over a cluster may arrive late, but must arrive.
+/// A broadcast may arrive late, but must arrive.
 #[test]
 fn broadcasts_may_be_late_and_not_lost() {
     let mut recording = Recording::default();
@@ -97,7 +97,7 @@ fn broadcasts_may_be_late_and_not_lost() {
 }
 
 #[test]
-fn reads_alone_tell_by_their_values() {
+fn read_only_histories_are_detected_from_values() {
     for (value, expected) in [
         (Value::Map(Vec::new()), "bank"),
         (Value::Set(vec![Value::Int(1)]), "set"),
@@ -171,7 +171,7 @@ fn a_bad_event_leaves_the_checker_as_it_was() {
 }
 
 #[test]
-fn being_lenient_is_advised_where_it_helps_and_nowhere_else() {
+fn lenient_mode_is_suggested_only_if_it_helps() {
     for kind in MODELS {
         let nothing = || ints(&[]);
         let result = match kind.name {
@@ -202,7 +202,7 @@ fn being_lenient_is_advised_where_it_helps_and_nowhere_else() {
 }
 
 #[test]
-fn what_is_odd_about_a_history_is_told_by_every_model() {
+fn every_model_reports_history_warnings() {
     for kind in MODELS {
         let mut recording = Recording::default();
         recording.invoke(0, bare(kind), Value::Nil);
@@ -253,7 +253,7 @@ fn transactions_may_be_called_anything() {
 }
 
 #[test]
-fn keys_may_stand_flat_in_a_compare_and_set() {
+fn a_compare_and_set_may_have_an_inline_key() {
     let mut recording = Recording::default();
     let list = |items: &[i64]| ints(items);
     recording.call(0, "write", list(&[7, 1]));
@@ -271,7 +271,7 @@ fn keys_may_stand_flat_in_a_compare_and_set() {
 }
 
 #[test]
-fn completions_alone_show_keys_that_come_again() {
+fn repeated_keys_are_detected_without_invocations() {
     let mut recording = Recording::default();
     for (key, value) in [(1, 5), (1, 6), (2, 5), (1, 5)] {
         recording.ok(key, "write", ints(&[key, value]));
@@ -286,7 +286,7 @@ fn completions_alone_show_keys_that_come_again() {
 }
 
 #[test]
-fn numbers_in_text_are_numbers_if_all_are() {
+fn strings_are_numbers_if_all_are_numeric() {
     let mut recording = Recording::default();
     recording.call(0, "write", 4);
     recording.call(0, "read", Value::str("4"));
@@ -300,7 +300,7 @@ fn numbers_in_text_are_numbers_if_all_are() {
 }
 
 #[test]
-fn an_account_is_a_counter_that_tells_its_sum() {
+fn an_account_is_a_counter_that_returns_its_sum() {
     let mut recording = Recording::default();
     recording.invoke(0, "debit", 6);
     recording.ok(0, "debit", 94);
@@ -345,7 +345,7 @@ fn a_counter_with_final_reads_need_only_converge() {
         recording.check("counter-bounds").validity,
         Validity::Invalid
     );
-    // The add to one counter, the final read of another.
+    // Put the add and the final read on different counters.
     for op in &mut recording.ops {
         op.key = Some(Value::Int(i64::from(op.index >= 4)));
     }
@@ -373,7 +373,7 @@ fn times_since_1970_and_in_milliseconds_are_known() {
     assert_eq!(at(&|n| 1_700_000_000_000_000_000 + n * 5), Some(15));
 }
 
-/// Whoever invokes something is a client, whatever it is called.
+/// Any process that invokes an operation is a client, whatever its name.
 #[test]
 fn clients_may_have_names() {
     let mut recording = Recording::default();

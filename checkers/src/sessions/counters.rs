@@ -1,10 +1,11 @@
-//! Session guarantees of counters, as far as sums tell.
+//! Session guarantees for counters.
 //!
-//! A read of a counter shows a sum, not whose adds are in it, so each read is judged by the least
-//! and the most it may be: what a guarantee says it must hold, and any of the other adds attempted
-//! before it ended. Where that is kept, some choice of the adds must explain what a session read:
-//! see [`sums`]. So read your writes, monotonic reads and PRAM are decided, alone and together; the
-//! others are about which adds other sessions had seen, and stay `unknown` unless they are broken.
+//! A read returns a sum, which does not show which adds it includes. Each read is first checked
+//! against bounds: it must include the adds that the guarantee requires, and may include any other
+//! add attempted before it ended. Then some combination of adds must explain each session's reads;
+//! see [`sums`]. This decides read-your-writes, monotonic reads and PRAM, alone and together. The
+//! other guarantees depend on which adds other sessions saw, so they stay `unknown` unless they are
+//! violated.
 
 mod sums;
 
@@ -34,11 +35,10 @@ const UNDECIDED: &str = "every read is within its bounds, but that does not prov
 const OPEN: &str = "there are too many combinations of adds to check whether one explains a \
                     session's reads";
 
-/// What a call does.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Done {
     key: u32,
-    /// What was added, or read.
+    /// The amount added, or the value read.
     value: i64,
     is_read: bool,
 }
@@ -62,12 +62,11 @@ impl Call {
     }
 }
 
-/// Judges counters by guarantees.
 pub(crate) struct Counters {
     claims: Vec<Model>,
     init: i64,
     keys: Interner,
-    /// In the order of their ends; at last those without an end.
+    /// In completion order, followed by the calls that never completed.
     calls: Vec<Call>,
 }
 
@@ -85,7 +84,7 @@ impl Counters {
 impl Recording for Counters {
     type Done = Done;
 
-    /// What an add adds; 0 for a read that has not answered.
+    /// A read without a result gets the value 0.
     fn lower(&mut self, op: &Op, is_ok: bool) -> Result<Done, OpError> {
         let is_read = op.f == "read";
         let by_default = match op.f.as_ref() {
@@ -142,7 +141,8 @@ impl check::Checker for Calls<Counters> {
     }
 }
 
-/// What claims ask of the reads of a session. Causality grows with a session, as all that it read.
+/// The constraints that the claims put on a session's reads. Causal consistency implies monotonic
+/// reads.
 fn rule(claims: &[Model]) -> Rule {
     let has = |guarantee: Model| {
         let mut claims = claims.iter();
@@ -155,7 +155,7 @@ fn rule(claims: &[Model]) -> Rule {
     }
 }
 
-/// Whether bounds are all that can be asked of sums.
+/// Whether sums are enough to decide the claim.
 fn is_bounded(claim: Model) -> bool {
     use Model::*;
     matches!(claim, ReadYourWrites | MonotonicReads | Pram)
@@ -168,12 +168,12 @@ enum Chosen {
     Open,
 }
 
-/// A session with one counter, so far.
+/// The state of one session on one counter.
 #[derive(Debug, Clone, Copy, Default)]
 struct Session {
-    /// What it added for sure.
+    /// The session's acknowledged adds.
     own: Sums,
-    /// Its last read, and what it had added by then.
+    /// The session's last read, and its adds up to that read.
     last: Option<(Call, Sums)>,
 }
 
@@ -181,17 +181,17 @@ struct Session {
 #[derive(Debug, Clone, Copy)]
 struct Breach {
     read: Call,
-    /// The read it is compared with, if it is to one.
+    /// The earlier read that sets the bound, if any.
     before: Option<Call>,
-    /// What its session added since.
+    /// The sum of the session's own adds that the read must include.
     must: i128,
     least: i128,
     most: i128,
 }
 
 impl Breach {
-    /// Whether this one, of a part of the history, shows the other, of the whole: what was left out
-    /// must not have made the bound tighter, as the adds of others may that a read holds.
+    /// Whether this breach in a sub-history reproduces `whole`. Removing other sessions' adds must
+    /// not have tightened the bound.
     fn shows(&self, whole: &Breach) -> bool {
         let value = i128::from(self.read.done.value);
         let is_low = value < self.least && self.least <= whole.least;
@@ -201,7 +201,7 @@ impl Breach {
 }
 
 impl Counters {
-    /// The answer about one claim, or about several together.
+    /// Checks one claim, or several together.
     fn answer(&self, claims: &[Model], budget: &Budget) -> Report {
         let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();
         let mut report = Report::new("sessions", format!("{} counters", names.join(", ")));
@@ -272,7 +272,7 @@ impl Counters {
         let mut answer = Chosen::Holds;
         for ((key, process), reads) in reads {
             let of_key = adds.get(&key).map_or(&[][..], |adds| adds);
-            // Of ones there is every sum within the bounds.
+            // If every amount is 1, every sum within the bounds is possible.
             if of_key.iter().all(|add| add.amount == 1) {
                 continue;
             }
@@ -312,7 +312,7 @@ impl Counters {
             .with_title("Impossible read")
     }
 
-    /// Every read out of its bounds, in the order of their ends.
+    /// Every out-of-bounds read, in completion order.
     fn violations(
         &self,
         claim: Model,
@@ -424,7 +424,7 @@ impl Counters {
         Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
     }
 
-    /// The fewest calls that show the breach of this number, and no other than the whole history.
+    /// The fewest calls that reproduce breach `number` without causing a new breach.
     fn minimal(
         &self,
         claim: Model,

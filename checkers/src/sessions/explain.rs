@@ -1,4 +1,4 @@
-//! How findings speak of the units of sessions.
+//! Builds findings about the units of sessions.
 
 use serde_json::Value as Json;
 
@@ -6,19 +6,17 @@ use super::history::{SessionHistory, UnitId};
 use crate::check::report::Finding;
 use crate::check::words::Moment;
 
-/// What is wrong with a history, in words.
+/// A finding that refers to units instead of history indices.
 #[derive(Debug)]
 pub(crate) struct Explanation {
-    /// The anomaly's name.
     pub anomaly: &'static str,
     pub title: &'static str,
     pub summary: String,
     pub proof: Vec<String>,
     /// The units that returned a wrong result.
     pub wrong: Vec<UnitId>,
-    /// The units it is about; at the last one it shows.
+    /// The units involved. The finding takes its time from the last one.
     pub units: Vec<UnitId>,
-    /// Everything else, for programs.
     pub details: Json,
 }
 

@@ -1,20 +1,20 @@
-//! Judges a history of sessions by the guarantees that are claimed, each by itself.
+//! Checks a history of sessions against each claimed guarantee.
 
 use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Claim, Finding, Report, Validity};
 use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, Parts, STEPS_MAX};
 use crate::consistency::Model;
 
-/// A history that tells what is wrong with it, and parts of it that do.
+/// A history that can explain and shrink its violations.
 pub(crate) trait Judged: Parts + Sized {
     type Violation;
 
     fn sessions(&self) -> usize;
 
-    /// What cannot be told of the history, as a figure: its name and how many there are.
+    /// The name and value of the figure that counts values with an ambiguous writer.
     fn ambiguous(&self) -> (&'static str, u64);
 
-    /// How many reads nothing explains, and the first of them.
+    /// The number of impossible reads, and findings for the first few.
     fn misreads(&self) -> (usize, Vec<Finding>);
 
     fn explain(&self, claim: Model, violation: &Self::Violation) -> Finding;
@@ -22,47 +22,41 @@ pub(crate) trait Judged: Parts + Sized {
     /// Why a history without violations does not prove the claim, if it does not.
     fn doubt(&self, claim: Model) -> Option<String>;
 
-    /// The units by which something that the finding names was known or is ordered, where it does
-    /// not name them.
-    ///
-    /// # Errors
-    /// The budget's end.
+    /// Units that the violation depends on, but that its finding does not mention.
     fn between(
         &self,
         violation: &Self::Violation,
         meter: &mut Meter,
     ) -> Result<Vec<u32>, Exhausted>;
 
-    /// What these units, ascending, did with these keys, as a history of its own in which they have
-    /// their places as numbers. `None` if they read what none of them wrote.
+    /// The sub-history of `units` (ascending) restricted to `keys`, renumbered from 0. Returns
+    /// `None` if a unit reads a value that none of them wrote.
     fn part(&self, units: &[u32], keys: &[u32]) -> Option<Self>;
 
     fn mark(&self, violation: &Self::Violation) -> Mark;
 }
 
-/// What makes two violations the same.
+/// Identifies a violation across sub-histories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mark {
-    /// The operation whose read it is, by its invocation.
+    /// The invocation index of the wrong read.
     Reader(u64),
-    /// Something of this sort, such as a cycle, that is no more of one read than of another.
+    /// The kind of a violation that has no single wrong read, such as a cycle.
     Sort(&'static str),
 }
 
-/// A history with what judges it.
 struct Judge<'a, H, F> {
     history: &'a H,
-    /// What the claims are about.
+    /// The plural name of the objects, such as "registers".
     objects: &'a str,
     succeeded: u64,
     budget: &'a Budget<'a>,
     violations: F,
-    /// How many reads nothing explains, and the first of them.
     misreads: (usize, Vec<Finding>),
 }
 
-/// The answer about all claims: each by itself, and if none is broken, whether they hold together.
-/// `violations` finds what breaks one, or several together.
+/// Checks each claim separately and, if none is violated, all of them together. `violations` finds
+/// the violations of a set of claims.
 pub(super) fn judge<H: Judged>(
     history: &H,
     claims: &[Model],
@@ -94,7 +88,7 @@ where
     H: Judged,
     F: Fn(&H, &[Model], &mut Meter) -> Result<Vec<H::Violation>, Exhausted>,
 {
-    /// The answer about claims that are broken together, as few as are; `None` if they hold.
+    /// The report for a minimal set of claims that fail together, or `None` if they all hold.
     fn together(&self, claims: &[Model]) -> Option<Report> {
         let found = |claims: &[Model]| {
             let is_several = claims.len() > 1;
@@ -132,7 +126,7 @@ where
         (self.violations)(history, claims, meter)
     }
 
-    /// The answer about one claim, or about several together.
+    /// Checks one claim, or several together.
     fn answer(&self, claims: &[Model]) -> Report {
         let (history, budget) = (self.history, self.budget);
         let mut report = Report::new("sessions", format!("{} {}", names(claims), self.objects));
@@ -157,7 +151,7 @@ where
         report
     }
 
-    /// The first violations in words, some with the smallest part of the history that shows them.
+    /// Builds findings for the first violations, and minimizes the first few.
     fn explain(&self, claims: &[Model], found: &[H::Violation]) -> Vec<Finding> {
         let (history, budget) = (self.history, self.budget);
         let first = found.iter().take(Report::FINDINGS_MAX);
@@ -192,7 +186,7 @@ where
     }
 }
 
-/// The anomaly of claims that hold one by one.
+/// The anomaly for claims that hold separately but not together.
 const TOGETHER: &str = "no-common-order";
 
 /// `a`, `a and b`, `a, b and c`.

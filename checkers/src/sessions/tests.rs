@@ -1,5 +1,4 @@
-//! The guarantees of sessions against naive readings of their definitions; what is told; registers
-//! of simulated stores.
+//! Tests session guarantees on registers against naive definitions and simulated stores.
 
 mod agreement;
 mod drawn;
@@ -18,11 +17,11 @@ use crate::sessions::causal::oracle::{self, Relation};
 use crate::sessions::causal::tests::{history, holds, shapes};
 use crate::testing::recording::{Recording, anomalies};
 
-/// What each guarantee says a unit must have seen, by fixpoints over all pairs of units.
+/// Computes the writes that each unit must see, by fixpoints over all pairs of units.
 struct Naive<'a> {
     history: &'a History,
     causality: Relation,
-    /// By session: what comes before what for all the session can tell.
+    /// The order of units as each session can observe it.
     own: Vec<Relation>,
 }
 
@@ -87,8 +86,8 @@ impl Naive<'_> {
         })
     }
 
-    /// Whether some order of each key's writes, which keeps all that the session can tell, has none
-    /// of its reads older than one before.
+    /// Whether some order of each key's writes fits the session's view and makes its reads
+    /// monotonic.
     fn goes_on(&self, session: u32) -> bool {
         let own = &self.own[session as usize];
         (0..self.history.keys() as u32).all(|key| {
@@ -191,7 +190,7 @@ fn broken(recording: &Recording) -> Vec<&'static str> {
 }
 
 #[test]
-fn an_own_write_that_is_not_seen_is_told() {
+fn an_own_write_that_is_not_seen_is_reported() {
     let recording = calls(&[
         (1, "write", 7, Some(1)),
         (2, "read", 7, Some(1)),
@@ -282,7 +281,7 @@ fn each_textbook_violation_breaks_its_guarantee() {
 }
 
 #[test]
-fn what_cannot_be_told_is_unknown() {
+fn undecidable_histories_are_unknown() {
     let twice = calls(&[
         (1, "write", 1, Some(1)),
         (2, "write", 1, Some(1)),
@@ -303,7 +302,7 @@ fn what_cannot_be_told_is_unknown() {
 }
 
 #[test]
-fn an_exhausted_budget_is_said() {
+fn an_exhausted_budget_is_reported() {
     let recording = calls(&[(1, "write", 1, Some(1)), (2, "read", 1, Some(1))]);
     let budget = Budget {
         steps: 1,
@@ -337,7 +336,7 @@ fn registers_that_keep_their_promises_are_never_flagged() {
 }
 
 #[test]
-fn each_break_of_registers_is_caught_at_its_guarantee() {
+fn each_violation_of_registers_is_caught_at_its_guarantee() {
     let four = [
         ReadYourWrites,
         MonotonicReads,
@@ -347,7 +346,7 @@ fn each_break_of_registers_is_caught_at_its_guarantee() {
     REGISTERS.is_caught_at_each_of(&four);
 }
 
-/// Clients return nil for a key that does not exist yet, whatever registers are said to begin with.
+/// Clients return nil for a missing key, whatever the configured initial value.
 #[test]
 fn nil_is_the_initial_value_where_registers_begin_at_zero() {
     let nil_first = calls(&[(1, "read", 1, None), (2, "write", 1, Some(1))]);

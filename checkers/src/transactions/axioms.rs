@@ -1,10 +1,9 @@
-//! A monotonic atomic view, read atomic and causal transactions on registers and lists, decided by
-//! their axioms.
+//! Checks monotonic atomic view, read atomic and causal consistency by their axioms, for
+//! transactions on registers and lists.
 //!
-//! They need no order of the versions: see [`isolation`]. Lists show theirs, and are asked to agree
-//! with it. A history that keeps a level and the order of sessions keeps the
-//! level, and with sessions that is decided faster; only where it fails is the level asked for by
-//! itself.
+//! The axioms need no version order; see [`isolation`]. Lists reveal their version order, so the
+//! commit order must agree with it. Each level is first checked together with session order, which
+//! is stricter but faster. Only if that fails is the level checked alone.
 
 use super::Datatype;
 use super::evidence::Evidence;
@@ -17,37 +16,37 @@ use crate::sessions::causal::convergence::Violation;
 use crate::sessions::causal::history as causal;
 use crate::transactions::isolation::{self, Level};
 
-/// Findings told of one axiom.
-const TOLD_MAX: usize = 4;
+/// The limit on findings per axiom.
+const FINDINGS_MAX: usize = 4;
 
-/// How a model is decided by an axiom, and the anomaly where it does not hold.
+/// The axiom that decides a model, and the anomaly to report if it fails.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Axiom {
     pub level: Level,
-    /// Whether the order of sessions is part of it.
+    /// Whether the model includes session order.
     pub keeps_sessions: bool,
     pub anomaly: Anomaly,
     /// The strongest models that it proves.
     pub proves: &'static [Model],
 }
 
-/// How the axioms see transactions of a datatype: as units of registers.
+/// Presents a datatype's transactions to the axioms as units on registers.
 pub(crate) struct View<D: Datatype> {
     pub units: fn(&Evidence<D>) -> causal::History,
-    /// Whether those are made of the history alone, and tell which reads nobody can explain.
+    /// Whether the units can be built, and impossible reads detected, without inference.
     pub stands_alone: bool,
-    /// Which writers of a key follow each other, sorted, where reads show it.
+    /// The sorted version order constraints, if reads reveal them.
     pub versions: fn(&Evidence<D>, &causal::History, &mut Meter) -> Versions,
     pub explain: fn(&History<D>, &causal::History, Anomaly, &Violation) -> Finding,
 }
 
 pub(crate) type Versions = Result<Option<Vec<Constraint>>, Exhausted>;
 
-/// The axiom of a model; `None` where there is none.
+/// The axiom of a model, if it has one.
 ///
-/// Where the history has times, read committed is Adya's PL-2, which anomalies decide. The read
-/// committed of Biswas & Enea asks for more, a monotonic atomic view; who writes histories of
-/// sessions alone means theirs by either name.
+/// In a history with times, read committed means Adya's PL-2, which anomalies decide. In a
+/// sessions-only history it has the stricter meaning of Biswas & Enea, a monotonic atomic view,
+/// because the tools that write such histories use that definition.
 pub(crate) fn axiom(model: Model, sessions_only: bool) -> Option<Axiom> {
     use Model::*;
     let (level, anomaly, proves): (_, _, &[Model]) = match model {
@@ -97,7 +96,6 @@ impl<D: Datatype> Units<D> {
         })
     }
 
-    /// What breaks an axiom.
     pub fn decide(
         &mut self,
         axiom: Axiom,
@@ -112,14 +110,15 @@ impl<D: Datatype> Units<D> {
             seen = self.apart.get_or_insert_with(apart);
             found = violations(seen, axiom.level, versions, meter)?;
         }
-        let first = found.iter().take(TOLD_MAX);
+        let first = found.iter().take(FINDINGS_MAX);
         let explain =
             |violation| (self.view.explain)(evidence.history, seen, axiom.anomaly, violation);
         Ok(first.map(explain).collect())
     }
 }
 
-/// What breaks an axiom beside misreads. `versions` are given where reads show their order.
+/// The violations of an axiom, apart from impossible reads. Pass `versions` if reads reveal their
+/// order.
 pub(crate) fn violations(
     units: &causal::History,
     level: Level,

@@ -1,23 +1,19 @@
 //! Dependencies of transactions that add to counters and read them.
 //!
-//! A sum does not say whose amounts are in it, so only what holds of every way to make it is
-//! inferred. What a read shows of others is its value without the initial one and what its own
-//! transaction had added; it must lie between the least and the most that others may have added
-//! ([`Totals`]), else nobody committed it, or no order that is kept explains it.
+//! A sum does not show which increments it includes, so only facts that hold for every possible
+//! combination are inferred. A read's value, minus the initial value and its own transaction's
+//! increments, must lie within the range that other transactions may have added ([`Totals`]).
 //!
-//! - A transaction without whose amounts the read is out of reach was seen: it wrote a version that
-//!   is, or comes before, the one that was read (`ww` and `wr`). One with whose amounts it is out
-//!   of reach was not: its version comes behind (`rw`, then `ww`). Both as for sets, by a tree of
-//!   waypoints ([`below`]).
-//! - Where all amounts have one sign, versions only grow, or only fall: the values read, sorted,
-//!   are in their order. Between two that follow each other is a waypoint that stands for whoever
-//!   wrote the versions in between: who read the one leads to it by `rw`, and it leads to who read
-//!   the other by `wr`, so each way across has its one anti-dependency. Two who added to the same
-//!   value lost an update.
-//! - A transaction of unknown outcome took effect for sure if some read is out of reach without it.
+//! - If a read is impossible without a transaction's increments, the read saw that transaction
+//!   (`ww` and `wr`). If it is impossible with them, the read missed that transaction (`rw`, then
+//!   `ww`). Both kinds of edge go through a tree of waypoints ([`below`]).
+//! - If all increments have the same sign, sorting the values read gives their version order. A
+//!   waypoint between consecutive values stands for the writers in between. Readers of the first
+//!   value lead to it by `rw`, and it leads to readers of the second by `wr`, so each path across
+//!   has one anti-dependency. Two transactions that added to the same value are a lost update.
+//! - A transaction with an unknown outcome committed if some read is impossible without it.
 //!
-//! None of that proves an order: a sum may be that of no set of amounts that fits. What proves one,
-//! or that there is none, is to try them: see [`placing`].
+//! These rules cannot prove that a serial order exists. [`placing`] searches for one.
 
 mod explain;
 mod placing;
@@ -39,28 +35,28 @@ use crate::history::Value;
 use crate::history::value::MicroF;
 use totals::{Inc, Kept, Totals};
 
-/// Transactions told beside the reader of what is out of bounds.
-const OTHERS_TOLD_MAX: usize = 3;
+/// How many transactions a finding lists besides the out-of-bounds reader.
+const OTHERS_LISTED_MAX: usize = 3;
 
-/// What a read saw.
+/// A read of a counter.
 #[derive(Debug, Clone, Copy)]
 struct Seen {
     mop: u32,
     txn: TxnId,
     value: Code,
-    /// The initial value and what its transaction had added before: what is not of others.
+    /// The initial value plus the transaction's own earlier increments.
     base: i128,
-    /// What others had added.
+    /// The part of the value that other transactions added.
     others: i128,
-    /// What its transaction added, later too.
+    /// All increments of the reading transaction, including later ones.
     own: Sums,
-    /// It shows what the transaction added to: that had not read the counter again before, or read
-    /// it only thereafter.
+    /// The transaction's update is based on this read: it is the last read before the first
+    /// increment or, failing that, the first read after it.
     is_updated: bool,
 }
 
 impl Seen {
-    /// How much less than the most it is, and how much more than the least.
+    /// The distances from the value read to its upper and lower bounds.
     fn room(&self, all: Sums) -> [i128; 2] {
         let others = all - self.own;
         [others.plus - self.others, self.others - others.minus]
@@ -74,7 +70,7 @@ pub(crate) struct Counter {
     seen: Vec<Seen>,
 }
 
-/// What was done to a key: increments that may have happened, and reads.
+/// Collects a key's reads and the increments that may have taken effect.
 fn gather(history: &History<Counter>, mops: &[u32]) -> Counter {
     let mut all = Counter::default();
     for own in by_txn(history, mops) {
@@ -128,7 +124,7 @@ impl Datatype for Counter {
     const EXPLAIN: Explain<Counter> = explain::reason;
     type Results = ();
 
-    /// Counters are 0 at first unless the user says something else, and reads of nil find that.
+    /// Counters start at 0 by default. A read of nil counts as the initial value.
     fn initial(params: &Params) -> Option<Value> {
         let stated = params.init.as_ref().and_then(Value::as_int);
         Some(Value::Int(stated.unwrap_or(0)))
@@ -160,7 +156,7 @@ impl Datatype for Counter {
         committed
     }
 
-    /// A read after a read of its own transaction must show that and its own amounts since.
+    /// A repeated read must return the earlier result plus the transaction's increments since then.
     fn check_internal(own: &[u32], inference: &mut Inference<Counter>) {
         let key = gather(inference.history, own);
         for pair in key
@@ -195,7 +191,7 @@ impl Datatype for Counter {
                 self.seen.push(seen);
             }
         }
-        self.seen_and_not(totals.all, inference, meter)?;
+        self.add_visibility_edges(totals.all, inference, meter)?;
         let direction = totals.all.direction();
         if direction != 0 {
             self.values(direction, inference, meter)?;
@@ -212,7 +208,7 @@ fn gcd(a: u64, b: u64) -> u64 {
     }
 }
 
-/// What is wrong with a read that shows less or more than an order allows, and who makes it so.
+/// The anomaly for an out-of-bounds read, and a description of the increments that set the bound.
 fn wrong(history: &History<Counter>, seen: &Seen, kept: Kept, is_less: bool) -> (Anomaly, String) {
     let process = history.txn(seen.txn).process;
     let by_process = match history.sessions_only {
@@ -220,7 +216,7 @@ fn wrong(history: &History<Counter>, seen: &Seen, kept: Kept, is_less: bool) -> 
         false => Anomaly::NonserializableProcess,
     };
     let (anomaly, why) = match (kept, is_less) {
-        // It may be that its own amounts are missing.
+        // The read may be missing its own transaction's increments.
         (Kept::Nothing, _) if seen.base != history.initial_amount() => {
             (Anomaly::Internal, "all increments ever attempted")
         }
@@ -252,8 +248,8 @@ impl Counter {
             .fold(Sums::default(), |sum, inc| sum + inc.sums)
     }
 
-    /// Whether others can have added what a read saw; notes what is wrong where they cannot, or
-    /// not in an order that is kept.
+    /// Whether any order could produce the read. Also records an anomaly if the read contradicts
+    /// session order or real time.
     fn is_possible(
         &self,
         seen: &Seen,
@@ -294,7 +290,7 @@ impl Counter {
         true
     }
 
-    /// Some of the transactions that an order puts before a reader, or behind.
+    /// A few transactions that the order `kept` puts before the reader, or after it.
     fn placed_by(
         &self,
         reader: TxnId,
@@ -303,7 +299,7 @@ impl Counter {
         history: &History<Counter>,
     ) -> Vec<TxnId> {
         let row = history.txn(reader);
-        let is_told = |inc: &&Inc| {
+        let is_ordered = |inc: &&Inc| {
             let other = history.txn(inc.txn);
             let follows = match before {
                 true => other.outcome == Outcome::Ok && other.end < row.begin,
@@ -315,15 +311,15 @@ impl Counter {
                 Kept::RealTime => follows,
             }
         };
-        let told = self.incs.iter().filter(is_told).map(|inc| inc.txn);
+        let ordered = self.incs.iter().filter(is_ordered).map(|inc| inc.txn);
         match before {
-            true => told.rev().take(OTHERS_TOLD_MAX).collect(),
-            false => told.take(OTHERS_TOLD_MAX).collect(),
+            true => ordered.rev().take(OTHERS_LISTED_MAX).collect(),
+            false => ordered.take(OTHERS_LISTED_MAX).collect(),
         }
     }
 
-    /// Who must have been seen, and who cannot have been.
-    fn seen_and_not(
+    /// Adds edges for the increments that each read must include, or cannot include.
+    fn add_visibility_edges(
         &self,
         all: Sums,
         inference: &mut Inference<Counter>,
@@ -347,11 +343,11 @@ impl Counter {
                 let writers = writers.map(|(amounts, txn)| (sign * amounts[side], *txn));
                 writers.collect::<Vec<(i128, Node)>>()
             };
-            // An amount larger than the room above must be in the sum: it is not reached without.
+            // The read includes every increment larger than its distance to the upper bound.
             let mut readers = rooms.iter().map(|(room, txn)| (room[side], *txn)).collect();
             let builder = &mut inference.builder;
             below(builder, &writers(1, &incs), &mut readers, WR, meter)?;
-            // An amount larger than the room below cannot be in it: the sum would be exceeded.
+            // The read excludes every increment larger than its distance to the lower bound.
             let readers = rooms.iter().map(|(room, txn)| (-room[1 - side], *txn));
             let readers: Vec<(i128, Node)> = readers.collect();
             below(builder, &readers, &mut writers(-1, &incs), RW, meter)?;
@@ -359,7 +355,7 @@ impl Counter {
         Ok(())
     }
 
-    /// The values of a counter that only grows, or falls, are in their order.
+    /// Orders the reads of a monotonic counter by value.
     fn values(
         &mut self,
         sign: i128,
@@ -405,12 +401,11 @@ impl Counter {
 }
 
 impl History<Counter> {
-    /// What counters are at first.
     pub(crate) fn initial_amount(&self) -> i128 {
         i128::from(self.codes.as_int(self.initial).unwrap_or(0))
     }
 
-    /// By key: 1 where a counter only grows, -1 where it only falls, else 0.
+    /// For each key: 1 if the counter only grows, -1 if it only falls, and 0 otherwise.
     pub(crate) fn directions(&self) -> Vec<i128> {
         let mut sums = vec![Sums::default(); self.keys.codes.len()];
         let writes = self.mops.iter().filter(|mop| mop.kind == MopKind::Write);
@@ -421,7 +416,7 @@ impl History<Counter> {
         sums.into_iter().map(Sums::direction).collect()
     }
 
-    /// What reads of a key show of others' increments, by read.
+    /// Each read of `key` in `txn`, with its value minus the transaction's own earlier increments.
     pub(crate) fn shown_of_others(&self, txn: TxnId, key: u32) -> Vec<(&Mop, i128)> {
         let mut own = 0;
         let mut shown = Vec::new();

@@ -1,4 +1,4 @@
-//! All that is known of a history when it is judged.
+//! The evidence from which the report on a history of transactions is built.
 
 use super::Datatype;
 use super::history::History;
@@ -8,31 +8,29 @@ use crate::check::budget::Exhausted;
 use crate::check::report::Finding;
 use crate::consistency::{Anomaly, AnomalySet, Model, ModelSet};
 
-/// What the report is made of.
 pub(crate) struct Evidence<'h, D: Datatype> {
     pub history: &'h History<D>,
     pub claims: &'h [Model],
-    /// By transaction: it took effect for sure.
+    /// Whether each transaction certainly took effect.
     pub committed: Vec<bool>,
     pub cases: Cases,
     pub ambiguous: Vec<Ambiguous>,
-    /// Edges between transactions that say who depends on whom.
+    /// The number of dependency edges.
     pub dependencies: usize,
     pub phenomena: Phenomena,
-    /// Some versions have no order that is known.
+    /// The order of some versions is unknown.
     pub is_open: bool,
-    /// What the dependencies left open and a search decided.
+    /// Search results for the models that dependencies did not decide.
     pub searched: Searched,
-    /// Nothing was looked for that the claims do not need.
+    /// Only the claimed models were checked.
     pub is_narrow: bool,
-    /// What the budget did not allow to be done in full.
+    /// The phase in which the budget ran out, if it did.
     pub cut_short: Option<(&'static str, Exhausted)>,
 }
 
-/// What the searches found.
 #[derive(Debug, Default)]
 pub(crate) struct Searched {
-    /// Models that hold, and all they imply.
+    /// The models that hold, including implied ones.
     pub valid: ModelSet,
     pub refuted: Vec<(Anomaly, Finding)>,
     /// A model that was claimed and could not be decided.
@@ -40,7 +38,6 @@ pub(crate) struct Searched {
 }
 
 impl<'h, D: Datatype> Evidence<'h, D> {
-    /// Nothing yet.
     pub fn new(history: &'h History<D>, claims: &'h [Model]) -> Evidence<'h, D> {
         Evidence {
             history,

@@ -1,6 +1,7 @@
-//! Cycles explained edge by edge.
+//! Explains dependency cycles edge by edge.
 //!
-//! The graph keeps kinds of edges only: the reason is found again from the two transactions.
+//! The graph stores only the kind of each edge, so the reason is recomputed from the two
+//! transactions.
 
 mod shape;
 
@@ -51,7 +52,6 @@ impl Labels {
         &self.txns
     }
 
-    /// All named transactions for programs.
     pub fn json<D: Datatype>(&self, history: &History<D>) -> Vec<Json> {
         let json = self.txns.iter().map(|txn| {
             let mut json = history.txn_json(*txn);
@@ -76,7 +76,7 @@ pub(crate) fn sentence(cycle: &[Explained]) -> String {
     why.join("; ")
 }
 
-/// Leaves the waypoints out: an edge into one is one to the transaction it leads to.
+/// Collapses each path through waypoints into one step between transactions.
 pub(crate) fn steps(cycle: &[Edge], txns: usize) -> Vec<Step> {
     let is_txn = |node: u32| (node as usize) < txns;
     let mut steps: Vec<Step> = Vec::new();
@@ -146,7 +146,6 @@ impl<D: Datatype> History<D> {
         explained.collect()
     }
 
-    /// A cycle for programs.
     pub fn cycle_json(&self, cycle: &[Explained]) -> Json {
         let edges = cycle.iter().map(|edge| {
             json!({
@@ -160,14 +159,13 @@ impl<D: Datatype> History<D> {
         edges.collect()
     }
 
-    /// The finding of one cycle.
     pub fn cycle(&self, anomaly: Anomaly, cycle: &[Edge]) -> Finding {
         let mut labels = Labels::default();
         let cycle = self.explained(cycle, &mut labels);
         self.cyclic(anomaly, &cycle, &labels)
     }
 
-    /// A finding that a cycle shows.
+    /// Builds the finding for a cycle whose edges are already explained.
     pub fn cyclic(&self, anomaly: Anomaly, cycle: &[Explained], labels: &Labels) -> Finding {
         let out = ruled_out([anomaly].into_iter().collect::<AnomalySet>());
         let weakest: Vec<&str> = out.weakest().into_iter().map(|m| m.name()).collect();

@@ -1,4 +1,4 @@
-//! Transactions lowered to columns: who ran what when, and every micro-operation once.
+//! Compact storage for transactions and their micro-operations.
 
 use rustc_hash::FxHashSet;
 
@@ -16,14 +16,14 @@ use crate::{Op, OpType, Value};
 /// A transaction's number, in order of invocation.
 pub(crate) type TxnId = u32;
 
-/// The end of a transaction that nobody saw end.
+/// The end position of a transaction whose outcome is unknown.
 pub(crate) const NEVER: u32 = u32::MAX;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Ok,
     Fail,
-    /// Unknown: completed so, or not at all.
+    /// The outcome is unknown, or the transaction never completed.
     Info,
 }
 
@@ -33,8 +33,8 @@ pub(crate) struct Txn {
     /// Indices of invocation and completion in the history.
     pub indices: [u64; 2],
     pub times: [Option<i64>; 2],
-    /// Positions among the events judged. An invocation nobody recorded has position 0, a
-    /// completion nobody recorded [`NEVER`].
+    /// Positions among the checked events. A missing invocation has position 0, and a missing
+    /// completion [`NEVER`].
     pub begin: u32,
     pub end: u32,
     pub outcome: Outcome,
@@ -46,13 +46,12 @@ pub(crate) struct Txn {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MopKind {
-    /// What changes an object.
     Write,
     /// A read: `value` is what it saw.
     Read,
     /// A read of a collection: `value` is its size.
     ReadAll,
-    /// A read whose result nobody knows.
+    /// A read with an unknown result.
     Unknown,
 }
 
@@ -67,7 +66,7 @@ pub(crate) struct Mop {
 }
 
 impl Mop {
-    /// What a read of a collection saw.
+    /// A reference to the collection that this read returned.
     pub fn stored(&self) -> BranchRef {
         BranchRef {
             branch: self.branch,
@@ -81,17 +80,17 @@ impl Mop {
 }
 
 pub(crate) struct History<D: Datatype> {
-    /// What objects hold before they are written; settled once all events are taken.
+    /// The initial value of every object. Final only after the last event.
     pub initial: Code,
-    /// The order of events tells that of each session and no more.
+    /// The order of events is meaningful only within each session.
     pub sessions_only: bool,
     pub txns: Vec<Txn>,
     pub mops: Vec<Mop>,
     pub keys: Keys,
     pub codes: Codes,
-    /// By key, what reads returned.
+    /// The read results of each key.
     pub results: Vec<D::Results>,
-    /// Who read an element of a set twice at once: transaction, key and element.
+    /// Transaction, key and element of each set read that returned an element twice.
     pub repeats: Vec<(TxnId, u32, Code)>,
     /// Transactions that are known to have ended, in the order of their ends.
     pub ended: Vec<TxnId>,
@@ -101,11 +100,10 @@ pub(crate) struct History<D: Datatype> {
     events: u32,
 }
 
-/// The code of zero.
 const ZERO: Code = 0;
 
-/// Transactions and micro-operations of one history: their numbers are 32 bits, and waypoints of
-/// the graph need some too.
+/// The limit on transactions plus micro-operations. Ids are 32 bits wide, and the graph's waypoints
+/// need some too.
 const MOPS_MAX: usize = 1 << 30;
 
 impl<D: Datatype> History<D> {
@@ -126,8 +124,7 @@ impl<D: Datatype> History<D> {
         }
     }
 
-    /// Takes the beginning or the end of a transaction. On an error nothing has changed but names
-    /// learnt.
+    /// Records an invocation or completion. On error, only the interned names have changed.
     pub fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if let Some(key) = &op.key {
             let problem = format!("a transaction has the independent key {key}");
@@ -152,7 +149,8 @@ impl<D: Datatype> History<D> {
     }
 
     fn begin(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
-        // One with this number is there if another check of the same history refused it.
+        // Drop a leftover transaction with this number: another checker may have rejected its
+        // event.
         if call.number < self.txns.len() {
             self.forget_mops(call.number as TxnId);
             self.txns.truncate(call.number);
@@ -176,7 +174,7 @@ impl<D: Datatype> History<D> {
     fn end(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         let txn = call.number as TxnId;
         let is_known = call.number < self.txns.len();
-        // What was invoked stays where nothing better is known.
+        // Keep the invocation's micro-operations unless the completion has results.
         let lowered = match op.kind == OpType::Ok || !is_known {
             true => Some(self.lower(op, txn, op.kind == OpType::Ok)?),
             false => None,
@@ -215,7 +213,6 @@ impl<D: Datatype> History<D> {
         Ok(())
     }
 
-    /// How a transaction failed, as its client says.
     pub fn refusal(&self, txn: TxnId) -> Refusal {
         let row = self.txn(txn);
         let end = Moment {
@@ -225,7 +222,8 @@ impl<D: Datatype> History<D> {
         self.errors.refusal(txn as usize, end)
     }
 
-    /// Puts what a transaction did in the place of what it was invoked to do, if that is as long.
+    /// Replaces the invoked micro-operations with the completed ones, in place if their counts
+    /// match.
     fn settle(&mut self, txn: TxnId, first_mop: u32, mops: u32) {
         let row = &mut self.txns[txn as usize];
         if row.mops == mops && mops > 0 {
@@ -240,7 +238,7 @@ impl<D: Datatype> History<D> {
         (row.first_mop, row.mops) = (first_mop, mops);
     }
 
-    /// Lets the micro-operations of a transaction say nothing.
+    /// Marks a transaction's micro-operations as unknown.
     fn forget_mops(&mut self, txn: TxnId) {
         let row = self.txn(txn);
         let (first, count) = (row.first_mop as usize, row.mops as usize);
@@ -252,7 +250,7 @@ impl<D: Datatype> History<D> {
     /// Appends the micro-operations of an event.
     fn lower(&mut self, op: &Op, txn: TxnId, results: bool) -> Result<(u32, u32), OpError> {
         let first = self.mops.len() as u32;
-        // All are looked at first: of an event that is refused, no list may be learnt.
+        // Validate everything first, so that a rejected event stores no read results.
         match &op.value {
             Value::Nil => {}
             Value::Packed(packed) => {
@@ -330,13 +328,13 @@ impl<D: Datatype> History<D> {
         &self.mops[self.numbers_of(txn)]
     }
 
-    /// The numbers of its micro-operations.
+    /// The range of a transaction's micro-operations in `mops`.
     pub fn numbers_of(&self, txn: TxnId) -> std::ops::Range<usize> {
         let row = self.txn(txn);
         row.first_mop as usize..(row.first_mop + row.mops) as usize
     }
 
-    /// By key the numbers of its micro-operations, in order of transactions.
+    /// The indices of each key's micro-operations, in transaction order.
     pub fn by_key(&self) -> Rows {
         let mops = (0..).zip(&self.mops);
         let known = mops.filter(|(_, mop)| mop.kind != MopKind::Unknown);
@@ -346,7 +344,7 @@ impl<D: Datatype> History<D> {
         )
     }
 
-    /// Takes reads that returned one of these values for reads of the initial one.
+    /// Treats reads of these values as reads of the initial value.
     pub fn take_reads(&mut self, of: &[Code]) {
         let reads = self.mops.iter_mut().filter(|mop| mop.kind == MopKind::Read);
         for mop in reads.filter(|mop| of.contains(&mop.value)) {
@@ -354,7 +352,7 @@ impl<D: Datatype> History<D> {
         }
     }
 
-    /// Whether anybody wrote the value, to whatever key.
+    /// Whether any transaction wrote the value to any key.
     pub fn is_written(&self, value: Code) -> bool {
         let mut mops = self.mops.iter();
         mops.any(|mop| mop.kind == MopKind::Write && mop.value == value)

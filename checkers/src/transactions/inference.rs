@@ -1,5 +1,5 @@
-//! What the histories of all datatypes have in common on their way to a graph: who
-//! committed, who wrote a value, and whether that was one to be read.
+//! Dependency inference shared by all datatypes: which transactions committed, which one wrote each
+//! value, and whether each read was legal.
 
 use rustc_hash::FxHashSet;
 use serde_json::{Value as Json, json};
@@ -17,7 +17,7 @@ use crate::history::sorting::sort_pairs;
 use crate::history::value::MicroF;
 use crate::transactions::isolation::polygraph::{Access, NOTHING};
 
-/// Something the history shows by itself, without a cycle.
+/// An anomaly that needs no cycle as evidence.
 pub(crate) struct Case {
     pub summary: String,
     pub txns: Vec<TxnId>,
@@ -65,35 +65,35 @@ impl Case {
 /// The first eight cases of an anomaly are kept with their evidence.
 pub(crate) type Cases = Kept<Anomaly, Case, 8>;
 
-/// The graph in the making, and what was found on the way.
+/// The dependency graph under construction, and the anomalies found so far.
 pub(crate) struct Inference<'h, D: Datatype> {
     pub history: &'h History<D>,
     pub assume: Assume,
     pub builder: GraphBuilder,
     pub cases: Cases,
-    /// By transaction: it took effect for sure.
+    /// Whether each transaction certainly took effect.
     pub committed: Vec<bool>,
-    /// Values that do not say who wrote them; their keys are left out.
+    /// Values with an ambiguous writer. Their keys are skipped.
     pub ambiguous: Vec<Ambiguous>,
-    /// Of the key at hand: who wrote each value, as a number of a micro-operation.
+    /// For the current key, the micro-operation that wrote each value.
     pub writers: CodeMap,
-    /// And who put another in the place of a value in the same transaction.
+    /// For the current key, the micro-operation that replaced each value in the same transaction.
     replaced: CodeMap,
-    /// What each transaction did with each register, for what the order of versions leaves open.
+    /// Each transaction's accesses, for the search over unknown version orders.
     pub accesses: Vec<Access>,
-    /// The keys were not all looked at: what is here is true, but not all there is.
+    /// Set if the budget ran out. The results are then correct but incomplete.
     pub exhausted: Option<Exhausted>,
 }
 
-/// A write, as a number of a micro-operation, whose value was there without it as well.
+/// A write of a value that also has another source.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Ambiguous {
     pub write: u32,
-    /// Who else wrote it; `None` where the register held it at first.
+    /// The other write, or `None` if the value is the initial one.
     pub other: Option<u32>,
 }
 
-/// Infers key after key, as far as the budget goes.
+/// Infers dependencies key by key until the budget runs out.
 pub(crate) fn infer<'h, D: Datatype>(
     history: &'h History<D>,
     assume: Assume,
@@ -131,16 +131,16 @@ pub(crate) fn infer<'h, D: Datatype>(
     inference
 }
 
-/// The writer of a value somebody read.
+/// The writer of a value that was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     Committed(TxnId),
-    /// Whose transaction certainly did not happen.
+    /// The writer certainly failed.
     Aborted(TxnId),
     Nobody,
 }
 
-/// The places of the first elements, in the order of a key, that nobody committed.
+/// The positions of the first aborted and the first never-written element in a key's order.
 #[derive(Debug, Default)]
 pub(crate) struct Uncommitted {
     pub aborted: Option<u32>,
@@ -163,8 +163,8 @@ impl<'h, D: Datatype> Inference<'h, D> {
         &self.history.mops[number as usize]
     }
 
-    /// Learns who wrote what on a key. False where a value was written twice, but for transactions
-    /// that failed: it may have been written again thereafter.
+    /// Records the writer of each value of a key. Returns false if a value was written twice.
+    /// Failed writes do not count, because clients may retry them.
     pub fn learn_writers(&mut self, mops: &[u32]) -> bool {
         self.writers.clear();
         self.replaced.clear();
@@ -203,7 +203,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
             return Origin::Nobody;
         };
         let txn = self.mop(number).txn;
-        // Who committed is known in less memory than how all ended.
+        // Check `committed` first, because it is more compact than the transaction rows.
         if self.committed[txn as usize] {
             return Origin::Committed(txn);
         }
@@ -214,7 +214,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
-    /// The value the writer put in the place of this one in the same transaction, if any.
+    /// The write that replaced this value in the same transaction, if any.
     pub fn replaced_by(&self, value: Code) -> Option<&'h Mop> {
         self.replaced.get(value).map(|number| self.mop(number))
     }
@@ -223,8 +223,8 @@ impl<'h, D: Datatype> Inference<'h, D> {
         self.builder.edge(from as Node, to as Node, kind);
     }
 
-    /// Notes acknowledged transactions that wrote the key after they had found the same in it.
-    /// `updates` say what each found, and who; `seen` puts that into words.
+    /// Records acknowledged transactions that read the same version of a key and then wrote the
+    /// key. `updates` holds pairs of version and transaction, and `seen` formats a version.
     pub fn lost_updates(
         &mut self,
         key: u32,
@@ -255,7 +255,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
-    /// Notes the sets that were read with an element in them twice.
+    /// Records set reads that returned an element twice.
     fn repeats(&mut self) {
         let history = self.history;
         for (txn, key, element) in &history.repeats {
@@ -271,8 +271,8 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
-    /// Notes a read that lacks what its own transaction had written before. Who writes histories of
-    /// sessions alone takes no such transaction for a committed one, at whatever level.
+    /// Records a read that misses its own transaction's write. In sessions-only histories, this
+    /// violates every isolation level.
     pub fn own_write_unseen(&mut self, read: &Mop, what: &str) {
         let anomaly = match self.history.sessions_only {
             true => Anomaly::UnseenOwnWrite,
@@ -281,14 +281,14 @@ impl<'h, D: Datatype> Inference<'h, D> {
         self.misread(anomaly, read, &[], what);
     }
 
-    /// Notes a read of what a failed transaction left, and `what` that was.
+    /// Records a read of a failed transaction's write, which `what` describes.
     pub fn aborted_read(&mut self, read: &Mop, writer: TxnId, what: &str) {
         let what = format!(", {what} {}", self.history.refusal(writer));
         self.misread(Anomaly::G1a, read, &[writer], &what);
     }
 
-    /// Notes a read of elements that nobody committed. `known` are the first of the key's order, if
-    /// what was `seen` begins that.
+    /// Records a read of uncommitted elements. Pass `known` if `seen` is a prefix of the key's
+    /// order.
     pub fn uncommitted_read(&mut self, read: &Mop, seen: &[Code], known: Option<&Uncommitted>) {
         let find = |place: fn(&Uncommitted) -> Option<u32>, is_it: fn(Origin) -> bool| match known {
             Some(known) => seen.get(place(known)? as usize).copied(),
@@ -309,7 +309,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
-    /// Notes two collections that were read of a key and contradict each other, as `how` says.
+    /// Records two reads of a key, neither of which is a `how` ("prefix" or "subset") of the other.
     pub fn incompatible(
         &mut self,
         key: u32,
@@ -336,7 +336,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         });
     }
 
-    /// Tells that these transactions wrote a key in an order that nobody saw.
+    /// Records that no read shows the order in which these transactions wrote a key.
     pub fn unordered_writers(&mut self, key: u32, writers: &[TxnId]) {
         self.accesses.extend(writers.iter().map(|txn| Access {
             key,
@@ -346,7 +346,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }));
     }
 
-    /// Notes an anomaly of one read and the transactions behind it.
+    /// Records an anomaly of one read. `what` ends the summary.
     pub fn misread(&mut self, anomaly: Anomaly, read: &Mop, others: &[TxnId], what: &str) {
         let history = self.history;
         self.cases.add(anomaly, || {
@@ -363,7 +363,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
     }
 }
 
-/// " and 3 others", or nothing.
+/// ", as did 3 others", or nothing.
 fn others(count: usize) -> String {
     match count {
         0 => String::new(),
@@ -372,7 +372,8 @@ fn others(count: usize) -> String {
     }
 }
 
-/// Who committed: acknowledged transactions, and those of unknown outcome whose write was read.
+/// A transaction committed if it was acknowledged, or if its outcome is unknown and one of its
+/// writes was read.
 pub(crate) fn committed<D: Datatype>(history: &History<D>) -> Vec<bool> {
     let writes_of = |txn: TxnId| {
         let mops = history.mops_of(txn).iter();

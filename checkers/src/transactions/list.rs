@@ -35,14 +35,14 @@ pub(crate) struct List {
     elsewhere: CodeMap,
     /// Transactions that wrote committed elements of the version order, in order.
     chain: Vec<TxnId>,
-    /// By length of a read: how many of `chain` it includes.
+    /// For each read length, how many entries of `chain` the read includes.
     included: Vec<u32>,
     uncommitted: Uncommitted,
-    /// Who read everything there is, or wrote its end.
+    /// Transactions that read the whole list or wrote its last element.
     at_end: Vec<(TxnId, Kinds)>,
-    /// Who committed an append that no read shows.
+    /// Transactions with a committed append that no read shows.
     unread: Vec<TxnId>,
-    /// Length read, and who appended after that.
+    /// Transactions that read and then appended, with the length they read.
     updates: Vec<(u32, TxnId)>,
 }
 
@@ -61,8 +61,8 @@ impl Datatype for List {
         value.is_collection()
     }
 
-    /// A transaction must read what it appended itself behind what it found, and find the same each
-    /// time.
+    /// Every read must end with the transaction's own appends, and the rest must not change between
+    /// reads.
     fn check_internal(own: &[u32], inference: &mut Inference<List>) {
         let history = inference.history;
         let mut found: Option<&[Code]> = None;
@@ -143,7 +143,7 @@ impl Datatype for List {
 }
 
 impl List {
-    /// Learns the version order, and what is wrong with it.
+    /// Records the version order and its anomalies.
     fn order(&mut self, key: u32, order: &[Code], inference: &mut Inference<List>) {
         self.positions.clear();
         self.elsewhere.clear();
@@ -178,7 +178,7 @@ impl List {
         }
     }
 
-    /// Looks at what one transaction did with the key.
+    /// Processes one transaction's accesses to the key.
     fn transaction(
         &mut self,
         own: &[u32],
@@ -214,7 +214,8 @@ impl List {
             if let Some(Origin::Committed(writer)) = found.last().map(|e| inference.origin(*e)) {
                 inference.edge(writer, txn, WR);
             }
-            // Where it ends with what the reader appended, the order of versions says the rest.
+            // If the read ends with the reader's own append, the version order already gives the
+            // edge.
             if is_prefix && found.len() == seen.len() {
                 let included = self.included[mop.value as usize] as usize;
                 match self.chain.get(included) {
@@ -225,7 +226,7 @@ impl List {
         }
     }
 
-    /// Whether what a read saw was there to be read.
+    /// Checks that a read returned only committed state.
     fn origins(&self, read: &Mop, seen: &[Code], is_prefix: bool, inference: &mut Inference<List>) {
         let known = is_prefix.then_some(&self.uncommitted);
         inference.uncommitted_read(read, seen, known);
@@ -244,7 +245,7 @@ impl List {
         }
     }
 
-    /// Whether a read of the same transaction saw this append before it was made.
+    /// Checks whether an earlier read in the same transaction saw this append.
     fn future_read(
         &self,
         own: &[u32],
@@ -274,9 +275,9 @@ impl List {
     }
 }
 
-/// What a read found but for the reader's own appends at its end. The transaction found it where it
-/// began: that it only committed later, as the order of versions has it, would be too weak for
-/// levels at which writers of a key may run at once.
+/// A read's result without the reader's own trailing appends. The reader needs a `wr` edge from the
+/// writer of that prefix. The `ww` edge alone is too weak for levels that allow concurrent writers
+/// of a key.
 fn without_own<'a>(seen: &'a [Code], txn: TxnId, inference: &Inference<List>) -> &'a [Code] {
     let is_own = |element: &Code| inference.origin(*element) == Origin::Committed(txn);
     let last = seen.iter().rposition(|element| !is_own(element));

@@ -1,5 +1,5 @@
-//! Why no order of the versions fits, in words: the cycle that is left in any case, and for each
-//! order of writers it rests on, what is wrong with the other.
+//! Explains why no version order works: the final cycle and, for each order of two writes that it
+//! relies on, why the opposite order fails too.
 
 use serde_json::{Value as Json, json};
 
@@ -14,8 +14,8 @@ use crate::graph::{PROCESS, REALTIME, RW, THROUGH, WR, WW};
 use crate::transactions::isolation::polygraph::{Choice, Form, INIT, Polygraph};
 use crate::transactions::isolation::refutation::{Forced, Refutation, Why};
 
-/// Forced orders told in the summary; the details have more of them.
-const FORCED_TOLD_MAX: usize = 3;
+/// How many forced orders the proof spells out, and how many the details keep.
+const FORCED_IN_PROOF_MAX: usize = 3;
 const FORCED_KEPT_MAX: usize = 64;
 
 struct Explainer<'a, 'g, D: Datatype> {
@@ -25,18 +25,17 @@ struct Explainer<'a, 'g, D: Datatype> {
     labels: Labels,
 }
 
-/// Two writers of a key of which one must be the first.
+/// Two writers of a key that can only be ordered one way.
 struct ForcedOrder {
     first: String,
     second: String,
     key: String,
     why: String,
-    /// What the other order would close.
+    /// The cycle that the opposite order would create.
     cycle: Option<Vec<Explained>>,
 }
 
 impl<D: Datatype> History<D> {
-    /// The finding of what a search refuted.
     pub fn refuted(
         &self,
         method: Method,
@@ -66,7 +65,7 @@ impl<D: Datatype> History<D> {
             proof.extend(
                 forced
                     .iter()
-                    .take(FORCED_TOLD_MAX)
+                    .take(FORCED_IN_PROOF_MAX)
                     .map(|forced| forced.why.clone()),
             );
         }
@@ -95,7 +94,7 @@ impl<D: Datatype> History<D> {
 }
 
 impl<D: Datatype> Explainer<'_, '_, D> {
-    /// A cycle of events as one of transactions, with its reasons.
+    /// Converts a cycle of events to a cycle of transactions, with reasons.
     fn cycle(&mut self, cycle: &[Tagged]) -> Vec<Explained> {
         let is_txn = |edge: &Tagged| self.polygraph.txn_of(edge.from).is_some();
         let begin = cycle.iter().position(is_txn).unwrap_or(0);
@@ -129,7 +128,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
     }
 
-    /// An edge between events as one between transactions; `None` for those within one.
+    /// Converts an edge between events to one between transactions, or `None` within a transaction.
     fn edge(&self, edge: &Tagged) -> Option<Edge> {
         let (from, to) = (self.node(edge.from), self.node(edge.to));
         if from == to {
@@ -158,7 +157,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         last.map_or_else(String::new, |mop| self.history.codes.text(mop.value))
     }
 
-    /// What an edge says that a choice asks for.
+    /// Explains an edge that follows from a chosen write order.
     fn chosen(&self, step: &Step, choice: Choice, from: &str, to: &str) -> Reason {
         let key = self.history.key_text(choice.key);
         let writer = if choice.one == step.to {
@@ -182,7 +181,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
     }
 
-    /// Why a side of a choice is the only one.
+    /// Explains why only one side of a choice is possible.
     fn forced(&mut self, forced: &Forced) -> Option<ForcedOrder> {
         if forced.why == Why::Initial {
             return None;

@@ -1,11 +1,10 @@
 //! Dependencies of transactions that write and read registers: Elle (VLDB 2020), section 5, and
 //! Adya (1999) for the version order.
 //!
-//! Values are unique for each key, so a read names its writer. The order of versions is known in
-//! part: see [`versions`]. That a transaction's write comes after the version it
-//! read is no assumption for read committed and above: were it before, the reader would depend on
-//! the writer and be overwritten by it, which is G1c. Only as a reason for G0 has it to be asked
-//! for ([`Assume::wfr_keys`]).
+//! Values are unique per key, so a read identifies its writer. The version order is only partly
+//! known; see [`versions`]. At read committed and above, a transaction's write must follow the
+//! version it read, because the opposite order is a G1c cycle. Using that order as evidence of G0
+//! requires [`Assume::wfr_keys`].
 
 mod axioms;
 mod explain;
@@ -35,11 +34,11 @@ pub(crate) struct Register {
     /// The value of each version; the first is the initial one.
     values: Vec<Code>,
     versions: CodeMap,
-    /// By version: who committed it as its last write of the key.
+    /// For each version, the transaction that committed it as its last write to the key.
     installers: Vec<Option<TxnId>>,
-    /// Version and who found it there, sorted.
+    /// Pairs of version and reader, sorted.
     readers: Vec<(u32, TxnId)>,
-    /// Version and who found it and wrote another.
+    /// Pairs of version and a transaction that read it and then wrote the key.
     updates: Vec<(u32, TxnId)>,
     touches: Vec<Touch>,
     /// By transaction: the version it found, and whether it wrote.
@@ -62,7 +61,8 @@ impl Datatype for Register {
         true
     }
 
-    /// A transaction must read what it last wrote itself, and else the same of others each time.
+    /// A transaction must read its own last write. Its reads of other transactions' writes must be
+    /// repeatable.
     fn check_internal(own: &[u32], inference: &mut Inference<Register>) {
         let (mut found, mut written) = (None, None);
         for (at, &number) in own.iter().enumerate() {
@@ -148,7 +148,7 @@ impl Register {
         version
     }
 
-    /// Looks at what one transaction did with the key.
+    /// Processes one transaction's accesses to the key.
     fn transaction(&mut self, own: &[u32], inference: &mut Inference<Register>) {
         let txn = inference.mop(own[0]).txn;
         if !inference.committed[txn as usize] {
@@ -201,7 +201,7 @@ impl Register {
         }
     }
 
-    /// Leaves out what contradicts itself, and reports it where it is a promise that is broken.
+    /// Removes cycles from the version order, and reports the ones that violate an assumption.
     fn drop_cycles(
         &mut self,
         key: u32,
@@ -216,12 +216,12 @@ impl Register {
         if !all.any_cycle() {
             return Ok(());
         }
-        let told = if inference.assume.wfr_keys {
+        let assumed = if inference.assume.wfr_keys {
             Kinds::MAX
         } else {
             Kinds::MAX & !WFR
         };
-        let broken = versions::cyclic(versions, &self.orders, told, meter)?;
+        let broken = versions::cyclic(versions, &self.orders, assumed, meter)?;
         if broken.any_cycle() {
             let members = (0..versions).filter(|version| broken.is_cyclic(*version));
             let members: Vec<u32> = members.collect();
@@ -231,7 +231,7 @@ impl Register {
         Ok(())
     }
 
-    /// Records what each transaction did, by who wrote what it found.
+    /// Records each transaction's access, with the writer of the version it read.
     fn record_accesses(&self, key: u32, inference: &mut Inference<Register>) {
         let access = |(txn, found, writes): &(TxnId, Option<u32>, bool)| {
             let source = match found {
@@ -292,7 +292,7 @@ impl Register {
         for (_, to, _) in &self.orders {
             follows[*to as usize] = true;
         }
-        // The initial version comes directly before all that follow nothing else.
+        // The initial version directly precedes every version without another predecessor.
         for (version, follows) in (0..).zip(follows).skip(1) {
             if !follows {
                 self.orders.push((0, version, INITIAL));
@@ -323,7 +323,7 @@ impl Register {
     }
 }
 
-/// Whether what a read found was there to be read.
+/// Checks that a read returned a committed value.
 fn origin(read: &Mop, inference: &mut Inference<Register>) {
     match inference.origin(read.value) {
         Origin::Nobody if [inference.history.initial, NIL].contains(&read.value) => {}

@@ -1,10 +1,10 @@
-//! What known dependencies leave open, decided: serializability and snapshot isolation by
-//! a [search](super::isolation::search), weaker models by their [axioms](super::axioms). Where a
-//! claim can be proven without dependencies, that is tried before.
+//! Decides the models that known dependencies leave open: serializability and snapshot isolation by
+//! a [search](super::isolation::search), and weaker models by their [axioms](super::axioms). Proofs
+//! that need no dependencies are tried first.
 //!
-//! A history without an anomaly in its known order of versions may still have no order of all of
-//! them. Models are tried from the strongest on: one that holds answers for all weaker ones, one
-//! that does not for all stronger ones.
+//! A history can be free of anomalies in its known version order and still have no valid total
+//! order. Models are tried strongest first. A model that holds proves all weaker ones, and a model
+//! that fails rules out all stronger ones.
 
 use super::axioms::{Axiom, Units, axiom, violations};
 use super::evidence::{Evidence, Searched};
@@ -19,19 +19,19 @@ use crate::transactions::isolation::Level;
 use crate::transactions::isolation::polygraph::{Access, Accesses, Form, Polygraph};
 use crate::transactions::isolation::search::decide;
 
-/// Micro-operations of a short history: to decide every model of it takes milliseconds.
+/// Up to this many micro-operations, deciding every model takes milliseconds.
 const MOPS_SHORT_MAX: usize = 1 << 12;
 
-/// Steps of all searches for models nobody claimed, only to tell whether they stand: in a short
-/// history, and in others as a share of the steps taken by then.
+/// The step budget for unclaimed models: fixed for short histories, and otherwise a share of the
+/// steps taken so far.
 const STEPS_UNCLAIMED_MAX: u64 = 1 << 22;
 const STEPS_UNCLAIMED_SHARE: u64 = 4;
 
-/// Micro-operations of histories that such searches are made in at all.
+/// Above this many micro-operations, unclaimed models are not searched.
 const MOPS_UNCLAIMED_MAX: usize = 1 << 19;
 
-/// How a model is decided: what happens at once, the order that is kept beside the dependencies,
-/// and the anomaly where there is no such order.
+/// The search for a model: which events are atomic, which order to respect besides dependencies,
+/// and the anomaly to report on failure.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Method {
     pub form: Form,
@@ -46,10 +46,9 @@ pub(crate) enum How {
     Axiom(Axiom),
 }
 
-/// How a model is decided; `None` where dependencies are all there is. Where reads show the order
-/// of versions, writes are left that no read tells apart, of which snapshot isolation wants one
-/// first. Some weaker models have an axiom, and anomalies decide the rest. Without times nothing
-/// decides what real time would.
+/// How to decide a model, or `None` if only dependencies apply. Even when reads reveal the version
+/// order, some writes stay unordered, so snapshot isolation still needs a search. Real-time models
+/// cannot be decided without times.
 pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<How> {
     if history.sessions_only && model.keeps_real_time() {
         return None;
@@ -72,7 +71,7 @@ impl How {
         }
     }
 
-    /// All that holds where the model does.
+    /// The models that hold if `model` does.
     fn proves(self, model: Model) -> ModelSet {
         let strongest = match &self {
             How::Search(_) => &[model],
@@ -82,7 +81,6 @@ impl How {
         weaker.fold(ModelSet::default(), ModelSet::or)
     }
 
-    /// Whether it is a search of this form.
     pub fn is(self, form: Form) -> bool {
         matches!(self, How::Search(method) if method.form == form)
     }
@@ -111,9 +109,9 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
     })
 }
 
-/// Whether the absence of anomalies proves a model; `is_open` where the order of some writers is
-/// not known. What forbids all cycles, or those without anti-dependencies, holds for some order of
-/// them if it holds for what is known: a topological one.
+/// Whether the absence of anomalies proves a model. `is_open` means that some writers are
+/// unordered. That does not matter for models that forbid all cycles, or all cycles without
+/// anti-dependencies, because a topological order adds no such cycle.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
         Model::StrictSerializable
@@ -161,13 +159,12 @@ impl<D: Datatype> Evidence<'_, D> {
     }
 }
 
-/// Whether every model can be decided in no time.
+/// Whether deciding every model is cheap.
 pub(crate) fn is_short<D: Datatype>(history: &History<D>) -> bool {
     history.mops.len() <= MOPS_SHORT_MAX
 }
 
-/// Proves the claims by a serial order in real time, which leaves nothing to be found; `None` where
-/// none comes up.
+/// Tries to prove the claims by finding a serial order that respects real time.
 pub(crate) fn prove_by_order<'h, D: Datatype>(
     history: &'h History<D>,
     claims: &'h [Model],
@@ -177,7 +174,8 @@ pub(crate) fn prove_by_order<'h, D: Datatype>(
     if history.sessions_only || !claims.iter().all(|claim| proven.contains(*claim)) {
         return None;
     }
-    // What nobody read of others may still have been replaced, which dependencies tell.
+    // Without reads of other transactions' writes, only dependencies show whether anything was
+    // tested.
     let reads = (D::SERIAL_ORDER?)(history, meter).filter(|reads| *reads > 0)?;
     let mut evidence = Evidence::new(history, claims);
     evidence.dependencies = reads;
@@ -185,8 +183,7 @@ pub(crate) fn prove_by_order<'h, D: Datatype>(
     Some(evidence)
 }
 
-/// Proves the claims by nothing but their axioms. `None` where they need more than that, or where
-/// something speaks against them.
+/// Tries to prove the claims by their axioms alone. Returns `None` if an axiom is missing or fails.
 pub(crate) fn prove_by_axioms<'h, D: Datatype>(
     history: &'h History<D>,
     claims: &'h [Model],
@@ -214,7 +211,7 @@ pub(crate) fn prove_by_axioms<'h, D: Datatype>(
     Some(evidence)
 }
 
-/// Decides what the dependencies leave open. `accesses` are in the order of their keys.
+/// Decides the models that dependencies leave open. `accesses` is sorted by key.
 pub(crate) fn search<D: Datatype>(
     evidence: &Evidence<D>,
     graph: &Graph,
@@ -232,8 +229,7 @@ pub(crate) fn search<D: Datatype>(
     };
     let is_long = history.mops.len() > MOPS_UNCLAIMED_MAX;
     let asked = |model: &Model| !is_long && !claimed(model) && is_cheap(model);
-    // Strongest first: an order of whole transactions is found sooner than one of snapshots, and
-    // proves those.
+    // Strongest first: a serial order is faster to find than a snapshot order, and implies one.
     let order = all().filter(|model| claimed(model) || asked(model));
     let mut decider = Decider {
         evidence,
@@ -286,16 +282,16 @@ pub(crate) fn search<D: Datatype>(
 struct Decider<'a, 'h, D: Datatype> {
     evidence: &'a Evidence<'h, D>,
     graph: &'a Graph,
-    /// What transactions did, until a search asks for it in order.
+    /// The raw accesses, which move to `accesses` when a search first needs them.
     recorded: Vec<Access>,
     accesses: Option<Accesses>,
     units: Option<Units<D>>,
-    /// By transaction, where there are no times.
+    /// Each transaction's turn, used in place of times if the history has none.
     turns: Vec<u32>,
 }
 
 impl<D: Datatype> Decider<'_, '_, D> {
-    /// What speaks against a model; nothing where it holds.
+    /// The violations of a model. Empty if the model holds.
     fn decide(&mut self, how: How, meter: &mut Meter) -> Result<Vec<Finding>, Exhausted> {
         let history = self.evidence.history;
         let method = match how {

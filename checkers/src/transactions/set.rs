@@ -1,23 +1,20 @@
 //! Dependencies of transactions that add to sets and read them: Elle (VLDB 2020), section 3, with
 //! the order that reads show.
 //!
-//! Elements are unique for each key, and sets only grow. So the sets that were read, each without
-//! what its own transaction added, form a chain ([`Chain`]): a committed read that fits none is of
-//! an incompatible order. The chain sorts the elements into classes: those of the smallest set,
-//! those the next one has more, and so on, and last the committed ones that no read shows. A
-//! reader follows the writers of all classes its set has: the last of them wrote the version it
-//! read, and the others come before that, so there is a path of `ww` and one `wr`. It precedes the
-//! writers of the class behind: one of them wrote the next version (`rw`), and the others follow
-//! that (`ww`). Writers of a class precede those of the next (`ww`), as a read shows the ones
-//! without the others. Derived edges have at least as many anti-dependencies as the path they
-//! stand for, so a cycle of them is never told as more than it is. Each class is tied to its
-//! neighbours only, by [`fan`]: edges are linear in the elements and reads.
+//! Elements are unique per key, and sets only grow. The sets that were read, without the reader's
+//! own adds, must therefore form a [`Chain`]; a read that does not fit is an incompatible order.
+//! The chain splits the elements into classes: the smallest set, the elements that each next set
+//! adds, and finally the committed elements that no read shows.
 //!
-//! Without a cycle the history is serializable, and keeps what order the graph has beside: take any
-//! topological order. Of a read and an added element, the graph has the writer before the reader if
-//! the element was seen, else behind; so the read is right, whatever the order within a class. Of
-//! levels below, some forbid a cycle by the order of two writers of a class, which nobody saw:
-//! they are told as accesses, for a search.
+//! A reader follows the writers of every class it saw (a path of `ww` and one `wr`), and precedes
+//! the writers of the next class (one `rw`, then `ww`). The writers of a class precede the writers
+//! of the next (`ww`). A derived edge has at least as many anti-dependencies as the path it stands
+//! for, so a cycle is never reported as a worse anomaly than it is. [`fan`] links only neighbouring
+//! classes, so the number of edges is linear in elements and reads.
+//!
+//! Without a cycle, any topological order is a valid serial order: a writer precedes a reader
+//! exactly if the reader saw its element. Some weaker levels also depend on the unobserved order
+//! within a class, so those writers are recorded as accesses for a search.
 
 mod chain;
 mod explain;
@@ -38,7 +35,7 @@ use crate::history::sorting::{sort_by_number, sort_pairs};
 use crate::history::value::MicroF;
 use chain::Chain;
 
-/// A read, and what it saw that others added.
+/// A read, with the elements that other transactions added.
 #[derive(Debug, Clone, Copy)]
 struct Seen {
     mop: u32,
@@ -47,39 +44,40 @@ struct Seen {
     precedes_add: bool,
 }
 
-/// A transaction whose adds a reader of some sizes sees in part.
+/// A transaction whose adds are only partly visible in sets of some sizes.
 #[derive(Debug, Clone, Copy)]
 struct Torn {
     txn: TxnId,
     first: Code,
     last: Code,
-    /// Seen whole from this size on.
+    /// The smallest set size that includes all its adds.
     whole: u32,
 }
 
 /// Sets that grow: `[:add k v]` and `[:r k #{v …}]`.
 #[derive(Debug, Default)]
 pub(crate) struct Set {
-    /// What reads saw of others.
+    /// Read results without the reader's own adds.
     sets: Branches<Chain>,
-    /// By what was read, where nothing of it was the reader's own.
+    /// Maps a stored result to its entry in `sets`, for readers without adds of their own.
     known: FxHashMap<BranchRef, BranchRef>,
-    /// The branch that is the order, and what reads of other branches are in it, if they fit.
+    /// The branch that defines the order. `moved` has the sizes of other branches' reads that fit
+    /// it.
     main: u16,
     moved: FxHashMap<BranchRef, Option<u32>>,
-    /// Elements of sets that are not of the chain.
+    /// Elements of sets that do not fit the chain.
     elsewhere: FxHashSet<Code>,
     seen: Vec<Seen>,
-    /// Size seen and who saw it.
+    /// Pairs of set size and reader.
     readers: Vec<(u32, TxnId)>,
-    /// Size read, and who added after that.
+    /// Transactions that read and then added, with the size they read.
     updates: Vec<(u32, TxnId)>,
     uncommitted: Uncommitted,
-    /// Who committed an add that no read shows.
+    /// Transactions with a committed add that no read shows.
     unread: Vec<TxnId>,
-    /// By size from which on they are seen in part.
+    /// Sorted by the smallest size at which the transaction is partly visible.
     torn: Vec<(u32, Torn)>,
-    /// Writers of a class of several.
+    /// Writers that share a class with another writer.
     open: Vec<TxnId>,
 }
 
@@ -137,7 +135,8 @@ impl Datatype for Set {
         Ok(())
     }
 
-    /// A read after reads or adds of its own transaction must show just these; every element once.
+    /// A read must include the transaction's own adds. A repeated read must equal the earlier
+    /// result plus the adds since then.
     fn check_internal(own: &[u32], inference: &mut Inference<Set>) {
         let history = inference.history;
         let mut last: Option<&Mop> = None;
@@ -185,7 +184,7 @@ impl Set {
         &self.sets.branches[self.main as usize]
     }
 
-    /// Learns what a transaction saw of others.
+    /// Records a transaction's reads without its own adds.
     fn reads(&mut self, own: &[u32], inference: &Inference<Set>) {
         let writes = own.iter().map(|number| inference.mop(*number));
         let writes = writes.filter(|mop| mop.kind == MopKind::Write);
@@ -221,7 +220,7 @@ impl Set {
         }
     }
 
-    /// Settles which sets are the chain, and where in it what is wrong comes first.
+    /// Builds the chain and finds its first uncommitted elements.
     fn order(&mut self, key: u32, inference: &mut Inference<Set>) {
         if self.sets.len() == 0 {
             self.sets.store_elements(&[]);
@@ -251,7 +250,7 @@ impl Set {
         }
     }
 
-    /// The size of what was seen in the chain; `None` if it is not of it.
+    /// The size of a read in the chain, or `None` if the read does not fit.
     fn size(&self, seen: &Seen) -> Option<u32> {
         match seen.others.branch == self.main {
             true => Some(seen.others.length),
@@ -277,7 +276,7 @@ impl Set {
         });
     }
 
-    /// Learns which adds of a transaction no read shows, and which reads show it in part.
+    /// Records whether a transaction's adds are unread or only partly visible.
     fn writes(&mut self, own: &[u32], inference: &Inference<Set>) {
         let txn = inference.mop(own[0]).txn;
         if !inference.committed[txn as usize] {
@@ -313,7 +312,7 @@ impl Set {
         }
     }
 
-    /// Of those that begin to be seen at no larger size, lets the last seen whole stand for all.
+    /// Sorts `torn` and turns it into a running maximum by `whole`.
     fn sort_torn(&mut self) {
         sort_by_number(&mut self.torn, |(from, _)| u64::from(*from));
         for at in 1..self.torn.len() {
@@ -324,7 +323,7 @@ impl Set {
         }
     }
 
-    /// Whether what a read saw was there to be read.
+    /// Checks that a read returned only committed state.
     fn origins(&self, seen: &Seen, inference: &mut Inference<Set>) {
         let read = inference.mop(seen.mop);
         let codes = &inference.history.codes;
@@ -385,7 +384,7 @@ impl Set {
         self.class(unread, &mut sources, &mut writers, inference);
     }
 
-    /// Ties the writers of a class to the writers of the one before and to the readers between.
+    /// Links the writers of a class to the previous class's writers and readers.
     fn class(
         &mut self,
         mut class: Vec<TxnId>,
@@ -407,7 +406,7 @@ impl Set {
         sources.clone_from(writers);
     }
 
-    /// Whom readers of a size see in part.
+    /// A transaction that is only partly visible in the set of this size.
     fn torn_at(&self, size: u32) -> Option<Torn> {
         let begun = self.torn.partition_point(|(from, _)| *from <= size);
         let (_, torn) = self.torn[..begun].last()?;

@@ -1,4 +1,4 @@
-//! Transactions: against every serial order, on stores of planted isolation levels, and by hand.
+//! Tests transactions against brute force, simulated isolation levels and hand-written histories.
 
 mod arbitrary;
 mod axioms;
@@ -30,7 +30,7 @@ use planted_levels::{PLANTED, TXNS, planted, planted_shape};
 use serial_orders::{Keeps, is_explained};
 use simulator::{Level, Shape, simulate};
 
-/// What transactions are made of.
+/// The datatype that transactions operate on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Vocabulary {
     Lists,
@@ -79,7 +79,7 @@ fn judged_in(
     recording.judge(vocabulary.model(), &params)
 }
 
-/// A history of registers as it is when it is judged.
+/// A register checker that has been fed the history.
 fn taken(recording: &Recording, params: &Params) -> Transactions<Register> {
     let mut transactions = Transactions::new(params);
     each_call(&recording.ops, |call, op| transactions.take(call, op)).expect("a history");
@@ -122,7 +122,7 @@ fn small(vocabulary: Vocabulary) -> impl Strategy<Value = Shape> {
 proptest! {
     /// Lists show their history, so nothing that breaks serializability stays hidden.
     #[test]
-    fn lists_are_judged_as_by_every_serial_order(shape in small(Vocabulary::Lists)) {
+    fn lists_agree_with_trying_every_serial_order(shape in small(Vocabulary::Lists)) {
         let recording = simulate(shape);
         for (claim, form, keeps) in SEARCHED {
             let report = judged(&recording, Vocabulary::Lists, claim);
@@ -130,33 +130,33 @@ proptest! {
             let is_right = match report.validity {
                 Validity::Valid => possible,
                 Validity::Invalid => !possible,
-                // All is decided but where nothing was tested.
+                // Only an untested history may be unknown.
                 Validity::Unknown => report.unknown.is_some_and(|why| why.ends_with("was tested")),
             };
             prop_assert!(is_right, "{claim:?} {:?} {recording}", report.validity);
         }
     }
 
-    /// Sets show all but the order of elements that no read tells apart.
+    /// Sets reveal the version order, except between elements that are always read together.
     #[test]
-    fn sets_are_judged_as_by_every_order(shape in small(Vocabulary::Sets)) {
+    fn sets_agree_with_trying_every_order(shape in small(Vocabulary::Sets)) {
         as_by_every_order(&simulate(shape), Vocabulary::Sets)?;
     }
 
-    /// Sums do not show whose amounts are in them.
+    /// A sum does not show which increments it includes.
     #[test]
-    fn counters_are_judged_as_by_every_order(shape in small(Vocabulary::Counters)) {
+    fn counters_agree_with_trying_every_order(shape in small(Vocabulary::Counters)) {
         as_by_every_order(&simulate(shape), Vocabulary::Counters)?;
     }
 
-    /// Of registers only a part of the version order is known; the rest is searched for.
+    /// Registers reveal only part of the version order, so the rest needs a search.
     #[test]
-    fn registers_are_judged_as_by_every_order(shape in small(Vocabulary::Registers)) {
+    fn registers_agree_with_trying_every_order(shape in small(Vocabulary::Registers)) {
         as_by_every_order(&simulate(shape), Vocabulary::Registers)?;
     }
 
     #[test]
-    fn arbitrary_reads_are_judged_as_by_every_order(
+    fn arbitrary_reads_agree_with_trying_every_order(
         size in (1u64..=5, 1u64..=4, 1u64..=3, 1u64..=4),
         seed: u64,
     ) {
@@ -169,7 +169,7 @@ proptest! {
     }
 }
 
-/// What is decided by orders, and by which.
+/// The models that brute force can decide, with the kind of order each requires.
 const SEARCHED: [(Model, Form, Keeps); 7] = [
     (StrictSerializable, Form::Serial, Keeps::RealTime),
     (StrongSessionSerializable, Form::Serial, Keeps::Sessions),
@@ -227,7 +227,7 @@ fn txn(mops: &[(&str, &str, Value)]) -> Value {
 }
 
 #[test]
-fn a_cycle_is_told_an_edge_at_a_time() {
+fn a_cycle_is_explained_edge_by_edge() {
     let mut recording = Recording::default();
     let list = |items: &[i64]| crate::testing::recording::ints(items);
     recording.invoke(
@@ -275,7 +275,7 @@ fn a_cycle_is_told_an_edge_at_a_time() {
 }
 
 #[test]
-fn an_append_that_no_read_shows_is_behind_those_shown() {
+fn an_unread_append_follows_all_read_ones() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(&[("append", "x", 1.into())]));
     recording.invoke(1, "txn", txn(&[("r", "x", Value::Nil)]));
@@ -290,9 +290,9 @@ fn an_append_that_no_read_shows_is_behind_those_shown() {
     );
 }
 
-/// Read committed allows another value at the next read, but not one that nobody committed.
+/// Read committed allows non-repeatable reads, but not uncommitted values.
 #[test]
-fn every_read_finds_what_was_committed() {
+fn every_read_must_return_committed_data() {
     let read = |values: [i64; 2]| {
         let mut recording = Recording::default();
         let writes = txn(&[("w", "x", 5.into()), ("w", "x", 6.into())]);
@@ -332,7 +332,7 @@ fn values_written_twice_leave_their_key_undecided() {
 }
 
 #[test]
-fn a_refused_event_changes_nothing() {
+fn a_rejected_event_changes_nothing() {
     let mut recording = Recording::default();
     recording.invoke(
         0,
@@ -351,7 +351,7 @@ fn a_refused_event_changes_nothing() {
     assert!(checker.history.results.iter().all(|lists| lists.len() == 0));
 }
 
-/// What is left of a long history shows the same, and nothing of it can be left out.
+/// The minimized history shows the same anomaly, and needs all its transactions.
 #[test]
 fn a_minimal_history_still_shows_the_anomaly() {
     let mut shrunk = 0;
@@ -406,8 +406,8 @@ fn a_minimal_history_still_shows_the_anomaly() {
     assert!(shrunk > 10, "{shrunk}");
 }
 
-/// Whether the edges lead around.
-fn is_told_around(cycle: &serde_json::Value) -> bool {
+/// Whether the edges form a cycle.
+fn is_closed(cycle: &serde_json::Value) -> bool {
     let edges = cycle.as_array().expect("edges");
     let next = edges.iter().cycle().skip(1);
     !edges.is_empty()
@@ -418,7 +418,7 @@ fn is_told_around(cycle: &serde_json::Value) -> bool {
 }
 
 #[test]
-fn what_a_search_refutes_is_told_with_what_forces_it() {
+fn a_refutation_lists_its_forced_orders() {
     let size = Size {
         txns: 6,
         processes: 3,
@@ -433,10 +433,10 @@ fn what_a_search_refutes_is_told_with_what_forces_it() {
             let findings = report.findings.iter();
             for found in findings.filter(|found| !found.details["forced"].is_null()) {
                 told += 1;
-                assert!(is_told_around(&found.details["cycle"]), "{found:#?}");
+                assert!(is_closed(&found.details["cycle"]), "{found:#?}");
                 for forced in found.details["forced"].as_array().expect("choices") {
                     let cycle = &forced["cycle"];
-                    assert!(cycle.is_null() || is_told_around(cycle), "{found:#?}");
+                    assert!(cycle.is_null() || is_closed(cycle), "{found:#?}");
                 }
             }
         }

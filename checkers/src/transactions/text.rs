@@ -1,4 +1,4 @@
-//! How findings name transactions, keys and what was read.
+//! Formats transactions, keys and values for findings.
 
 use serde_json::{Value as Json, json};
 
@@ -8,11 +8,11 @@ use super::{Datatype, Results};
 use crate::check::report::Finding;
 use crate::consistency::Anomaly;
 
-/// Elements of a collection shown at the end, where it is long.
+/// How many trailing elements of a long collection are shown.
 const TAIL: usize = 3;
 
 impl<D: Datatype> History<D> {
-    /// How sentences name a transaction: by the index it is found under.
+    /// Names a transaction by its history index and process.
     pub fn txn_name(&self, txn: TxnId) -> String {
         let row = self.txn(txn);
         let index = match row.outcome {
@@ -36,7 +36,7 @@ impl<D: Datatype> History<D> {
         self.codes.text(self.keys.codes[key as usize])
     }
 
-    /// A collection as sentences show it: `[1 2]`, `#{… 7 8 9}`.
+    /// Formats a collection: `[1 2]`, `#{… 7 8 9}`.
     pub fn elements_text(&self, elements: &[Code]) -> String {
         let mut elements = elements.to_vec();
         let [open, close] = D::Results::brackets(&mut elements);
@@ -48,7 +48,7 @@ impl<D: Datatype> History<D> {
         format!("{open}{dots}{}{close}", shown.join(" "))
     }
 
-    /// What a read saw.
+    /// Formats the value of a micro-operation.
     pub fn seen_text(&self, mop: &Mop) -> String {
         match mop.kind {
             MopKind::ReadAll => self.elements_text(self.elements(mop)),
@@ -56,7 +56,6 @@ impl<D: Datatype> History<D> {
         }
     }
 
-    /// A transaction for programs.
     pub fn txn_json(&self, txn: TxnId) -> Json {
         let row = self.txn(txn);
         let mops = self.mops_of(txn).iter().map(|mop| {
@@ -82,7 +81,7 @@ impl<D: Datatype> History<D> {
         })
     }
 
-    /// Invocation and completion of each, in the order of the story.
+    /// The invocation and completion indices of each transaction.
     pub fn indices(&self, txns: &[TxnId]) -> Vec<u64> {
         let mut indices = Vec::new();
         for txn in txns {
@@ -95,7 +94,6 @@ impl<D: Datatype> History<D> {
         indices
     }
 
-    /// A finding about these transactions.
     pub fn finding(
         &self,
         anomaly: Anomaly,

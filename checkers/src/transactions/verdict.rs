@@ -1,5 +1,5 @@
-//! From anomalies to an answer: which models are ruled out, by what, and whether that breaks the
-//! claim.
+//! Turns anomalies into a verdict: which models they rule out, and whether one of those was
+//! claimed.
 
 use serde_json::{Map, json};
 
@@ -30,14 +30,14 @@ fn transactional() -> ModelSet {
 const INFERENCE: &str = "the inference of dependencies";
 const SEARCH: &str = "the search for cycles";
 
-/// Adds the orders of sessions and of real time, and sees that there is room for the graph.
+/// Adds session and real-time edges, and checks that the graph fits the memory budget.
 fn ordered<D: Datatype>(inference: &mut Inference<D>, meter: &mut Meter) -> Result<(), Exhausted> {
     super::order::add(inference, meter)?;
     meter.step(inference.builder.bytes_to_build())
 }
 
 impl<'h, D: Datatype> Evidence<'h, D> {
-    /// Looks for the cycles of what was inferred.
+    /// Searches the inferred graph for cycles.
     pub fn gather(mut inference: Inference<'h, D>, claims: &'h [Model], meter: &mut Meter) -> Self {
         let mut evidence = Evidence::new(inference.history, claims);
         evidence.dependencies = inference.builder.edges();
@@ -91,7 +91,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         self.figures(&mut report, shown, out);
         let is_breach = |anomaly: Anomaly| self.claims.iter().any(|model| breaks(anomaly, *model));
         self.answer(&mut report, out);
-        // Of each anomaly the first before the second of any.
+        // List one finding of each anomaly before the second of any.
         let mut ranked: Vec<(usize, Finding)> = Vec::new();
         let mut allowed = Map::new();
         for (anomaly, finding) in findings {
@@ -109,7 +109,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         report
     }
 
-    /// The name of a model, with whose definition it is where there are several.
+    /// The name of a model, with the source of its definition if the name is ambiguous.
     fn defined(&self, model: Model) -> String {
         match model {
             Model::ReadCommitted if self.history.sessions_only => {
@@ -120,7 +120,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         }
     }
 
-    /// The answer about each claim, and about all of them.
+    /// Sets the verdict of each claim and the overall verdict.
     fn answer(&self, report: &mut Report, out: ModelSet) {
         let doubt = self.doubt();
         let claim = |model: &Model| {
@@ -162,7 +162,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
 
     /// Why the absence of anomalies proves nothing.
     fn doubt(&self) -> Option<String> {
-        // First, for it may be the reason for all of the below.
+        // Check the budget first, because running out can cause any of the conditions below.
         if let Some((what, exhausted)) = self.cut_short {
             return Some(format!("{what} ended early: {exhausted}"));
         }
@@ -174,14 +174,14 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             return Some(self.ambiguity(ambiguous));
         }
         let is_tested = match D::READS_SHOW {
-            // A sum may be right or wrong and tell of nobody in particular.
+            // A sum can be checked even if it yields no dependency.
             Shown::Sum => self.history.mops.iter().any(Mop::is_read),
             _ => self.dependencies > 0,
         };
         (!is_tested).then(|| NO_DEPENDENCY.to_owned())
     }
 
-    /// Why reads of a value do not say who wrote it.
+    /// The `unknown` reason for a value with an ambiguous writer.
     fn ambiguity(&self, ambiguous: &Ambiguous) -> String {
         let mop = |number: u32| &self.history.mops[number as usize];
         let write = mop(ambiguous.write);
@@ -243,7 +243,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         report.figure("strongest_standing", named(standing.strongest()));
         let undecided = tested.iter().filter(|model| !self.holds(*model));
         let undecided = undecided.collect::<ModelSet>().without(out);
-        // A stronger model that stands answers for those below it.
+        // A model that holds implies all weaker ones.
         let below = standing
             .iter()
             .flat_map(|model| weaker_or_equal(model).iter());

@@ -1,4 +1,4 @@
-//! What a read of the bank saw, and how accounts are named in findings.
+//! Parses the balances of a read, and formats accounts for findings.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,6 @@ use crate::{Op, Value};
 /// Accounts named in one finding.
 const ACCOUNTS_LISTED_MAX: usize = 16;
 
-/// One read, lowered.
 pub(super) struct Balances {
     pub by_account: BTreeMap<i64, Option<i64>>,
 }
@@ -22,7 +21,7 @@ impl Balances {
         let by_place: Vec<(Value, Value)>;
         let entries: &[(Value, Value)] = match &op.value {
             Value::Map(entries) => entries,
-            // A balance for each account, from 0 on.
+            // A list holds the balances of accounts 0, 1 and so on.
             Value::List(balances) => {
                 let numbered = (0i64..).map(Value::Int).zip(balances.iter().cloned());
                 by_place = numbered.collect();

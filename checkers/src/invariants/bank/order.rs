@@ -1,8 +1,7 @@
-//! A bank by a consistency model: whether its transfers and reads fit an order.
+//! Checks a bank's transfers and reads against a consistency model.
 //!
-//! Each account is a counter, a transfer a transaction that takes from one and adds to the other,
-//! and a read one that reads all of them. What the accounts held at first is told by their opening,
-//! or by a read that ended before the first transfer began.
+//! Each account is a counter, and each transfer or read is a transaction. The initial balances come
+//! from `open`, or from a read that ended before the first transfer began.
 
 use std::collections::HashMap;
 
@@ -19,19 +18,19 @@ use crate::{Op, OpType, Value};
 const BALANCES_UNKNOWN: &str = "no read shows the balances before the first transfer began, so \
                                 the order cannot be checked";
 
-/// Judges the order and the balances of a bank.
+/// Checks the order and the balances of a bank.
 pub struct OrderedBank {
     balances: Box<Bank>,
     order: Box<Transactions<Counter>>,
     claims: Vec<Model>,
     opening: Opening,
-    /// By number, what open calls were asked to do.
+    /// The micro-operations of pending calls, by number.
     asked: HashMap<usize, Value>,
 }
 
-/// Whether it is known what the accounts held before the first transfer.
+/// Whether the initial balances are known.
 enum Opening {
-    /// Calls wait for the first read.
+    /// Calls are buffered until the first read.
     Awaited(Vec<(CallId, Op)>),
     Known,
     Unknown,
@@ -40,7 +39,7 @@ enum Opening {
 impl OrderedBank {
     pub fn new(params: &Params) -> OrderedBank {
         let strict = |claim: &Model| match claim {
-            // Of a whole bank both say the same.
+            // For the bank as a single object, the two models are equivalent.
             Model::Linearizable => Model::StrictSerializable,
             claim => *claim,
         };
@@ -58,7 +57,7 @@ impl OrderedBank {
         }
     }
 
-    /// Begins with a transaction that fills the accounts, which has the first number.
+    /// Inserts transaction 0, which funds the accounts, and replays the buffered calls.
     fn open(&mut self, micro_ops: Value, op: &Op) -> Result<(), OpError> {
         let Opening::Awaited(held) = std::mem::replace(&mut self.opening, Opening::Known) else {
             return Ok(());
@@ -82,14 +81,14 @@ impl OrderedBank {
     }
 }
 
-/// Micro-operations with one function: an account and a number each.
+/// One micro-operation `[f account number]` for each entry.
 fn micro_ops(f: &str, entries: impl Iterator<Item = (i64, Value)>) -> Value {
     let micro_op =
         |(account, number)| Value::List(vec![Value::str(f), Value::Int(account), number]);
     Value::List(entries.map(micro_op).collect())
 }
 
-/// The same of a read's balances.
+/// One micro-operation for each balance of a read.
 fn of_balances(f: &str, balances: &Balances) -> Value {
     let accounts = balances.by_account.iter();
     micro_ops(
@@ -98,7 +97,7 @@ fn of_balances(f: &str, balances: &Balances) -> Value {
     )
 }
 
-/// What an operation does to the accounts.
+/// Converts a bank operation to micro-operations.
 fn as_transaction(op: &Op) -> Result<Value, OpError> {
     Ok(match (op.f.as_ref(), op.kind) {
         ("read", OpType::Ok) => of_balances("r", &Balances::of(op)?),
@@ -139,7 +138,7 @@ impl Checker for OrderedBank {
         } else if let Some(asked) = self.asked.remove(&call.number)
             && op.f != "read"
         {
-            // What was done is what was asked for.
+            // Take the writes from the invocation.
             value = asked;
         }
         let said = Op {
@@ -180,7 +179,7 @@ impl Checker for OrderedBank {
             return balances;
         }
         let order = self.order.finish(budget);
-        // An order proves nothing of balances that were not seen.
+        // A valid order does not make up for balances that were never read.
         balances.validity = balances.validity.and(order.validity);
         balances.unknown = match balances.validity {
             Validity::Unknown => balances.unknown.or(order.unknown),

@@ -26,7 +26,7 @@ fn transfer(from: i64, to: i64, amount: i64) -> Value {
     record(&[("from", from), ("to", to), ("amount", amount)])
 }
 
-/// Two accounts of 10, a transfer of 3, and a read that is right.
+/// Two accounts of 10, a transfer of 3, and a correct read.
 fn opened() -> Recording {
     let mut recording = Recording::default();
     recording.call(0, "open", record(&[("accounts", 2), ("balance", 10)]));
@@ -52,7 +52,7 @@ fn a_conserved_total_is_valid() {
 }
 
 #[test]
-fn the_first_wrong_total_is_told_and_the_rest_counted() {
+fn the_first_wrong_total_is_reported_and_the_rest_counted() {
     let mut recording = opened();
     recording.call(2, "read", map(&[(0, 7), (1, 10)]));
     recording.call(2, "read", map(&[(0, 17), (1, 10)]));
@@ -98,7 +98,7 @@ fn balances_and_accounts_are_checked() {
 }
 
 #[test]
-fn the_total_is_given_or_that_of_the_first_read() {
+fn the_total_defaults_to_the_first_read() {
     let mut recording = Recording::default();
     recording.call(0, "read", map(&[(0, 5), (1, 5)]));
     recording.call(0, "read", map(&[(0, 5), (1, 6)]));
@@ -124,7 +124,7 @@ fn accounts_written_as_text_are_numbers() {
 }
 
 #[test]
-fn an_empty_read_before_the_opening_is_not_judged() {
+fn an_empty_read_before_the_opening_is_not_checked() {
     let mut recording = Recording::default();
     let open = record(&[("accounts", 2), ("balance", 10)]);
     recording.invoke(0, "open", open.clone());

@@ -1,10 +1,10 @@
-//! What a node says of its circuit breaker.
+//! Parses a node's report on its circuit breaker.
 
 use crate::history::op::OpError;
 use crate::{Op, Value};
 
-/// What a breaker does with calls: lets them through, refuses them, or waits for one that it let
-/// through and refuses the others.
+/// A closed breaker passes calls, and an open one rejects them. A half-open breaker passes one
+/// trial call and rejects the rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
     Closed,
@@ -32,7 +32,7 @@ impl State {
     }
 }
 
-/// A state with when it began, by a clock of the node's own.
+/// A state and its start time on the node's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stage {
     pub state: State,
@@ -42,7 +42,7 @@ pub(super) struct Stage {
 /// The last states of a breaker.
 pub(super) struct Answer {
     pub rest_ns: i64,
-    /// In order, the present one included.
+    /// Oldest first, including the current state.
     pub stages: Vec<Stage>,
     pub present: Stage,
 }

@@ -1,5 +1,4 @@
-//! What is found of simulated breakers, right and wrong, against a reading of every pair of answers
-//! for every write.
+//! Compares the checker with a brute-force oracle on correct and faulty simulated breakers.
 
 use proptest::prelude::*;
 
@@ -11,22 +10,22 @@ use crate::{Process, Value};
 const MS: i64 = 1_000_000;
 const REST_MS: i64 = 1000;
 const FAILURES_MAX: u32 = 3;
-/// How long a call waits for a database that is away.
+/// How long a call waits for an unreachable database.
 const TIMEOUT_MS: i64 = 700;
 
-/// What a simulated breaker does wrong.
+/// A bug planted in a simulated breaker.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fault {
     None,
     /// Once open, it never tries again.
     StaysOpen,
-    /// It counts, and lets everything through.
+    /// It changes state but passes every call.
     NeverRefuses,
-    /// When it has rested, it is closed at once.
+    /// After the cool-down, it closes without a trial call.
     SkipsTrial,
 }
 
-/// The reference: a breaker as in the book, unless it is told to be wrong.
+/// A textbook breaker with an optional bug.
 struct Machine {
     fault: Fault,
     stages: Vec<(State, i64)>,
@@ -91,22 +90,22 @@ impl Machine {
     }
 }
 
-/// A call as it is drawn: when it is made after the one before, whether it is a write, and how long
-/// it takes to the node and back.
+/// A generated call: its delay after the previous call, whether it is a write, and its latency in
+/// each direction.
 type Drawn = (i64, bool, i64, i64);
 
-/// A call as it went.
+/// A completed call.
 #[derive(Debug, Clone)]
-struct Went {
+struct Completed {
     begin: i64,
     end: i64,
     kind: OpType,
-    /// Of an answer about the breaker.
+    /// The result of a `breaker` query.
     told: Option<Value>,
 }
 
-/// Has the calls made, while the database is away now and then.
-fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Went> {
+/// Runs the calls against a database that is unreachable at times.
+fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Completed> {
     let is_away = |now: i64| now % (away + back) < away;
     let mut machine = Machine {
         fault,
@@ -141,7 +140,7 @@ fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Went> {
                 }
             },
         };
-        went[n] = Some(Went {
+        went[n] = Some(Completed {
             begin,
             end: ended + home,
             kind,
@@ -151,8 +150,8 @@ fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Went> {
     went.into_iter().flatten().collect()
 }
 
-/// The history of these calls, each by a process of its own. No two events are at the same time.
-fn recorded(went: &[Went]) -> Recording {
+/// Records each call under its own process, with distinct event times.
+fn recorded(went: &[Completed]) -> Recording {
     let mut events = Vec::new();
     for (n, call) in went.iter().enumerate() {
         events.push((call.begin, n, OpType::Invoke));
@@ -177,7 +176,7 @@ struct Call<'a> {
     end: &'a Op,
 }
 
-/// All that the definition forbids, by trying every combination.
+/// Finds every anomaly by brute force.
 fn by_definition(recording: &Recording) -> Vec<&'static str> {
     let ends = recording.ops.iter().filter(|op| op.kind.is_completion());
     let calls: Vec<Call<'_>> = ends
@@ -196,7 +195,7 @@ fn by_definition(recording: &Recording) -> Vec<&'static str> {
         let skips = pairs.any(|pair| !pair[0].state.may_become(pair[1].state));
         found.extend(skips.then_some(SKIPPED_STATE));
     }
-    // An answer that a newer one has overtaken comes too late.
+    // Ignore an answer that a newer one has overtaken.
     let present = |answer: &Call<'_>| Answer::read(answer.end).unwrap().present;
     let is_overtaken = |answer: &Call<'_>| {
         answers.iter().any(|other| {
@@ -247,7 +246,7 @@ fn calls() -> impl Strategy<Value = Vec<Drawn>> {
 
 proptest! {
     #[test]
-    fn finds_what_the_definition_forbids_and_nothing_of_a_right_breaker(
+    fn findings_match_the_definition(
         drawn in calls(),
         fault in prop::sample::select(vec![
             Fault::None,
@@ -283,7 +282,7 @@ fn each_fault_shows_under_a_steady_load() {
 }
 
 #[test]
-fn a_stuck_breaker_is_told_with_its_times() {
+fn a_stuck_breaker_is_reported_with_its_times() {
     let report = steady(Fault::StaysOpen).check("breaker");
     assert_eq!(
         report.findings[0].summary,
@@ -293,7 +292,7 @@ fn a_stuck_breaker_is_told_with_its_times() {
 }
 
 #[test]
-fn a_breaker_that_never_opened_shows_little() {
+fn a_breaker_that_never_opened_causes_a_warning() {
     let drawn: Vec<Drawn> = (0..40).map(|n| (25, n % 4 > 0, 1, 1)).collect();
     let report = recorded(&simulate(Fault::None, &drawn, 0, 3000)).check("breaker");
     assert_eq!(report.validity, Validity::Valid);
@@ -301,7 +300,7 @@ fn a_breaker_that_never_opened_shows_little() {
 }
 
 #[test]
-fn an_answer_that_says_nothing_of_a_breaker_is_refused() {
+fn a_malformed_answer_is_rejected() {
     let mut recording = Recording::default();
     recording.call(0, "breaker", Value::Int(1));
     let refused = recording.try_check("breaker", &crate::check::Params::default());

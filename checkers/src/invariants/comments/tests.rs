@@ -1,11 +1,11 @@
-//! Inserts and reads by hand.
+//! Hand-written histories of inserts and reads.
 
 use crate::Value;
 use crate::check::report::Validity;
 use crate::testing::recording::{Recording, anomalies, ints};
 
 #[test]
-fn a_row_is_not_seen_without_those_before_it() {
+fn a_read_must_include_earlier_rows() {
     let mut recording = Recording::default();
     recording.call(0, "write", Value::Int(1));
     recording.call(1, "write", Value::Int(2));
@@ -43,7 +43,7 @@ fn inserts_that_overlap_or_failed_have_no_order() {
 }
 
 #[test]
-fn what_shows_nothing_is_unknown() {
+fn an_uninformative_history_is_unknown() {
     let mut recording = Recording::default();
     assert_eq!(recording.check("comments").validity, Validity::Unknown);
     recording.call(0, "write", Value::Int(1));

@@ -7,7 +7,7 @@ use crate::check::report::Validity;
 use crate::testing::recording::Recording;
 
 #[test]
-fn reads_are_held_to_what_was_acknowledged_and_attempted() {
+fn reads_lie_between_acknowledged_and_attempted_sums() {
     let mut recording = Recording::default();
     recording.call(0, "add", 2);
     recording.invoke(1, "add", 5);
@@ -40,7 +40,7 @@ fn decrements_bound_from_the_other_side() {
 }
 
 #[test]
-fn adds_that_failed_count_for_nothing() {
+fn failed_adds_are_ignored() {
     let mut recording = Recording::default();
     recording.invoke(1, "add", 5);
     recording.call(0, "read", 5);

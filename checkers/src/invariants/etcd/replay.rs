@@ -1,4 +1,4 @@
-//! Carries requests out in the order of their revisions, as a single server would have.
+//! Replays requests in revision order on a model of a single server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -20,12 +20,11 @@ const UNASKED: &str = "unasked-change";
 /// The revision of a store in which nothing was ever written.
 const EMPTY: i64 = 1;
 
-/// What a key holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Held {
     value: ValueId,
     revision: i64,
-    /// How often it was put since it came to be.
+    /// The number of puts since the key was created.
     version: i64,
     lease: Lease,
 }
@@ -33,11 +32,11 @@ struct Held {
 #[derive(Debug, Default)]
 struct Store {
     keys: BTreeMap<Text, Held>,
-    /// What the last request changed, with what was there before.
+    /// The undo log of the last request.
     before: Vec<(Text, Option<Held>)>,
 }
 
-/// What a request does and shows.
+/// The results and changes of a request.
 #[derive(Debug, Default, PartialEq)]
 struct Outcome {
     failed: bool,
@@ -46,8 +45,8 @@ struct Outcome {
 }
 
 impl Store {
-    /// Carries a request out; what it changes gets this revision.
-    fn carry_out(&mut self, request: &Request, revision: i64) -> Outcome {
+    /// Runs a request. Its changes get `revision`.
+    fn apply(&mut self, request: &Request, revision: i64) -> Outcome {
         self.before.clear();
         let mut outcome = Outcome::default();
         match request {
@@ -108,7 +107,7 @@ impl Store {
             "\0" => Bound::Unbounded,
             end => Bound::Excluded(end),
         };
-        // An end before the beginning is a range of nothing.
+        // A range that ends before it starts is empty.
         let is_empty = !matches!(&*range.end, "" | "\0") && range.end <= range.begin;
         let keys = (!is_empty).then(|| self.keys.range::<str, _>((begin, end)));
         let value = |held: &Held| range.hidden.unwrap_or(held.value);
@@ -129,7 +128,7 @@ impl Store {
         outcome.changes.push(change);
     }
 
-    /// Puts what is given in the place of what was there.
+    /// Sets or removes a key, and returns its previous entry.
     fn put(&mut self, key: Text, held: Option<Held>) -> Option<Held> {
         match held {
             Some(held) => self.keys.insert(key, held),
@@ -137,7 +136,7 @@ impl Store {
         }
     }
 
-    /// Takes the last request back.
+    /// Undoes the last request.
     fn undo(&mut self) {
         while let Some((key, before)) = self.before.pop() {
             self.put(key, before);
@@ -145,12 +144,11 @@ impl Store {
     }
 }
 
-/// What is known of one revision.
 #[derive(Debug, Default)]
-struct At {
-    /// Requests that were told they made it.
+struct Revision {
+    /// Requests whose answers say that they created this revision.
     writers: Vec<u32>,
-    /// Requests that saw it as the newest, or asked for it.
+    /// Requests that read at this revision.
     readers: Vec<u32>,
 }
 
@@ -159,12 +157,12 @@ pub(super) struct Replay<'a> {
     watched: &'a BTreeMap<i64, Vec<Change>>,
     values: &'a Interner,
     store: Store,
-    at: BTreeMap<i64, At>,
-    /// By a key that they may change, the requests without an answer.
+    at: BTreeMap<i64, Revision>,
+    /// Unanswered requests, by each key that they may change.
     unanswered: FxHashMap<Text, Vec<u32>>,
-    /// Requests to revoke leases, whose keys go without being named.
+    /// Lease revocations, which delete keys without naming them.
     revocations: Vec<u32>,
-    /// Revisions, ascending, with the event by which they or later ones were first known.
+    /// Revisions in ascending order, each with the first event that showed it or a later revision.
     first_known: Vec<(i64, u32)>,
 }
 
@@ -234,7 +232,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Goes through all revisions; returns why the rest cannot be judged, if so.
+    /// Replays all revisions. Returns a reason if the replay had to stop early.
     pub fn run(mut self, found: &mut Kept<&'static str, Finding>) -> Option<String> {
         let revisions = self.at.keys().chain(self.watched.keys());
         let revisions: BTreeSet<i64> = revisions.copied().collect();
@@ -261,11 +259,11 @@ impl<'a> Replay<'a> {
         None
     }
 
-    /// Carries out what made a revision.
+    /// Runs the request that created a revision.
     fn make(
         &mut self,
         revision: i64,
-        at: &At,
+        at: &Revision,
         seen: Option<&Vec<Change>>,
         found: &mut Kept<&'static str, Finding>,
     ) {
@@ -294,7 +292,7 @@ impl<'a> Replay<'a> {
         if self.explain(revision, seen) {
             return;
         }
-        // Leases end by themselves too.
+        // Leases also expire without a request.
         let is_expiry = seen.iter().all(|change| {
             let held = self.store.keys.get(&change.key);
             change.value.is_none() && held.is_some_and(|held| held.lease != 0)
@@ -308,10 +306,10 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Carries out a request without an answer that does what was seen; false if there is none.
+    /// Runs an unanswered request that makes the watched changes. Returns false if there is none.
     ///
-    /// Clients may watch some keys only, so what does more than was seen is taken if nothing does
-    /// just that. Any that had begun will do: it could still wait for the next revision as well.
+    /// An exact match is preferred. A request with more changes is accepted too, because clients
+    /// may watch only some keys. Any request that had started will do, since none has a deadline.
     fn explain(&mut self, revision: i64, seen: &[Change]) -> bool {
         let known = self.known_by(revision);
         let key = seen.first().map(|change| &change.key);
@@ -322,7 +320,7 @@ impl<'a> Replay<'a> {
         for is_exact in [true, false] {
             for number in &candidates {
                 let request = &self.calls[*number as usize].request;
-                let changes = self.store.carry_out(request, revision).changes;
+                let changes = self.store.apply(request, revision).changes;
                 let does_all = seen.iter().all(|one| changes.contains(one));
                 if does_all && (!is_exact || changes.len() == seen.len()) {
                     for known in self.unanswered.values_mut() {
@@ -336,7 +334,7 @@ impl<'a> Replay<'a> {
         false
     }
 
-    /// The event by which somebody knew of this revision, or of a later one.
+    /// The first event that showed this revision or a later one.
     fn known_by(&self, revision: i64) -> u32 {
         let after = self
             .first_known
@@ -358,7 +356,7 @@ impl<'a> Replay<'a> {
         });
     }
 
-    /// Carries a request out and compares; returns what it changed.
+    /// Runs a request, checks its answer and returns its changes.
     fn judge(
         &mut self,
         number: u32,
@@ -366,7 +364,7 @@ impl<'a> Replay<'a> {
         found: &mut Kept<&'static str, Finding>,
     ) -> Vec<Change> {
         let call = &self.calls[number as usize];
-        let outcome = self.store.carry_out(&call.request, revision);
+        let outcome = self.store.apply(&call.request, revision);
         let Some(Answer {
             failed,
             shown: Some(shown),
@@ -394,7 +392,7 @@ impl<'a> Replay<'a> {
         outcome.changes
     }
 
-    /// The first thing shown that another answer has not.
+    /// Describes the first result in `shown` that differs from `other`.
     fn told(&self, failed: bool, shown: &[Shown], other: &[Shown]) -> String {
         let differs = shown.iter().enumerate();
         let mut differs = differs.filter(|(at, shown)| other.get(*at) != Some(shown));

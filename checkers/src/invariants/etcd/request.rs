@@ -1,15 +1,15 @@
-//! Requests and answers, with values as small numbers.
+//! Parsed etcd requests and answers, with interned values.
 
 use crate::check::OpError;
 use crate::history::intern::{Interner, ValueId};
 use crate::history::value::Text;
 use crate::{Op, Value};
 
-/// A key as it was put or deleted.
+/// A put or delete of one key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Change {
     pub key: Text,
-    /// `None` where it was deleted.
+    /// `None` if it was deleted.
     pub value: Option<ValueId>,
 }
 
@@ -39,11 +39,11 @@ impl Change {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Range {
     pub begin: Text,
-    /// Empty for one key alone, a zero for all from there on.
+    /// Empty for a single key, or a zero byte for an unbounded range.
     pub end: Text,
-    /// Of rows; 0 for all.
+    /// The row limit, or 0 for none.
     pub limit: i64,
-    /// The value that stands in all rows, where only keys were asked for.
+    /// The placeholder value of every row in a keys-only request.
     pub hidden: Option<ValueId>,
 }
 
@@ -56,12 +56,12 @@ pub(super) enum Action {
 /// The id of a lease; 0 is none.
 pub(super) type Lease = i64;
 
-/// What a key must be for a transaction to do the first of its two lists.
+/// A comparison that must hold for a transaction to run its first branch.
 #[derive(Debug)]
 pub(super) struct Guard {
     pub key: Text,
     pub revision: i64,
-    /// Looked at instead of the revision where it is not 0.
+    /// If nonzero, this is compared instead of the revision.
     pub version: i64,
 }
 
@@ -69,26 +69,26 @@ pub(super) struct Guard {
 pub(super) enum Request {
     Transaction {
         guards: Vec<Guard>,
-        /// What is done if they hold, and if not.
+        /// The actions to run if the guards hold, and if they do not.
         branches: [Vec<Action>; 2],
     },
-    /// At a revision of the past, or the newest with 0.
+    /// A read at a past revision, or at the latest if `revision` is 0.
     Range {
         actions: [Action; 1],
         revision: i64,
     },
     Revoke(Lease),
-    /// Changes no key and shows none.
+    /// A request that neither reads nor changes keys.
     Other(&'static str),
 }
 
 /// A row of a range: key, value and the revision that wrote it.
 pub(super) type Row = (Text, ValueId, i64);
 
-/// What one action returned.
+/// The result of one action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Shown {
-    /// How many keys there are, or were deleted.
+    /// The number of keys in the range, or the number deleted.
     pub count: i64,
     pub rows: Vec<Row>,
 }
@@ -98,7 +98,7 @@ pub(super) struct Answer {
     pub revision: i64,
     /// The guards did not hold.
     pub failed: bool,
-    /// `None` where only the revision is known.
+    /// `None` if only the revision is known.
     pub shown: Option<Vec<Shown>>,
 }
 
@@ -175,8 +175,8 @@ impl Request {
         }
     }
 
-    /// Whether it is answered with the newest revision: not where it asks for what once was, nor
-    /// where each server works for itself, as when it defragments.
+    /// Whether the answer must have the latest revision. Historical reads and server-local requests
+    /// such as defragmentation are exempt.
     pub fn is_ordered(&self) -> bool {
         !matches!(
             self,
@@ -184,8 +184,8 @@ impl Request {
         )
     }
 
-    /// Whether it made the revision that it was answered with. Of a revoked lease that is not
-    /// known: nobody says whether it had keys.
+    /// Whether the request created the revision in its answer. False for lease revocations, whose
+    /// answers do not say whether they deleted keys.
     pub fn changes(&self, answer: &Answer) -> bool {
         let Request::Transaction { branches, .. } = self else {
             return false;

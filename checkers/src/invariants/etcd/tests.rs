@@ -1,4 +1,4 @@
-//! Stores with revisions, right and wrong.
+//! Correct and faulty etcd histories.
 
 use super::{OLD_REVISION, WATCHES_DISAGREE};
 use crate::check::report::Validity;
@@ -13,7 +13,7 @@ fn put(key: &str, value: i64) -> Value {
     list([Value::keyword("put"), Value::str(key), value.into()])
 }
 
-/// A transaction that puts a value if the key is of this revision.
+/// A transaction that puts `value` if the key has revision `of`.
 fn transaction(key: &str, of: i64, value: i64) -> Value {
     let guard = list([Value::str(key), of.into()]);
     list([list([guard]), list([put(key, value)]), list([])])
@@ -33,7 +33,7 @@ fn range() -> Value {
     list([range, Value::Int(0)])
 }
 
-/// The answer to a range of a key that holds `value` since `of`.
+/// A range result with `value`, written at revision `of`.
 fn shown(revision: i64, value: i64, of: i64) -> Value {
     let row = list([Value::str("a1"), value.into(), of.into()]);
     list([
@@ -51,7 +51,7 @@ fn watched(recording: &mut Recording, events: &[(i64, Value)]) {
     recording.event(watch, OpType::Info, "watch", list(events));
 }
 
-/// A put that is answered, one that is not, and a read of what that wrote.
+/// An answered put, an unanswered put, and a read with the given result.
 fn history(read: Value) -> Recording {
     let mut recording = Recording::default();
     watched(&mut recording, &[(2, put("a1", 1)), (3, put("a1", 2))]);
@@ -65,13 +65,13 @@ fn history(read: Value) -> Recording {
 }
 
 #[test]
-fn what_is_not_answered_may_have_been_done() {
+fn an_unanswered_request_may_take_effect() {
     let report = history(shown(3, 2, 3)).check("etcd");
     assert_eq!(report.validity, Validity::Valid, "{:?}", report.findings);
 }
 
 #[test]
-fn answers_are_those_of_one_server() {
+fn answers_must_match_a_single_server() {
     let report = history(shown(3, 1, 2)).check("etcd");
     assert_eq!(anomalies(&report), ["wrong-answer"]);
     assert_eq!(
@@ -82,7 +82,7 @@ fn answers_are_those_of_one_server() {
 }
 
 #[test]
-fn nobody_is_shown_less_than_was_known_before() {
+fn stale_revisions_are_found() {
     let mut recording = history(shown(3, 2, 3));
     recording.invoke(1, "etcd/range", range());
     recording.ok(1, "etcd/range", shown(2, 1, 2));
@@ -90,7 +90,7 @@ fn nobody_is_shown_less_than_was_known_before() {
 }
 
 #[test]
-fn what_nobody_asked_for_and_what_is_told_in_two_ways_is_found() {
+fn unrequested_changes_and_conflicting_watches_are_found() {
     let mut recording = history(shown(3, 2, 3));
     watched(&mut recording, &[(3, put("a1", 7)), (4, put("a9", 7))]);
     assert_eq!(
@@ -100,7 +100,7 @@ fn what_nobody_asked_for_and_what_is_told_in_two_ways_is_found() {
 }
 
 #[test]
-fn without_a_watch_what_is_not_answered_leaves_doubt() {
+fn an_unwatched_unanswered_change_is_unknown() {
     let mut recording = history(shown(3, 2, 3));
     recording.ops.remove(0);
     let report = recording.check("etcd");
@@ -109,7 +109,7 @@ fn without_a_watch_what_is_not_answered_leaves_doubt() {
 }
 
 #[test]
-fn what_begins_later_explains_nothing() {
+fn a_later_request_cannot_explain_a_change() {
     let mut recording = Recording::default();
     watched(&mut recording, &[(2, put("a1", 1))]);
     let put_it = |recording: &mut Recording| {

@@ -1,8 +1,8 @@
 //! Whether each consumer polls, and each producer sends, in the order of the log.
 //!
-//! Positions are kept by process and key. A poll that failed or whose outcome is unknown is judged,
-//! but what it showed is polled again; a subscription forgets the keys it does not ask for. What a
-//! group may bring about is counted only.
+//! Positions are tracked per process and key. A poll that failed or has an unknown outcome is
+//! checked, but does not advance the position. A new subscription forgets the keys it omits. Jumps
+//! that a group rebalance can explain are only counted.
 
 use std::cmp::Ordering;
 
@@ -18,8 +18,7 @@ use crate::check::report::Finding;
 use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
-/// Names of what is wrong: behind the position before, or too far ahead of it; within one operation
-/// and between two.
+/// The anomaly names for going back and for skipping ahead, within one operation and between two.
 struct Names {
     within: [&'static str; 2],
     between: [&'static str; 2],
@@ -32,14 +31,14 @@ const POLLS: Names = Names {
     did: "polled",
 };
 
-/// Others may send in between, so a producer skips nothing.
+/// Gaps between a producer's messages are allowed, because other producers may send in between.
 const SENDS: Names = Names {
     within: ["int-nonmonotonic-send", "int-send-skip"],
     between: ["nonmonotonic-send", "int-send-skip"],
     did: "sent",
 };
 
-/// Where a process is with a key: the position, and the operation that got there.
+/// For each process and key: the position, and the operation that reached it.
 type Places = FxHashMap<(i64, ValueId), (u32, u32)>;
 
 pub(super) fn judge(
@@ -62,7 +61,7 @@ pub(super) fn judge(
             };
             continue;
         }
-        let one = One {
+        let one = Operation {
             history,
             orders,
             number,
@@ -76,8 +75,8 @@ pub(super) fn judge(
     Ok(())
 }
 
-/// One operation while it is looked at.
-struct One<'a> {
+/// The operation being checked.
+struct Operation<'a> {
     history: &'a History,
     orders: &'a Orders,
     number: u32,
@@ -85,7 +84,7 @@ struct One<'a> {
     in_group: bool,
 }
 
-impl One<'_> {
+impl Operation<'_> {
     fn judge(&self, polls: bool, places: &mut Places, found: &mut Found) {
         let done = &self.history.done[self.number as usize];
         let names = if polls { &POLLS } else { &SENDS };

@@ -1,7 +1,7 @@
-//! Transactions that each polled what the other sent: circular information flow (G1c of Adya 1999).
+//! Finds transactions that polled each other's messages (G1c in Adya 1999).
 //!
-//! Kafka does not keep the messages of transactions apart, so that one writes between those of
-//! another is allowed, and the order of writes is no dependency here.
+//! Kafka may interleave the messages of different transactions, so write order is not a dependency
+//! here.
 
 use serde_json::json;
 

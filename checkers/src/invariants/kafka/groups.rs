@@ -1,5 +1,5 @@
-//! Logs and consumers as Kafka's, simulated: what they show is never called wrong, and what is
-//! planted always is.
+//! Property tests on simulated logs and consumer groups: correct histories pass, and planted
+//! anomalies are found.
 
 use proptest::prelude::*;
 
@@ -12,20 +12,20 @@ const KEYS: usize = 2;
 const CONSUMERS: usize = 3;
 const FIRST_CONSUMER: i64 = 10;
 
-/// What a step does: who, which key or value, and how it ends.
+/// The action, a choice of key and consumer, and a choice of outcome.
 type Step = (u8, u8, u8);
 
 struct Simulated {
     recording: Recording,
     /// By key, offsets with values: transactions leave gaps between them.
     logs: [Vec<(i64, i64)>; KEYS],
-    /// Who reads a key in the group, up to where, and from where whoever comes next goes on.
+    /// For each key: its consumer in the group, and the polled and committed positions.
     owners: [usize; KEYS],
     polled: [usize; KEYS],
     committed: [usize; KEYS],
-    /// Where each consumer is that reads on its own.
+    /// The positions of consumers outside a group.
     places: [[usize; KEYS]; CONSUMERS],
-    /// Values whose send failed, to be sent again or not.
+    /// Values whose send failed and may be retried.
     refused: Vec<(usize, i64)>,
 }
 
@@ -102,7 +102,7 @@ impl Simulated {
                     }
                 }
                 5 => store.committed = store.polled,
-                // The group gives the key to another, who may see some messages again.
+                // Rebalance: the new consumer may see some messages again.
                 6 => {
                     store.owners[key] = consumer;
                     store.polled[key] = store.committed[key];
@@ -138,21 +138,21 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 proptest! {
     #[test]
-    fn consumers_are_right_whoever_joins_their_group(steps in steps(), in_group: bool) {
+    fn rebalances_are_not_violations(steps in steps(), in_group: bool) {
         let store = Simulated::run(&steps, in_group);
         let report = store.recording.check("kafka");
         prop_assert_ne!(report.validity, Validity::Invalid, "{:#?} {}", report, store.recording);
     }
 
     #[test]
-    fn what_is_planted_is_found(steps in steps(), in_group: bool) {
+    fn planted_anomalies_are_found(steps in steps(), in_group: bool) {
         let mut invented = Simulated::run(&steps, in_group);
         if let Some(Value::List(message)) = invented.last_shown() {
             message[1] = Value::Int(10_000);
             let found = found(&invented.recording.check("kafka"));
             prop_assert!(found.contains(&"thin-air-read"), "{:?}", found);
         }
-        // A message that was acknowledged and then left out for everybody.
+        // Plant an acknowledged message that no consumer receives.
         let mut lost = Simulated::run(&steps, in_group);
         lost.send(0, 20_000, 5);
         let process = FIRST_CONSUMER + 5;

@@ -17,9 +17,8 @@ const MICRO_OPS: &str = "micro-operations [:send key value], [:send key [offset 
 pub(super) struct Message {
     pub key: ValueId,
     pub value: ValueId,
-    /// `None` where the send was not answered with one.
+    /// `None` if the send returned no offset.
     pub offset: Option<i64>,
-    /// Shown by a poll.
     pub is_polled: bool,
 }
 
@@ -33,11 +32,11 @@ pub(super) struct Done {
     pub consumes: Option<Consumes>,
 }
 
-/// Where a consumer reads from now on.
+/// A consumer's new subscription or assignment.
 #[derive(Debug)]
 pub(super) struct Consumes {
     pub keys: Vec<ValueId>,
-    /// As a member of a group, which hands the keys out anew whenever one comes or goes.
+    /// The consumer is in a group, which reassigns keys whenever its members change.
     pub in_group: bool,
 }
 
@@ -46,7 +45,7 @@ pub(super) struct History {
     pub keys: Interner,
     pub values: Interner,
     pub done: Vec<Done>,
-    /// By open call: when it began, and what it was invoked with.
+    /// The invocation index and messages of each pending call.
     invoked: FxHashMap<usize, (u64, Vec<Message>)>,
     pub attempts: Attempts<Entry>,
 }
@@ -64,7 +63,7 @@ impl History {
                 };
                 (Vec::new(), Some(consumes))
             }
-            // What a client does to itself, or looks up, tells nothing of messages.
+            // These operations carry no messages.
             "crash" | "debug-topic-partitions" => (Vec::new(), None),
             _ => (self.messages(op)?, None),
         };
@@ -73,7 +72,7 @@ impl History {
             return Ok(());
         }
         let (begun, invoked) = self.invoked.remove(&call.number).unwrap_or_default();
-        // A completion may leave out what it was invoked with.
+        // A completion may omit the invocation's messages.
         let messages = match messages.is_empty() {
             true => invoked,
             false => messages,

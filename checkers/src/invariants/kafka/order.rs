@@ -1,5 +1,4 @@
-//! The order of each key's messages, and what it shows: offsets that contradict each other, lost
-//! messages, and those that should not be there.
+//! Orders each key's messages, and finds conflicting offsets, lost messages and dirty reads.
 
 use std::collections::BTreeMap;
 
@@ -15,20 +14,18 @@ use crate::check::report::Finding;
 use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
-/// What is known of the logs.
 #[derive(Debug, Default)]
 pub(super) struct Orders {
     /// By key: values by offset, each once.
     logs: BTreeMap<ValueId, BTreeMap<i64, Vec<ValueId>>>,
-    /// By key, values by position; positions of values.
+    /// Each key's values by position. `positions` is the inverse.
     pub by_position: BTreeMap<ValueId, Vec<ValueId>>,
     positions: FxHashMap<Entry, u32>,
-    /// By message: the first operation to send it that did not fail, if there is one, as a number
-    /// in the history.
+    /// The first operation that sent each message, preferring one that did not fail.
     pub writers: FxHashMap<Entry, u32>,
     /// Messages that ok polls showed.
     read: FxHashSet<Entry>,
-    /// By operation: it certainly took effect.
+    /// Whether each operation certainly took effect.
     pub committed: Vec<bool>,
 }
 
@@ -78,7 +75,7 @@ impl Orders {
         for (key, log) in &orders.logs {
             let by_position = orders.by_position.entry(*key).or_default();
             for value in log.values().flatten() {
-                // Its first place is the one that counts.
+                // A duplicated value keeps its first position.
                 let next = by_position.len() as u32;
                 if *orders.positions.entry((*key, *value)).or_insert(next) == next {
                     by_position.push(*value);
@@ -139,7 +136,7 @@ impl Orders {
         }
     }
 
-    /// Acknowledged messages before the last one read that nobody read.
+    /// Finds committed messages that were never polled, though a later message was.
     pub fn lost(
         &self,
         history: &History,
@@ -192,8 +189,8 @@ impl Orders {
         Ok(())
     }
 
-    /// Polls of messages that nobody had sent, whose send failed, or that their own transaction
-    /// sent.
+    /// Finds polls of messages that were never sent, whose send failed, or that the same
+    /// transaction sent.
     pub fn dirty(
         &self,
         history: &History,
@@ -218,7 +215,7 @@ impl Orders {
                         format!("though the send {refusal}"),
                         Some(refusal.end),
                     ),
-                    // Of those who only consume, nobody knows what was sent.
+                    // A history with only consumers does not show which messages were sent.
                     Origin::Nobody if self.writers.is_empty() => continue,
                     Origin::Nobody => {
                         let what = "but no client had sent it";

@@ -1,4 +1,4 @@
-//! Logs by hand: each anomaly planted alone.
+//! Hand-written logs with one planted anomaly each.
 
 use crate::Value;
 use crate::check::report::{Report, Validity};
@@ -23,7 +23,7 @@ pub(super) fn poll(shown: &[(i64, &[(i64, i64)])]) -> Value {
     Value::List(vec![Value::keyword("poll"), Value::Map(shown.collect())])
 }
 
-/// Sends values to key 1, each at ten times its value.
+/// Sends values to key 1. Each offset is ten times the value.
 fn sent(recording: &mut Recording, process: i64, values: &[i64]) {
     let asked = values.iter().map(|value| send(1, Value::Int(*value)));
     recording.invoke(process, "send", Value::List(asked.collect()));
@@ -122,7 +122,7 @@ fn each_anomaly_is_found() {
 }
 
 #[test]
-fn what_shows_nothing_is_unknown() {
+fn an_uninformative_history_is_unknown() {
     assert_eq!(
         Recording::default().check("kafka").validity,
         Validity::Unknown
@@ -137,7 +137,7 @@ fn what_shows_nothing_is_unknown() {
     assert!(error.expected.contains(":poll"), "{error}");
 }
 
-/// Sends a value to key 1 that fails, and the same again.
+/// A failed send is retried with the same value.
 #[test]
 fn a_message_may_be_sent_again() {
     let mut recording = Recording::default();
@@ -152,7 +152,7 @@ fn a_message_may_be_sent_again() {
     assert_eq!(report.validity, Validity::Valid, "{:?}", report.findings);
     sent(&mut early, 0, &[3]);
     assert_eq!(found(&early.check("kafka")), ["G1a"]);
-    // It is lost like any other.
+    // A retried message can be lost too.
     let mut lost = Recording::default();
     lost.invoke(0, "send", asked());
     lost.fail(0, "send", asked());
@@ -161,9 +161,9 @@ fn a_message_may_be_sent_again() {
     assert_eq!(found(&lost.check("kafka")), ["lost-write"]);
 }
 
-/// A group may hand a key to another consumer and back; who was assigned the key keeps it.
+/// A group may move a key between consumers, but an assigned key never moves.
 #[test]
-fn members_of_a_group_may_go_on_elsewhere() {
+fn group_members_may_jump_between_polls() {
     for (function, expected) in [("subscribe", &[][..]), ("assign", &["poll-skip"])] {
         let mut recording = Recording::default();
         sent(&mut recording, 9, &[1, 2, 3]);
@@ -176,14 +176,14 @@ fn members_of_a_group_may_go_on_elsewhere() {
         let report = recording.check("kafka");
         assert_eq!(found(&report), expected);
         assert_eq!(report.figures["poll-skip"], 1);
-        // Within one poll nobody else comes in between.
+        // No rebalance happens within one poll.
         polled(&mut recording, 0, &[(20, 2), (10, 1)]);
         assert!(found(&recording.check("kafka")).contains(&"int-nonmonotonic-poll"));
     }
 }
 
 #[test]
-fn what_nobody_sent_is_told() {
+fn unsent_messages_are_reported() {
     let mut recording = Recording::default();
     sent(&mut recording, 0, &[1]);
     polled(&mut recording, 2, &[(10, 1), (20, 99)]);
@@ -194,7 +194,7 @@ fn what_nobody_sent_is_told() {
             .summary
             .contains("polled 99 from key 1, but no client had sent it")
     );
-    // Of consumers alone it is not known.
+    // A history with only consumers does not show which messages were sent.
     let mut consumers = Recording::default();
     polled(&mut consumers, 2, &[(10, 1), (20, 99)]);
     assert_eq!(consumers.check("kafka").validity, Validity::Valid);

@@ -9,7 +9,7 @@ fn leads(leader: &str, term: i64) -> Value {
 }
 
 #[test]
-fn a_term_with_two_leaders_is_told() {
+fn a_term_with_two_leaders_is_reported() {
     let mut recording = Recording::default();
     recording.call(0, "inspect", leads("n1", 1));
     recording.call(0, "inspect", leads("n2", 2));
@@ -25,7 +25,7 @@ fn a_term_with_two_leaders_is_told() {
 }
 
 #[test]
-fn an_election_nobody_won_shows_nothing() {
+fn a_history_without_leaders_is_unknown() {
     let mut recording = Recording::default();
     recording.call(1, "inspect", Value::List(vec![Value::Nil, Value::Int(2)]));
     assert_eq!(

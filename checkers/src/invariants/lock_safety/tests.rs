@@ -5,7 +5,7 @@ use crate::check::report::Validity;
 use crate::testing::recording::{Recording, anomalies};
 
 #[test]
-fn two_holders_at_a_time_are_told() {
+fn two_holders_at_a_time_are_reported() {
     let mut recording = Recording::default();
     recording.call(0, "acquire", Value::Nil);
     recording.invoke(1, "acquire", Value::Nil);
@@ -23,7 +23,7 @@ fn two_holders_at_a_time_are_told() {
 }
 
 #[test]
-fn an_acquire_of_unknown_outcome_holds_nothing_for_certain() {
+fn an_acquire_with_unknown_outcome_is_not_a_hold() {
     let mut recording = Recording::default();
     recording.invoke(0, "acquire", Value::Nil);
     recording.info(0, "acquire", Value::Nil);
@@ -71,7 +71,7 @@ fn a_token_is_handed_out_once() {
     recording.ok(1, "acquire", 5);
     let report = recording.check("lock-safety");
     assert_eq!(anomalies(&report), ["token-not-larger"]);
-    // Of two at a time, the later answer may be the smaller one.
+    // Concurrent acquires may return their tokens in either order.
     recording.ops[3].value = Value::Int(4);
     assert_eq!(recording.check("lock-safety").validity, Validity::Valid);
 }

@@ -5,7 +5,7 @@ use crate::check::report::Validity;
 use crate::testing::recording::{Recording, anomalies, ints};
 
 #[test]
-fn logs_that_differ_at_a_place_are_told() {
+fn diverging_logs_are_reported() {
     let mut recording = Recording::default();
     recording.call(0, "read", ints(&[1, 2, 3]));
     recording.call(1, "read", ints(&[1, 2]));
@@ -25,7 +25,7 @@ fn logs_that_differ_at_a_place_are_told() {
 }
 
 #[test]
-fn hostile_places_are_errors() {
+fn invalid_positions_are_errors() {
     let mut recording = Recording::default();
     let from = (Value::keyword("from"), Value::Int(i64::MAX));
     let entries = (Value::keyword("entries"), ints(&[1]));

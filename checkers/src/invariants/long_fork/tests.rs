@@ -1,4 +1,4 @@
-//! Forks, against every pair of reads.
+//! Compares the checker with a test of every pair of reads.
 
 use proptest::prelude::*;
 
@@ -18,7 +18,7 @@ fn read(recording: &mut Recording, seen: &[bool]) {
 }
 
 #[test]
-fn two_reads_that_disagree_are_told() {
+fn two_reads_that_disagree_are_reported() {
     let mut recording = Recording::default();
     for key in 0..2 {
         recording.call(1, "write", Value::List(vec![micro("w", key, Some(1))]));

@@ -10,7 +10,7 @@ fn read(subkeys: &[Option<&str>]) -> Value {
 }
 
 #[test]
-fn what_was_written_before_must_be_there() {
+fn earlier_subkeys_must_be_present() {
     let mut recording = Recording::default();
     recording.call(0, "write", 1);
     for subkeys in [[None, None, None], [None, Some("1_1"), Some("1_0")]] {

@@ -1,4 +1,4 @@
-//! The elements of one set and what its reads showed of them.
+//! Tracks the elements of one set across its reads.
 //!
 //! A read is kept as a bitset over the elements. The last read that lacks each element is found for
 //! 64 elements at a time, going through the reads backwards: O(reads · elements / 64) in all.
@@ -47,7 +47,7 @@ impl Read {
 pub(super) struct Add {
     pub element: u32,
     pub begin: Moment,
-    /// `None` where nobody knows whether it did.
+    /// `None` if the outcome is unknown.
     pub end: Option<Moment>,
 }
 
@@ -56,7 +56,7 @@ struct Element {
     attempts: u32,
     refused: u32,
     acknowledged: bool,
-    /// When it was known to be there.
+    /// When the element was first known to be present.
     known: Option<Moment>,
     /// The first read to show it.
     first_shown: Option<ReadOf>,
@@ -64,14 +64,13 @@ struct Element {
     unattempted: Option<ReadOf>,
 }
 
-/// One set.
 #[derive(Default)]
 pub(super) struct OneSet {
     ids: Interner,
-    /// By id; the entry of nil is there but used only if nil is added.
+    /// Indexed by id. Nil always has an entry, even if it is never added.
     elements: Vec<Element>,
     pub reads: Vec<Read>,
-    /// All that did not fail.
+    /// The adds that did not fail.
     pub adds: Vec<Add>,
     duplicated: Vec<(u32, ReadOf)>,
     refusals: FxHashMap<u32, Refusal>,
@@ -85,21 +84,21 @@ pub(super) struct Fate {
     pub known: Moment,
     /// The last read that showed it.
     pub seen: Option<ReadOf>,
-    /// The last moment it is known to have been there, and the first read after it, which lacked
-    /// it. Of a stale element: when it was known, and the last read that lacked it.
+    /// For a lost element: when it was last known to be present, and the next read. For a stale
+    /// element: when it became known, and the last read that missed it.
     pub there: Moment,
     pub missed: ReadOf,
 }
 
-/// What became of the elements.
+/// The elements, classified by outcome.
 #[derive(Debug, Default)]
 pub(super) struct Verdicts {
     pub attempts: u64,
-    /// Shown by the last read that could tell.
+    /// Present in the last relevant read.
     pub stable: u64,
-    /// Attempted, and no read tells.
+    /// Attempted, but no read shows whether the add took effect.
     pub never_read: u64,
-    /// Indefinite, and there.
+    /// Present, though the add had an unknown outcome.
     pub recovered: u64,
     pub lost: Vec<Fate>,
     pub stale: Vec<Fate>,
@@ -110,7 +109,7 @@ pub(super) struct Verdicts {
 }
 
 impl Verdicts {
-    /// How many elements there are of each kind, by the names of figures.
+    /// The count of each kind, by figure name.
     pub fn counts(&self) -> [(&'static str, u64); 8] {
         [
             ("attempts", self.attempts),
@@ -130,12 +129,11 @@ impl OneSet {
         self.ids.value(id)
     }
 
-    /// Their number, that of nil included.
+    /// The number of elements, including nil.
     pub fn elements(&self) -> usize {
         self.elements.len()
     }
 
-    /// Someone begins to add the element.
     pub fn attempt(&mut self, element: &Value) -> u32 {
         let id = self.id(element);
         self.elements[id as usize].attempts += 1;
@@ -148,13 +146,12 @@ impl OneSet {
         element.known.get_or_insert(now);
     }
 
-    /// An attempt failed, says its client.
     pub fn refuse(&mut self, element: u32, refusal: Refusal) {
         self.elements[element as usize].refused += 1;
         self.refusals.entry(element).or_insert(refusal);
     }
 
-    /// The attempt to add it that failed, of an element that was added by no other.
+    /// The first failed add of the element, if any.
     pub fn refusal(&self, element: u32) -> Option<&Refusal> {
         self.refusals.get(&element)
     }
@@ -183,9 +180,9 @@ impl OneSet {
         self.reads.push(Read { of, shown });
     }
 
-    /// What became of each element. `untold`: adds may be missing in the history, so an element may
-    /// be there that nobody is known to have added.
-    pub fn judge(&self, untold: bool) -> Verdicts {
+    /// Classifies each element. If `adds_missing`, the history may omit adds, so an element without
+    /// an add is not an error.
+    pub fn judge(&self, adds_missing: bool) -> Verdicts {
         let mut reads: Vec<&Read> = self.reads.iter().collect();
         sort_by_number(&mut reads, |read| read.of.begin.position.into());
         let seen = self.last_reads(&reads, |read, word| read.word(word));
@@ -193,7 +190,7 @@ impl OneSet {
         let mut verdicts = Verdicts::default();
         for (id, element) in self.elements.iter().enumerate() {
             let element = Element {
-                unattempted: element.unattempted.filter(|_| !untold),
+                unattempted: element.unattempted.filter(|_| !adds_missing),
                 ..*element
             };
             self.judge_element(
@@ -263,8 +260,8 @@ impl OneSet {
         }
     }
 
-    /// For each element the last of `reads`, which are in the order of their begins, whose `word`s
-    /// have its bit.
+    /// For each element, the last read whose `word` has the element's bit set. `reads` is sorted by
+    /// start.
     fn last_reads(
         &self,
         reads: &[&Read],
@@ -300,8 +297,7 @@ impl OneSet {
     }
 }
 
-/// The fate with when it was lost. `reads` are in the order of their begins; all that began after
-/// it was seen last lack it.
+/// Narrows down when a lost element disappeared. `reads` is sorted by start.
 fn lost(fate: Fate, reads: &[&Read]) -> Fate {
     let seen = fate.seen.map(|read| read.begin);
     let there = seen.filter(|seen| seen.position > fate.known.position);

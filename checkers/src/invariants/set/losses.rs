@@ -1,9 +1,9 @@
-//! When the missing elements went missing, and what happened then.
+//! Groups lost elements by when they disappeared, and relates each group to faults.
 //!
-//! A lost element went between the last moment it is known to have been there and the end of the
-//! first read that lacks it. Elements that were all there before the first of these reads began are
-//! taken to have gone together. A fault is named only if it was in place then, or if nothing was
-//! and it was the last one before: what it brought about may last.
+//! An element disappeared between the last time it was known to be present and the end of the first
+//! read that missed it. Elements last present before the same read began form a group. A group is
+//! attributed to the faults active at that time or, if there were none, to the previous fault,
+//! whose effects may linger.
 
 use serde_json::{Value as Json, json};
 
@@ -12,8 +12,8 @@ use crate::check::words::{self, seconds};
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::sorting::sort_by_number;
 
-/// Groups of elements told in one sentence.
-const GROUPS_TOLD_MAX: usize = 4;
+/// How many groups a proof lists.
+const GROUPS_LISTED_MAX: usize = 4;
 
 /// Elements that may have gone missing together.
 #[derive(Debug)]
@@ -22,13 +22,14 @@ struct Loss {
     /// The first and the last of them to be added.
     first: (u32, u32),
     last: (u32, u32),
-    /// When the last of them was still there, and when the first read without one began and ended.
+    /// When the last element was still present, and the start and end of the first read that missed
+    /// one.
     there: i64,
     missed: i64,
     gone: i64,
 }
 
-/// The missing elements by the time they went, in order.
+/// The groups of missing elements, in time order.
 #[derive(Debug)]
 pub(super) struct Losses<'a> {
     timeline: &'a Timeline,
@@ -39,7 +40,7 @@ impl<'a> Losses<'a> {
     pub fn of(fates: &[Fate], timeline: &'a Timeline) -> Losses<'a> {
         let mut times: Vec<(i64, i64, Fate)> = fates
             .iter()
-            // Where there was no fault there is nothing to tell apart.
+            // Grouping is pointless without faults.
             .filter(|_| !timeline.windows().is_empty())
             .filter_map(|fate| {
                 let (there, gone) = (fate.there.event.time, fate.missed.end.event.time);
@@ -71,18 +72,18 @@ impl<'a> Losses<'a> {
         Losses { timeline, groups }
     }
 
-    /// Whether there is nothing to tell: no fault, or nothing missing.
+    /// True if there were no faults or no missing elements.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()
     }
 
-    /// The largest groups in words.
+    /// One sentence for each of the largest groups.
     pub fn sentences(&self, set: &OneSet) -> Vec<String> {
         let mut largest: Vec<&Loss> = self.groups.iter().collect();
         largest.sort_by_key(|loss| std::cmp::Reverse(loss.count));
-        largest.truncate(GROUPS_TOLD_MAX);
+        largest.truncate(GROUPS_LISTED_MAX);
         largest.sort_by_key(|loss| loss.gone);
-        let told = largest.into_iter().map(|loss| {
+        let groups = largest.into_iter().map(|loss| {
             let (first, last) = (set.element(loss.first.1), set.element(loss.last.1));
             let elements = match loss.count {
                 1 => format!("element {first} was"),
@@ -95,10 +96,10 @@ impl<'a> Losses<'a> {
                 self.circumstances(loss)
             )
         });
-        told.collect()
+        groups.collect()
     }
 
-    /// `, when n2 took over from n3`, or the faults that were in place.
+    /// `, when n2 took over from n3`, or the faults that were active.
     fn circumstances(&self, loss: &Loss) -> String {
         let mut successions = self.timeline.leaders().windows(2);
         let succession = successions.find(|pair| (loss.there..=loss.gone).contains(&pair[1].since));
@@ -130,7 +131,7 @@ impl<'a> Losses<'a> {
 
     pub fn json(&self, set: &OneSet) -> Json {
         let windows = self.timeline.windows();
-        let told = self.groups.iter().map(|loss| {
+        let groups = self.groups.iter().map(|loss| {
             let faults = faults(windows, loss);
             json!({
                 "fault": faults.map(|(first, _)| windows[first].fault),
@@ -142,12 +143,12 @@ impl<'a> Losses<'a> {
                 "last": words::json(set.element(loss.last.1)),
             })
         });
-        told.collect()
+        groups.collect()
     }
 }
 
-/// The positions of the first and the last fault that may have lost what was there at one time and
-/// gone at another; `None` before all.
+/// The indices of the first and last fault that may have caused a loss, or `None` if the loss
+/// precedes all faults.
 fn faults(windows: &[FaultWindow], loss: &Loss) -> Option<(usize, usize)> {
     let last = windows
         .iter()

@@ -1,6 +1,6 @@
-//! Whether one order of all adds and reads explains what reads showed: that nothing is lost or late
-//! does not say so. Reads of a growing set must each show all that a smaller one shows, which puts
-//! adds and reads into [layers](crate::linearizable::layers).
+//! Checks that one order of all adds and reads explains the results, which can fail even without
+//! lost or stale elements. Each read must contain every smaller read, which sorts the operations
+//! into [layers](crate::linearizable::layers).
 
 use serde_json::json;
 
@@ -10,14 +10,13 @@ use crate::check::words;
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::{Interval, NEVER};
 
-/// An add or a read.
 #[derive(Clone, Copy)]
 enum Call<'a> {
     Add(&'a Add),
     Read(&'a Read),
 }
 
-/// What no order explains, if there is something.
+/// A finding, if no order explains the reads.
 pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let mut reads: Vec<&Read> = set.reads.iter().collect();
     reads.sort_by_key(|read| (read.count(), read.of.begin.position));
@@ -50,7 +49,7 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     for add in adds {
         let is_again = std::mem::replace(&mut is_added[add.element as usize], true);
         let layers = match first_shown[add.element as usize] {
-            // What began first may follow whatever another add of the element may.
+            // Let the earliest add make the element visible: it fits wherever a later add would.
             Some(first) => [first, if is_again { LAST } else { first }],
             None => [layer + 1, LAST],
         };
@@ -65,13 +64,13 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let [late, early] = layers::contradiction(&ops)?.map(|at| calls[at as usize].1);
     let summary = format!(
         "the results require {} to take effect ahead of {}, which had already finished",
-        late.told(set),
-        early.told(set)
+        late.describe(set),
+        early.describe(set)
     );
     Some(finding(summary, &[early, late]).with_title("Writes seen out of order"))
 }
 
-/// An element that is shown in the first and not in the second.
+/// An element that is in `shown` but not in `other`.
 fn missing(shown: &[u64], other: &[u64]) -> Option<u32> {
     let mut found = None;
     each(shown, other, |element| {
@@ -80,7 +79,7 @@ fn missing(shown: &[u64], other: &[u64]) -> Option<u32> {
     found
 }
 
-/// Hands out every element that is shown in the first and not in the second.
+/// Calls `take` for every element that is in `shown` but not in `other`.
 fn each(shown: &[u64], other: &[u64], mut take: impl FnMut(u32)) {
     for (at, word) in (0..).zip(shown) {
         let mut left = word & !other.get(at as usize).copied().unwrap_or(0);
@@ -91,7 +90,7 @@ fn each(shown: &[u64], other: &[u64], mut take: impl FnMut(u32)) {
     }
 }
 
-/// Two reads that each show what the other lacks.
+/// The finding for two reads that each contain an element that the other lacks.
 fn fork(set: &OneSet, [smaller, larger]: [&Read; 2], missing_there: u32) -> Finding {
     let missing_here = missing(&larger.shown, &smaller.shown).unwrap_or_default();
     let [one, other] = [missing_there, missing_here].map(|element| set.element(element));
@@ -113,7 +112,7 @@ fn finding(summary: String, calls: &[Call]) -> Finding {
 }
 
 impl Call<'_> {
-    fn told(&self, set: &OneSet) -> String {
+    fn describe(&self, set: &OneSet) -> String {
         match self {
             Call::Add(add) => format!(
                 "the add of {} that began {}",

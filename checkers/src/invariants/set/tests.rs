@@ -1,4 +1,4 @@
-//! The outcomes of elements against a reading of every read for every element.
+//! Hand-written set histories, and comparisons with brute-force oracles.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ fn a_set_that_keeps_everything_is_valid() {
 }
 
 #[test]
-fn a_lost_element_is_told() {
+fn a_lost_element_is_reported() {
     let mut recording = Recording::default();
     recording.call(0, "add", 1);
     recording.call(0, "add", 2);
@@ -58,7 +58,7 @@ fn fault(recording: &mut Recording, number: i64, event: &str) {
 }
 
 #[test]
-fn what_is_lost_is_told_by_fault() {
+fn losses_are_grouped_by_fault() {
     let mut recording = Recording::default();
     recording.call(0, "add", 1);
     fault(&mut recording, 1, "begin");
@@ -77,7 +77,7 @@ fn what_is_lost_is_told_by_fault() {
 }
 
 #[test]
-fn what_was_acknowledged_before_a_fault_is_lost_with_it_and_not_with_the_one_before() {
+fn a_loss_is_not_blamed_on_an_earlier_fault() {
     let mut recording = Recording::default();
     recording.call(0, "add", 1);
     recording.call(0, "add", 2);
@@ -95,7 +95,7 @@ fn what_was_acknowledged_before_a_fault_is_lost_with_it_and_not_with_the_one_bef
                     between 0.009 s and 0.013 s, during fault 2 (partition n1 | the rest, 0.010 s \
                     to 0.011 s).";
     assert!(proof.ends_with(expected), "{proof}");
-    // No read between the two tells which of them lost what.
+    // Without a read between two faults, either may have caused the loss.
     fault(&mut unread, 3, "begin");
     unread.call(0, "read", ints(&[]));
     let proof = first_proof(&unread);
@@ -104,9 +104,9 @@ fn what_was_acknowledged_before_a_fault_is_lost_with_it_and_not_with_the_one_bef
     assert!(proof.ends_with(expected), "{proof}");
 }
 
-/// The primary was deposed between two faults: neither of them was in place.
+/// The primary changed between two faults, while neither was active.
 #[test]
-fn what_is_lost_with_a_leader_is_told_by_its_successor() {
+fn a_loss_at_failover_names_the_new_leader() {
     let mut recording = Recording::default();
     let leads = |recording: &mut Recording, node: &str| {
         let entry = |name: &str, value| (Value::keyword(name), value);
@@ -157,7 +157,7 @@ fn a_stale_read_breaks_only_a_linearizable_set() {
 }
 
 #[test]
-fn elements_nobody_added_and_elements_twice_are_found() {
+fn unexpected_and_duplicate_elements_are_found() {
     let mut recording = Recording::default();
     recording.call(0, "add", 1);
     recording.invoke(0, "add", 3);
@@ -171,7 +171,7 @@ fn elements_nobody_added_and_elements_twice_are_found() {
 }
 
 #[test]
-fn an_element_whose_add_was_called_failed_is_told_with_its_error() {
+fn a_failed_add_is_reported_with_its_error() {
     let mut recording = Recording::default();
     recording.invoke(0, "add", 3);
     recording.fail(0, "add", 3).error = Some(Value::str("timeout"));
@@ -185,9 +185,9 @@ fn an_element_whose_add_was_called_failed_is_told_with_its_error() {
     assert_eq!(finding.ops, [2, 3, 1]);
 }
 
-/// Completions alone do not say when anything began, or what never completed.
+/// A history of completions has no start times, and omits calls that never completed.
 #[test]
-fn completions_alone_prove_nothing_by_what_is_missing() {
+fn missing_invocations_cause_no_false_findings() {
     let mut recording = Recording::default();
     recording.ok(1, "read", ints(&[1, 9]));
     recording.ok(0, "add", 1);
@@ -205,7 +205,7 @@ fn completions_alone_prove_nothing_by_what_is_missing() {
 }
 
 #[test]
-fn reads_that_overlap_the_add_say_nothing() {
+fn a_read_may_miss_a_concurrent_add() {
     let mut recording = Recording::default();
     recording.invoke(1, "read", Value::Nil);
     recording.call(0, "add", 1);
@@ -216,7 +216,7 @@ fn reads_that_overlap_the_add_say_nothing() {
 }
 
 #[test]
-fn keys_are_sets_of_their_own() {
+fn each_key_is_a_separate_set() {
     let mut recording = Recording::default();
     for key in [1, 2] {
         recording.call(key, "add", 5);
@@ -250,7 +250,7 @@ fn unreadable_operations_are_errors() {
     );
 }
 
-/// A history of adds and reads that overlap at random and show what they please.
+/// Randomly overlapping adds and reads with arbitrary results.
 fn histories() -> impl Strategy<Value = Recording> {
     let step = (
         0..4i64,
@@ -286,7 +286,7 @@ fn histories() -> impl Strategy<Value = Recording> {
     })
 }
 
-/// Lost and stale elements, found by asking every read about every element.
+/// Finds lost and stale elements by brute force.
 fn by_every_read(recording: &Recording) -> (BTreeSet<i64>, BTreeSet<i64>) {
     let mut begun = [0u64; 4];
     let mut reads: Vec<(u64, u64, Vec<i64>)> = Vec::new();
@@ -355,7 +355,7 @@ proptest! {
     })]
 
     #[test]
-    fn lost_and_stale_are_those_that_every_read_tells(recording in histories()) {
+    fn lost_and_stale_elements_match_brute_force(recording in histories()) {
         let report = recording.check("set");
         let (lost, stale) = by_every_read(&recording);
         prop_assert_eq!(&report.figures["lost"], &json!(lost.len()));
@@ -371,7 +371,7 @@ proptest! {
     }
 }
 
-/// An add or a read between two events; `None` for the end of an add nobody knows of.
+/// An add or a read. An add with an unknown outcome has no end.
 #[derive(Debug, Clone)]
 struct Timed {
     begin: usize,
@@ -380,7 +380,7 @@ struct Timed {
     shown: BTreeSet<i64>,
 }
 
-/// Whether some order keeps real time and has each read show what was added before.
+/// Whether some real-time order makes each read return exactly the earlier adds.
 fn has_order(calls: &[Timed], done: u32, held: &BTreeSet<i64>) -> bool {
     let left = || (0..calls.len()).filter(|at| done >> at & 1 == 0);
     let Some(deadline) = left().filter_map(|at| calls[at].end).min() else {
@@ -395,7 +395,7 @@ fn has_order(calls: &[Timed], done: u32, held: &BTreeSet<i64>) -> bool {
 }
 
 proptest! {
-    /// Two adders and two readers at a time, against every order.
+    /// Compares the checker with brute force, for two concurrent adders and two readers.
     #[test]
     fn sets_are_linearizable_if_some_order_explains_them(
         steps in prop::collection::vec((0..4i64, 1..5i64, 0..16u8, 0..9u8), 2..16),
@@ -417,7 +417,7 @@ proptest! {
             match calls[call].added {
                 Some(element) if luck == 0 => {
                     recording.fail(process, f, element);
-                    // It never was.
+                    // The call had no effect.
                     calls[call].begin = usize::MAX;
                 }
                 Some(element) => {
@@ -425,7 +425,7 @@ proptest! {
                     calls[call].end = Some(at);
                 }
                 None => {
-                    // Mostly a beginning of all.
+                    // Usually return a prefix of the adds.
                     let bits = if luck > 1 { [0, 1, 3, 7, 15][usize::from(bits % 5)] } else { bits };
                     let shown = (1..5).filter(|element| bits >> (element - 1) & 1 == 1);
                     calls[call].shown = shown.collect();
@@ -435,7 +435,7 @@ proptest! {
                 }
             }
         }
-        // Reads without an answer tell nothing.
+        // Drop reads without a result.
         calls.retain(|call| call.begin < usize::MAX && (call.end.is_some() || call.added.is_some()));
         let expected = has_order(&calls, 0, &BTreeSet::new());
         for model in ["set", "linearizable-set"] {

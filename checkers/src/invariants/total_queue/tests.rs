@@ -1,4 +1,4 @@
-//! What goes in and out of a queue.
+//! Hand-written queue histories.
 
 use crate::Value;
 use crate::check::report::Validity;
@@ -34,7 +34,7 @@ fn lost_and_invented_elements_are_found() {
 }
 
 #[test]
-fn a_dequeue_of_unknown_outcome_may_have_taken_what_is_missing() {
+fn an_unanswered_dequeue_may_explain_a_missing_element() {
     let mut recording = Recording::default();
     recording.call(0, "enqueue", 1);
     recording.invoke(2, "dequeue", Value::Nil);
@@ -45,7 +45,7 @@ fn a_dequeue_of_unknown_outcome_may_have_taken_what_is_missing() {
 }
 
 #[test]
-fn what_no_drain_took_out_may_still_be_there() {
+fn an_undrained_queue_is_unknown() {
     let mut recording = Recording::default();
     recording.call(0, "enqueue", 1);
     recording.invoke(2, "drain", Value::Nil);
@@ -56,7 +56,7 @@ fn what_no_drain_took_out_may_still_be_there() {
 }
 
 #[test]
-fn what_only_failed_calls_put_in_never_comes_out() {
+fn a_failed_enqueue_must_not_be_dequeued() {
     let mut recording = Recording::default();
     recording.invoke(0, "enqueue", 1);
     recording.fail(0, "enqueue", 1);

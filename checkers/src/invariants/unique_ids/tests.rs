@@ -6,7 +6,7 @@ use crate::check::report::Validity;
 use crate::testing::recording::{Recording, anomalies};
 
 #[test]
-fn an_identifier_given_twice_is_told() {
+fn an_identifier_given_twice_is_reported() {
     let mut recording = Recording::default();
     recording.call(0, "generate", 1);
     recording.call(1, "generate", 2);

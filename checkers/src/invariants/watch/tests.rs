@@ -1,4 +1,4 @@
-//! Streams by hand: each promise broken by itself.
+//! Hand-written streams that each violate one guarantee.
 
 use crate::Value;
 use crate::check::report::{Report, Validity};
@@ -10,7 +10,7 @@ fn events(events: &[(i64, i64)]) -> Value {
     Value::List(events.iter().map(pair).collect())
 }
 
-/// Writes of the values 1, 2, …, each at ten times its value, the last without an answer.
+/// Writes 1, 2, … at revisions 10, 20, …. The last write gets no answer.
 fn written(count: i64) -> Recording {
     let mut recording = Recording::default();
     for value in 1..=count {
@@ -35,7 +35,7 @@ fn watched(streams: &[(i64, &[(i64, i64)])]) -> Report {
 }
 
 #[test]
-fn a_stream_goes_on_where_it_ended() {
+fn a_stream_resumes_where_it_stopped() {
     let fine = watched(&[
         (1, &[(10, 1), (20, 2)]),
         (1, &[(30, 3)]),
@@ -54,7 +54,7 @@ fn a_stream_goes_on_where_it_ended() {
 }
 
 #[test]
-fn each_promise_is_judged() {
+fn each_promise_is_checked() {
     assert_eq!(
         anomalies(&watched(&[(1, &[(20, 2), (10, 1)])])),
         ["out-of-order"]
@@ -76,7 +76,7 @@ fn each_promise_is_judged() {
 }
 
 #[test]
-fn what_shows_nothing_is_unknown() {
+fn an_uninformative_history_is_unknown() {
     assert_eq!(
         Recording::default().check("watch").validity,
         Validity::Unknown

@@ -1,7 +1,7 @@
-//! What queues and stacks share: elements are put in and taken out.
+//! Code shared by queues and stacks.
 //!
-//! A put carries its element. A take carries the element it returned; nil is the answer that the
-//! container was empty. An indefinite take may have removed whatever was next.
+//! A put carries its element. A take carries the element it returned, or nil if the container was
+//! empty. A take with an unknown outcome may have removed the next element.
 
 mod unknown;
 
@@ -19,7 +19,7 @@ use crate::linearizable::models::gaps::untold;
 use crate::linearizable::models::heap_of;
 use crate::linearizable::vocabulary::{Contradiction, Direct, Vocabulary};
 
-/// An element: its number in the history, or itself where the discipline orders numbers.
+/// An element's interned id, or the number itself if the discipline orders elements by value.
 pub type Element = i64;
 
 /// An operation on a container, with its result.
@@ -33,35 +33,32 @@ pub enum ContainerOp {
     TakeAny,
 }
 
-/// In which order a container gives its elements back.
+/// The order in which a container returns its elements.
 pub(crate) trait Discipline: Copy + Default + Send + Sync + 'static {
     type Model: Model<Op = ContainerOp, State: Contents> + Default;
     const OBJECT: &'static str;
-    /// Functions that put, then those that take.
+    /// Function names: the puts, followed by the takes.
     const FUNCTIONS: &'static [&'static str];
-    /// How many of them put.
+    /// How many of `FUNCTIONS` are puts.
     const PUTS: usize = 1;
-    /// Whether elements are numbers and taken in their order.
+    /// Whether elements are numbers that are taken in numeric order.
     const ORDERED: bool = false;
 
-    /// The name of the method that decides elements put once.
+    /// The name of the direct method.
     const METHOD: &'static str;
 
-    /// Decides elements that are put once: why there is no order, or `None` if there is one.
-    ///
-    /// # Errors
-    /// The limit that was reached.
+    /// The direct method for unique elements. Returns `None` if the history is linearizable.
     fn decide(items: &Items<'_>, meter: &mut Meter<'_>)
     -> Result<Option<Contradiction>, Exhausted>;
 
-    /// Gives takes with unknown result, in the order of their starts, to elements that no other
-    /// took, or says why no way of doing so leaves an order. `None` without a method.
+    /// Assigns takes with unknown results, in start order, to elements that were never taken. Fails
+    /// if no assignment is linearizable. Returns `None` if the discipline has no such method.
     fn assign(_items: &mut Items<'_>, _unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         None
     }
 }
 
-/// What a container may hold.
+/// The possible contents of a container.
 pub(crate) trait Contents {
     /// All possibilities, each as a list of elements.
     fn lists(&self) -> Vec<Vec<Element>>;
@@ -79,16 +76,16 @@ impl Contents for BTreeSet<Vec<Element>> {
     }
 }
 
-/// Where a container of which one element is the next to leave has its elements.
+/// The layout of a container that always has one specific next element.
 pub(crate) trait Line {
-    /// The place that an element takes.
+    /// The position at which to insert `element`.
     fn place(held: &[Element], element: Element) -> usize;
 
-    /// The place of the next to leave, of some.
+    /// The position of the next element to take. `held` is not empty.
     fn next(held: &[Element]) -> usize;
 }
 
-/// A container of which one element is the next to leave.
+/// The model of a container with layout `L`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct InLine<L>(PhantomData<L>);
 
@@ -123,7 +120,6 @@ impl<L: Line> Model for InLine<L> {
     }
 }
 
-/// How histories write containers.
 #[derive(Default)]
 pub(crate) struct Containers<D> {
     values: Interner,
@@ -197,9 +193,8 @@ impl<D: Discipline> Vocabulary for Containers<D> {
         lists.collect::<Vec<_>>().join(" or ")
     }
 
-    /// An indefinite put whose element nothing took need never have happened: where an indefinite
-    /// take removed it, neither need have. The same holds of an indefinite take of an element that
-    /// nothing put for certain.
+    /// Drops indefinite puts whose element was never definitely taken, and indefinite takes whose
+    /// element was never definitely put. Any linearization stays valid without them.
     fn prune(&self, ops: &mut Vec<Interval<ContainerOp>>) {
         let is_put = |op: &Interval<_>| matches!(op.op, ContainerOp::Put(_));
         let is_take = |op: &Interval<_>| matches!(op.op, ContainerOp::Take(_));
@@ -242,7 +237,7 @@ impl<D: Discipline> Vocabulary for Containers<D> {
     }
 }
 
-/// Memory of a direct method for an operation, at the most.
+/// An upper bound on a direct method's memory per operation.
 const BYTES_PER_OP: u64 = 128;
 
 fn direct<D: Discipline>(found: Option<Contradiction>) -> Direct {
@@ -270,17 +265,17 @@ pub(crate) struct Item {
 /// A history in which every element is put once.
 pub(crate) struct Items<'a> {
     pub ops: &'a [Interval<ContainerOp>],
-    /// In the order of the starts of their puts.
+    /// Sorted by the start of the put.
     pub items: Vec<Item>,
     /// The takes that found nothing.
     pub empty: Vec<u32>,
-    /// The takes with unknown result, by their starts.
+    /// The takes with unknown results, sorted by start.
     pub unknown: Vec<u32>,
 }
 
 impl<'a> Items<'a> {
-    /// `None` if an element is put twice; a contradiction if an element is
-    /// taken that nothing put, taken twice, or taken before it was put.
+    /// Returns `None` if an element is put twice. Fails if an element is taken twice, before its
+    /// put, or without a put.
     fn of(ops: &'a [Interval<ContainerOp>]) -> Option<Result<Items<'a>, Contradiction>> {
         let mut items: Vec<Item> = Vec::new();
         let mut by_element: FxHashMap<Element, u32> = FxHashMap::default();

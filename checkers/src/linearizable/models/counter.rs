@@ -1,5 +1,5 @@
-//! Counters: `add n`, `increment`, `decrement` (by 1, or by their value), `read`, and
-//! `add-and-get n`, which returns what the counter is then.
+//! Counters: `add n`, `increment`, `decrement` (by 1, or by their value), `read`, and `add-and-get
+//! n`, which returns the new value.
 
 use crate::Op;
 use crate::check::{OpError, Params};
@@ -11,16 +11,15 @@ use crate::linearizable::vocabulary::Vocabulary;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CounterOp {
     Add(i64),
-    /// Added this, and found that much then.
+    /// The amount added and the resulting value.
     AddAndGet(i64, i64),
     Read(i64),
 }
 
-/// One counter.
 #[derive(Debug, Clone, Copy)]
 pub struct Counter {
     pub init: i64,
-    /// The least and the most it can be; what would lead beyond is impossible.
+    /// The minimum and maximum. An operation that would cross them is impossible.
     pub bounds: [i64; 2],
 }
 
@@ -50,7 +49,6 @@ impl Model for Counter {
     }
 }
 
-/// How histories write counters.
 pub(crate) struct Counters {
     init: i64,
 }
@@ -88,7 +86,7 @@ impl Vocabulary for Counters {
 
     fn answered(&mut self, call: &CounterOp, op: &Op) -> Result<Option<CounterOp>, OpError> {
         match call {
-            // Clients return nil for a counter that nobody has added to yet.
+            // Clients return nil for a counter that was never written.
             CounterOp::Read(_) if op.value.is_nil() => Ok(Some(CounterOp::Read(self.init))),
             CounterOp::Read(_) => number(op).map(|n| Some(CounterOp::Read(n))),
             CounterOp::Add(n) if op.f == "add-and-get" => {

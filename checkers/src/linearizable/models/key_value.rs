@@ -3,9 +3,9 @@
 //! A key that is absent holds the empty string, as in Porcupine's model: a store whose `get`
 //! answers a missing key with "" cannot tell the two apart, and nil is read as the same.
 //!
-//! Appends to a string that begins nothing any `get` or `cas` found lead to more such strings, and
-//! only a put ends that. All of them act alike, so they are one state ([`Held::Unseen`]): without
-//! it each order of concurrent appends would be another.
+//! Once a key's string is not a prefix of any observed string, appends cannot make it one; only a
+//! put can. All such strings therefore share one state, [`Held::Unseen`]. Otherwise every order of
+//! concurrent appends would be a separate state.
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,14 +16,14 @@ use crate::linearizable::model::Model;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::{Op, Value};
 
-/// The number of a string in the history.
+/// An interned string.
 pub type StringId = u32;
 
 /// An operation on a key, with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum KeyValueOp {
     Get(StringId),
-    /// Deletes with the empty string.
+    /// A delete is a put of the empty string.
     Put(StringId),
     Append(StringId),
     Cas {
@@ -32,21 +32,20 @@ pub enum KeyValueOp {
     },
 }
 
-/// What a key holds.
+/// The value of a key.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Held {
-    /// The beginning of something found, or all of it.
+    /// A prefix of an observed string, or the whole string.
     Seen(Arc<str>),
-    /// Some string that nothing found begins with.
+    /// Any other string.
     Unseen,
 }
 
-/// One key.
 #[derive(Debug, Clone)]
 pub struct KeyValue {
     init: StringId,
     strings: Arc<Vec<Arc<str>>>,
-    /// What gets and compare-and-sets found, sorted.
+    /// The strings that gets and compare-and-sets observed, sorted.
     found: Arc<[Arc<str>]>,
 }
 
@@ -103,17 +102,15 @@ impl Model for KeyValue {
     }
 }
 
-/// How histories write keys with strings.
 pub(crate) struct KeyValues {
     ids: FxHashMap<Arc<str>, StringId>,
     strings: Arc<Vec<Arc<str>>>,
     init: StringId,
-    /// What was found, and the same sorted once it is asked for.
+    /// The observed strings. `found` caches them in sorted order.
     finds: FxHashSet<StringId>,
     found: OnceLock<Arc<[Arc<str>]>>,
 }
 
-/// The empty string has this number.
 const EMPTY: StringId = 0;
 
 impl KeyValues {
@@ -145,7 +142,7 @@ impl KeyValues {
         id
     }
 
-    /// Notes that something found this.
+    /// Records that an operation observed this string.
     pub(super) fn find(&mut self, id: StringId) -> StringId {
         if self.finds.insert(id) {
             self.found = OnceLock::new();

@@ -1,13 +1,13 @@
-//! Locks: `acquire` and `release`, by anyone (`mutex`) or only by who holds it (`owner-mutex`), and
-//! locks with fencing tokens (`fenced-lock`), of which `acquire` returns one larger than all before
-//! it. (Kleppmann, *How to do distributed locking*, 2016.) The holder of a `reentrant-mutex` may
-//! acquire it again, and must release it as often.
+//! Locks with `acquire` and `release`. Anyone may release a `mutex`; only the holder may release an
+//! `owner-mutex`. Acquiring a `fenced-lock` returns a token larger than all earlier ones
+//! (Kleppmann, *How to do distributed locking*, 2016). The holder of a `reentrant-mutex` may
+//! acquire it again, and must release it as many times.
 //!
-//! The owner is the value of the call, or the process where that is nil. A process that goes on
-//! under another number after an indefinite call must name itself in the value.
+//! The owner is the call's value, or the process if the value is nil. A client that gets a new
+//! process id after an unknown outcome must name itself in the value.
 //!
-//! An acquire of unknown outcome took some larger token; the next one leaves the most room to those
-//! after it, so it stands for all.
+//! An acquire with an unknown outcome is assumed to take the next token, because that choice
+//! constrains later acquires least.
 
 use crate::Op;
 use crate::check::OpError;
@@ -17,22 +17,22 @@ use crate::linearizable::model::Model;
 use crate::linearizable::models::number;
 use crate::linearizable::vocabulary::Vocabulary;
 
-/// An operation on a lock, by whom.
+/// An operation on a lock, with its owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LockOp {
-    /// Returned this token, if there are tokens and it is known.
+    /// Holds the fencing token, if known.
     Acquire(ValueId, Option<i64>),
     Release(ValueId),
 }
 
-/// Who holds a lock, and how often it was acquired without a release.
+/// The holder of a lock and its number of unreleased acquires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Holder {
     owner: ValueId,
     times: u32,
 }
 
-/// One lock: who holds it, and the last token.
+/// A lock. Its state is the holder and the last token.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Lock {
     /// Its holder may acquire it again.
@@ -74,7 +74,7 @@ impl Model for Lock {
 pub(crate) type Mutexes = Locks<false>;
 pub(crate) type FencedLocks = Locks<true>;
 
-/// How histories write locks; `FENCED` ones return tokens.
+/// The vocabulary of locks. `FENCED` locks return tokens.
 pub(crate) struct Locks<const FENCED: bool> {
     owners: Interner,
     /// Only its holder may release a lock.
@@ -108,7 +108,7 @@ impl<const FENCED: bool> Locks<FENCED> {
         }
     }
 
-    /// Who calls: the value, or the process.
+    /// The call's value, or its process if the value is nil.
     fn owner(&mut self, op: &Op) -> ValueId {
         match &op.value {
             _ if !self.is_owned => 0,

@@ -1,6 +1,6 @@
 //! Append-only logs: `append v`, `get [offset v]`, and `read`, which returns the whole log.
 //!
-//! An append may answer `[v offset]` with the place it took, counted from 0.
+//! An append may return `[v offset]`, where offsets start at 0.
 
 mod whole;
 
@@ -15,14 +15,13 @@ use crate::{Op, Value};
 /// An operation on a log, with its result.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum LogOp {
-    /// Took this place, if it told.
+    /// The value, and its offset if the append returned one.
     Append(ValueId, Option<u32>),
-    /// Found this at a place; nil beyond the end.
+    /// An offset and the value found there, which is nil beyond the end.
     Get(u32, ValueId),
     Read(Box<[ValueId]>),
 }
 
-/// One log.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct LogModel;
 
@@ -54,13 +53,11 @@ impl Model for LogModel {
     }
 }
 
-/// How histories write logs.
 #[derive(Default)]
 pub(crate) struct Logs {
     values: Interner,
 }
 
-/// The place a value names.
 fn place(value: &Value) -> Option<u32> {
     value.as_int().and_then(|n| u32::try_from(n).ok())
 }

@@ -1,5 +1,5 @@
-//! Several registers read and written at once: `txn [[:read x 1] [:write y 2]]`, with `r` and `w`
-//! for short. What a read of nil tells is as of single [registers](crate::linearizable::register).
+//! Several registers read and written atomically: `txn [[:read x 1] [:write y 2]]`, or `r` and `w`
+//! for short. Reads of nil are treated as for single [registers](crate::linearizable::register).
 
 use crate::check::{OpError, Params};
 use crate::history::intern::{Interner, NIL, ValueId};
@@ -11,15 +11,8 @@ use crate::{Op, Value};
 /// A part of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Micro {
-    /// Returned this value.
-    Read {
-        register: ValueId,
-        value: ValueId,
-    },
-    Write {
-        register: ValueId,
-        value: ValueId,
-    },
+    Read { register: ValueId, value: ValueId },
+    Write { register: ValueId, value: ValueId },
 }
 
 /// A transaction with its results.
@@ -28,11 +21,10 @@ pub type MultiRegisterOp = Box<[Micro]>;
 /// The registers that were ever written, sorted, with their values.
 type State = Vec<(ValueId, ValueId)>;
 
-/// All the registers.
 #[derive(Debug, Clone, Default)]
 pub struct MultiRegister {
     init: State,
-    /// What all others hold at first.
+    /// The initial value of registers that are not in `init`.
     unwritten: ValueId,
 }
 
@@ -77,18 +69,16 @@ impl Model for MultiRegister {
     }
 }
 
-/// How histories write several registers.
 pub(crate) struct MultiRegisters {
     values: Interner,
     object: MultiRegister,
     nil_read_is_unknown: bool,
-    /// Values that stand for the initial ones, unless somebody tried to write them.
+    /// Values that are treated as the initial value, unless a client tried to write them.
     blank: Vec<ValueId>,
 }
 
 impl MultiRegisters {
-    /// The registers begin as [`Params::init`] says: a map has some of them, another value is that
-    /// of all.
+    /// [`Params::init`] is either a map of initial values by register, or one value for all.
     pub fn new(params: &Params) -> MultiRegisters {
         let mut values = Interner::default();
         let mut object = MultiRegister::default();
@@ -164,8 +154,8 @@ impl Vocabulary for MultiRegisters {
         call: &MultiRegisterOp,
         op: &Op,
     ) -> Result<Option<MultiRegisterOp>, OpError> {
-        let told = self.lower(op)?;
-        if told.len() != call.len() {
+        let returned = self.lower(op)?;
+        if returned.len() != call.len() {
             let problem = format!(
                 "a transaction of {} parts returned {}",
                 call.len(),
@@ -173,19 +163,19 @@ impl Vocabulary for MultiRegisters {
             );
             return Err(OpError::new(op, problem, "the parts it was invoked with"));
         }
-        // What was written is what was invoked, whatever the answer says.
-        let micros = call.iter().zip(&told).map(|parts| match parts {
+        // Take the writes from the invocation, not from the result.
+        let micros = call.iter().zip(&returned).map(|parts| match parts {
             (Micro::Read { register, .. }, Micro::Read { value, .. }) => Micro::Read {
                 register: *register,
                 value: *value,
             },
             (invoked, _) => *invoked,
         });
-        let is_told = |micro: &Micro| match micro {
+        let is_known = |micro: &Micro| match micro {
             Micro::Read { value: NIL, .. } => !self.nil_read_is_unknown,
             _ => true,
         };
-        Ok(Some(micros.filter(is_told).collect()))
+        Ok(Some(micros.filter(is_known).collect()))
     }
 
     fn settled(&self, call: &MultiRegisterOp) -> MultiRegisterOp {

@@ -1,6 +1,7 @@
-//! Semaphores: `acquire` takes permits and `release` gives them back, one or as many as its value.
+//! Semaphores: `acquire` takes permits and `release` returns them. The value is the number of
+//! permits, 1 by default.
 //!
-//! The free permits are a counter that stays between none and all.
+//! The free permits are modelled as a bounded counter.
 
 use crate::check::{OpError, Params};
 use crate::linearizable::models::counter::{Counter, CounterOp};
@@ -8,7 +9,6 @@ use crate::linearizable::models::number_or;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::{Op, Value};
 
-/// How histories write semaphores.
 pub(crate) struct Semaphores {
     permits: i64,
 }

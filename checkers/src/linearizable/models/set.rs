@@ -1,9 +1,8 @@
 //! Sets: `add e`, `remove e`, `contains [e true]` and `read`, which returns all elements.
 //!
-//! Other than the check of lost and late elements in [`crate::invariants::set`], this one asks for
-//! one order of all operations. Without reads of the whole, each element is an object of its own
-//! (locality) with two states, so that each is searched alone. Where nothing is removed, reads of
-//! the whole tell the order.
+//! Unlike [`crate::invariants::set`], which looks for lost and stale elements, this model requires
+//! one order of all operations. Without whole-set reads, each element is an independent two-state
+//! object and is searched separately. Without removes, whole-set reads reveal the order.
 
 mod elements;
 mod whole;
@@ -22,9 +21,9 @@ use crate::{Op, Value};
 pub enum SetOp {
     Add(ValueId),
     Remove(ValueId),
-    /// Told whether the element is there.
+    /// The element, and whether it was present.
     Contains(ValueId, bool),
-    /// Returned these, sorted.
+    /// The returned elements, sorted.
     Read(Box<[ValueId]>),
 }
 
@@ -67,13 +66,12 @@ impl Model for SetModel {
     }
 }
 
-/// How histories write sets.
 #[derive(Default)]
 pub(crate) struct Sets {
     values: Interner,
 }
 
-/// Steps of the search of one element, which has two states; more are left to the search of all.
+/// The step limit for searching a single element. Beyond it, the general search takes over.
 const STEPS_PER_OP: u64 = 64;
 
 impl Vocabulary for Sets {
@@ -178,11 +176,10 @@ impl Vocabulary for Sets {
     }
 }
 
-/// Memory for an operation of what [`by_element`] makes.
+/// Memory that [`by_element`] needs per operation.
 const BYTES_PER_OP: u64 = size_of::<(ValueId, u32)>() as u64;
 
-/// The operations of each element in turn, in the order of their starts; `None` if one reads the
-/// whole set.
+/// The operations grouped by element, in start order. Returns `None` if one reads the whole set.
 fn by_element(ops: &[Interval<SetOp>]) -> Option<Vec<(ValueId, u32)>> {
     let mut all = Vec::with_capacity(ops.len());
     for (i, op) in (0u32..).zip(ops) {

@@ -1,4 +1,4 @@
-//! Every model's search and direct method against all orders.
+//! Compares every model's search and direct method with brute force.
 
 mod planted;
 
@@ -22,7 +22,7 @@ use crate::linearizable::tests::cases;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::linearizable::{explain, greedy};
 
-/// One drawn event: an idle process invokes, a busy one completes.
+/// A generated event: an idle process invokes, and a busy one completes.
 #[derive(Debug, Clone)]
 struct Step {
     process: usize,
@@ -35,7 +35,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step(0.85), 1..20)
 }
 
-/// Steps that lie rarely, so that long histories are right up to their end now and then.
+/// Steps that are rarely wrong, so that some long histories are valid.
 fn many_steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step(0.99), 1..120)
 }
@@ -50,8 +50,8 @@ fn step(honest: f64) -> impl Strategy<Value = Step> {
     })
 }
 
-/// Runs the steps on an object whose operations take effect when they complete: the first possible
-/// of those `pool` offers, from the one picked, or just that one where a step lies.
+/// Runs the steps on an object whose operations take effect at completion. Each step uses the first
+/// legal operation in `pool` from its pick onwards. A lying step uses its pick even if illegal.
 fn run<V: Vocabulary>(
     vocabulary: &V,
     steps: &[Step],
@@ -111,7 +111,7 @@ fn any_order<M: Model>(model: &M, ops: &[Interval<M::Op>], state: &M::State, don
     })
 }
 
-/// Compares search and direct method with all orders. Whether there is one, and a direct answer.
+/// Asserts that the search and the direct method agree with brute force.
 fn agree<V: Vocabulary>(
     vocabulary: &V,
     mut ops: Vec<Interval<V::Op>>,
@@ -158,7 +158,7 @@ fn agree<V: Vocabulary>(
     Ok((expected, true))
 }
 
-/// Shrinks operations that have no order twice: to the same, which have none either.
+/// Asserts that shrinking is deterministic and keeps the violation.
 fn shrinks<V: Vocabulary>(
     vocabulary: &V,
     ops: &[Interval<V::Op>],
@@ -303,7 +303,7 @@ fn repeated() -> Vec<ContainerOp> {
     each.chain([ContainerOp::Empty]).collect()
 }
 
-/// Puts of a new element each time, and takes of any; in no order of size.
+/// Puts of unique, unsorted elements, and takes of any element.
 fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
     let mut fresh = 0;
     let mixed = |n: i64| (n * 7) % 23;
@@ -320,7 +320,7 @@ fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
 
 fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
-    // A lie may take an element twice, so that both methods see all kinds of wrong.
+    // A lying step may take an element twice, so both methods see every kind of violation.
     let ops = run(&vocabulary, steps, distinct());
     agree(&vocabulary, ops)?;
     agree(&vocabulary, run(&vocabulary, steps, repeated))?;
@@ -400,7 +400,7 @@ proptest! {
     }
 }
 
-/// The direct method against the search on longer histories, which hold deeper containers.
+/// Compares the direct method with the search on longer histories.
 fn longer<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
     let mut ops = run(&vocabulary, steps, distinct());
@@ -446,7 +446,7 @@ proptest! {
 }
 
 #[test]
-fn drawn_histories_are_of_both_kinds_and_direct_methods_apply() {
+fn generated_histories_are_both_valid_and_invalid_and_direct_methods_apply() {
     use proptest::strategy::ValueTree;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let vocabulary = Containers::<PriorityQueue>::default();

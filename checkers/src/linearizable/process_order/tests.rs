@@ -1,4 +1,4 @@
-//! The search against all orders, and what `--consistency sequential` answers.
+//! Compares the search with brute force, and tests `--consistency sequential`.
 
 use proptest::prelude::*;
 
@@ -16,7 +16,7 @@ use crate::linearizable::register::{Register, RegisterOp};
 use crate::linearizable::tests::cases;
 use crate::testing::recording::Recording;
 
-/// An operation drawn: its process, its key, which of a pool it is, and whether it is indefinite.
+/// A generated operation: process, key, index into the pool, and whether it is indefinite.
 type Drawn = (u32, u32, usize, bool);
 
 fn drawn() -> impl Strategy<Value = Vec<Drawn>> {
@@ -24,7 +24,7 @@ fn drawn() -> impl Strategy<Value = Vec<Drawn>> {
     prop::collection::vec(op, 1..10)
 }
 
-/// The operations with those of a process one after another.
+/// Builds the operations so that each process runs one at a time.
 fn operations<O: Clone>(drawn: &[Drawn], pool: &[O]) -> Vec<Interval<OfProcess<O>>> {
     (1u32..)
         .zip(drawn)
@@ -40,9 +40,8 @@ fn operations<O: Clone>(drawn: &[Drawn], pool: &[O]) -> Vec<Interval<OfProcess<O
         .collect()
 }
 
-/// Whether any order is legal: each definite operation after those of its process before it,
-/// indefinite ones too or not at all. With `in_time`, each write also after those of its key that had
-/// ended when it began.
+/// Whether any legal order respects each process's order. Indefinite operations are optional. With
+/// `in_time`, each key's writes must also be in real-time order.
 fn any_order<M: Model>(
     model: &M,
     ops: Ops<'_, M::Op>,
@@ -164,7 +163,7 @@ proptest! {
 }
 
 #[test]
-fn drawn_histories_are_of_both_kinds() {
+fn generated_histories_are_both_valid_and_invalid() {
     use proptest::strategy::ValueTree;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let mut valid = 0;
@@ -227,9 +226,9 @@ fn a_process_never_goes_back() {
     assert_eq!(finding.details["minimal"].as_array().map(Vec::len), Some(2));
 }
 
-/// What follows from the claim is asked before the search.
+/// The weaker model is checked before the search.
 #[test]
-fn causality_answers_for_registers() {
+fn causal_violations_need_no_search() {
     let mut recording = Recording::default();
     recording.call(0, "write", 1);
     recording.call(0, "write", 2);
@@ -246,9 +245,9 @@ fn causality_answers_for_registers() {
     assert!(!report.findings.is_empty());
 }
 
-/// Each key has an order, but no order of both keeps that of each process (Lamport's example).
+/// Each key is sequentially consistent, but the two together are not (Lamport's example).
 #[test]
-fn keys_are_judged_together() {
+fn keys_are_checked_together() {
     let mut recording = Recording::default();
     for (process, written, read) in [(0, "x", "y"), (1, "y", "x")] {
         recording.call(process, "write", 1);

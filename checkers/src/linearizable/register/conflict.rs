@@ -63,8 +63,8 @@ pub(crate) fn contradiction(
     }
 }
 
-/// What to do if a register was not empty at first: of a value found before any write had ended,
-/// which may well have been there.
+/// Suggests `--init` if the value was read before any write had finished, because the register may
+/// have held it from the start.
 fn if_held_before(ops: Ops<'_>, op: u32, found: &str) -> String {
     let begin = ops[op as usize].start;
     let is_over = |op: &Interval<RegisterOp>| op.op.written().is_some() && op.finish < begin;

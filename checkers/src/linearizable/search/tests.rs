@@ -1,4 +1,4 @@
-//! A model other than the register, and what the prunings must not lose.
+//! Uses a counter model to check that pruning loses no valid order.
 
 use super::*;
 use crate::check::budget::Budget;

@@ -1,4 +1,4 @@
-//! What is answered when the budget ends.
+//! Verdicts when the budget runs out.
 
 use super::*;
 
@@ -25,8 +25,8 @@ fn a_search_without_budget_answers_unknown_with_its_prefix() {
     assert_eq!(report.figures["keys_unknown"], 2);
 }
 
-/// Many processes, few values and many indefinite operations, then reads that need more writes than
-/// there were: there are more ways to go wrong than can be tried.
+/// Many processes, few values and many indefinite operations make the search space too large to
+/// refute the final reads.
 #[test]
 fn a_history_that_explodes_is_unknown_with_a_prefix() {
     let load = RegisterLoad {

@@ -1,4 +1,4 @@
-//! Claims reach the checkers that can judge them, and come back each with its answer.
+//! Each claim is routed to a suitable checker and gets its own verdict.
 
 use super::*;
 use crate::Value;
@@ -20,7 +20,7 @@ fn answers(report: &Report) -> Vec<(&str, Validity)> {
     claims.map(|claim| (claim.model, claim.validity)).collect()
 }
 
-/// A write, and afterwards a read of another process that misses it.
+/// A write, then a read by another process that misses it.
 fn stale_read() -> Recording {
     let mut recording = Recording::default();
     recording.call(0, "write", Value::Int(1));
@@ -58,7 +58,7 @@ fn a_stale_read_breaks_linearizability_and_nothing_weaker() {
 }
 
 #[test]
-fn reading_back_breaks_the_guarantees_it_breaks() {
+fn a_backwards_read_violates_the_expected_guarantees() {
     let mut recording = stale_read();
     recording.call(0, "read", Value::Int(1));
     let claims = [Model::ReadYourWrites, Model::MonotonicReads];
@@ -79,9 +79,9 @@ fn a_claim_alone_needs_no_panel() {
     assert_eq!(report.validity, Validity::Invalid);
 }
 
-/// Each key is a register of its own, also where keys stand in the values.
+/// Each key is a separate register, even if keys are embedded in the values.
 #[test]
-fn guarantees_are_judged_key_by_key() {
+fn guarantees_are_checked_key_by_key() {
     let pair = |key: i64, value: Value| Value::List(vec![Value::Int(key), value]);
     let mut recording = Recording::default();
     for key in [1, 2] {
@@ -105,7 +105,7 @@ fn levels_of_registers_are_decided_by_their_axioms() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(vec![micro("w", 1, 1), micro("w", 2, 1)]));
     recording.call(0, "txn", txn(vec![micro("w", 1, 2), micro("w", 2, 2)]));
-    // Half of each: read committed allows it, read atomic does not.
+    // Read half of each transaction: read committed allows that, read atomic does not.
     recording.call(1, "txn", txn(vec![micro("r", 1, 1), micro("r", 2, 2)]));
     let claims = [Model::ReadCommitted, Model::ReadAtomic];
     let report = check(&recording, "rw-register", &claims);
@@ -116,7 +116,7 @@ fn levels_of_registers_are_decided_by_their_axioms() {
     assert_eq!(answers(&report), expected);
 }
 
-/// What the axioms find is told by its name on the lattice too, and completions may stand alone.
+/// Axiom violations also get their lattice name, even in a history of completions only.
 #[test]
 fn cyclic_information_breaks_read_committed_by_its_name() {
     let mut recording = Recording::default();
@@ -169,7 +169,7 @@ fn each_claim_of_transactions_has_its_answer() {
     assert_eq!(answers(&report), expected);
 }
 
-/// Collections and counters have the guarantees of sessions, each by itself.
+/// Session guarantees can be claimed individually for collections and counters.
 #[test]
 fn guarantees_of_collections_are_claimed_one_by_one() {
     let session = [
@@ -239,7 +239,7 @@ fn guarantees_of_collections_are_claimed_one_by_one() {
 }
 
 #[test]
-fn only_what_can_be_judged_may_be_claimed() {
+fn unsupported_claims_are_rejected() {
     let judged = |model: &str, claim| {
         let kind = model_named(model).expect("a model");
         kind.judges(claim)

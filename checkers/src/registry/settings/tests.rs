@@ -1,4 +1,4 @@
-//! What is refused, and what is used.
+//! Which settings each checker accepts.
 
 use super::*;
 use crate::Value;
@@ -18,7 +18,7 @@ fn assume(name: &'static str) -> impl Fn(&mut Params) {
 }
 
 #[test]
-fn a_setting_is_taken_where_a_checker_reads_it() {
+fn a_setting_is_accepted_if_the_checker_uses_it() {
     let init = |params: &mut Params| params.init = Some(Value::Int(0));
     let witness = |params: &mut Params| params.witness = true;
     let sessions_only = |params: &mut Params| params.sessions_only = true;
@@ -40,7 +40,7 @@ fn a_setting_is_taken_where_a_checker_reads_it() {
 }
 
 #[test]
-fn an_assumption_is_taken_where_it_orders_writes() {
+fn an_assumption_is_accepted_if_it_orders_writes() {
     for name in ["one-order", "linearizable-writes"] {
         for claim in [Model::ReadYourWrites, Model::Sequential] {
             assert_eq!(answer("register", &[claim], assume(name)), Ok(()));
@@ -62,9 +62,9 @@ fn an_assumption_is_taken_where_it_orders_writes() {
     );
 }
 
-/// What a target declares is used where it can be, and never stands in the way.
+/// A target's settings are used if they apply, and ignored otherwise.
 #[test]
-fn what_is_relevant_is_taken() {
+fn irrelevant_target_settings_are_ignored() {
     let mut assume = Assume::default();
     assert!(Assume::NAMES.iter().all(|name| assume.add(name)));
     for kind in MODELS {

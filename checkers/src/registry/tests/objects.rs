@@ -1,15 +1,15 @@
-//! Several objects in one history, however they are told apart.
+//! Histories with several objects, in every supported key notation.
 
 use super::verdicts::{Event, edn, judged};
 use super::*;
 use crate::consistency::Model;
 
-/// Each history with its verdict, and that with its pairs taken for values.
+/// The verdict on a history. `independent` says whether pairs hold keys.
 fn judge(events: &[Event], independent: Option<bool>) -> Validity {
     judged(&edn(events), "", independent, &Params::default()).validity
 }
 
-/// Two objects of each kind: the operations on one of them mean nothing to the other.
+/// Operations on one object do not affect another of the same kind.
 #[test]
 fn every_object_has_its_own_key() {
     let valid: &[&[Event]] = &[
@@ -85,9 +85,9 @@ fn every_object_has_its_own_key() {
     }
 }
 
-/// What is wrong with one of several objects is found, and told with its key.
+/// A violation on one of several objects is reported with its key.
 #[test]
-fn a_key_hides_nothing() {
+fn violations_are_found_on_any_key() {
     let rows: &[Event] = &[
         (0, "invoke", "write", "[3 1]"),
         (0, "ok", "write", "[3 1]"),
@@ -142,7 +142,7 @@ fn the_value_of_a_lock_may_be_its_name() {
         judge(&same.collect::<Vec<Event>>(), None),
         Validity::Invalid
     );
-    // Or that of its owner.
+    // The value may also name the owner.
     let owner = |process| ["\"client-0\"", "\"client-1\""][process as usize];
     let owned = named
         .iter()
@@ -172,7 +172,7 @@ fn a_fencing_token_may_stand_in_a_map() {
     assert_eq!(answers([tokens[1], tokens[0]]), Validity::Invalid);
 }
 
-/// Of two locks, each with tokens of its own that grow.
+/// Each of two locks has its own increasing tokens.
 #[test]
 fn a_named_lock_may_answer_with_a_token() {
     let judge = |tokens: [&'static str; 3], model| {
@@ -229,7 +229,7 @@ fn functions_are_understood_where_the_model_is_named() {
     }
 }
 
-/// Who takes numbers only cannot take pairs.
+/// If a model takes only numbers, a pair must be a key and a number.
 #[test]
 fn pairs_for_numbers_hold_keys() {
     let events: &[Event] = &[
@@ -281,7 +281,7 @@ fn a_transfer_may_open_an_account() {
 }
 
 #[test]
-fn a_bank_may_be_judged_by_its_order() {
+fn a_bank_may_be_checked_by_its_order() {
     let judge = |after: &str, claim: Model| {
         let events: &[Event] = &[
             (0, "invoke", "read", "nil"),
@@ -304,7 +304,7 @@ fn a_bank_may_be_judged_by_its_order() {
     assert_eq!(judge("{0 6, 1 10}", Model::Serializable), Validity::Invalid);
 }
 
-/// Each model that is claimed of a bank has its answer.
+/// Each model claimed for a bank gets its own verdict.
 #[test]
 fn several_claims_on_a_bank_are_answered_apart() {
     let events: &[Event] = &[
@@ -325,7 +325,7 @@ fn several_claims_on_a_bank_are_answered_apart() {
 }
 
 #[test]
-fn without_a_first_read_no_order_of_a_bank_is_judged() {
+fn without_a_first_read_no_order_of_a_bank_is_checked() {
     let mut recording = Recording::default();
     recording.call(0, "transfer", transfer());
     let balances = [(0, 10), (1, 10)].map(|(account, held)| (account.into(), held.into()));
@@ -351,7 +351,7 @@ fn transfer() -> Value {
     )
 }
 
-/// Two reads that saw two increments in opposite orders fit none.
+/// No order explains two reads that saw two increments in opposite orders.
 #[test]
 fn counters_read_together_are_transactions() {
     let judge = |second: &str| {

@@ -1,4 +1,4 @@
-//! Small histories as their files have them, with the answer that is right and why.
+//! Small histories in file syntax, with their expected verdicts.
 
 use super::*;
 use crate::check::Assume;
@@ -6,7 +6,7 @@ use crate::check::report::Report;
 use crate::consistency::Model;
 use crate::formats::{self, ReadOptions};
 
-/// An event: its process, type and function, with its key behind an `@`, and its value.
+/// Process, type, function (optionally `function@key`) and value.
 pub(super) type Event<'a> = (i64, &'a str, &'a str, &'a str);
 
 fn json(events: &[Event]) -> String {
@@ -26,7 +26,7 @@ pub(super) fn edn(events: &[Event]) -> String {
     events.iter().map(line).collect()
 }
 
-/// The report on a history by this model, or by the one that fits where the name is empty.
+/// Checks a history with the named model, or detects the model if the name is empty.
 pub(super) fn judged(
     text: &str,
     model: &str,
@@ -111,7 +111,7 @@ fn equal_values_are_those_of_the_format() {
         in_edn("{:a 1 :b #{3 4}}", "{:b #{4 3} :a 1}"),
         Validity::Valid
     );
-    // Where numbers are of two sorts they differ.
+    // EDN distinguishes integers from floats.
     assert_eq!(in_edn("1", "1.0"), Validity::Invalid);
     let added = [
         (0, "invoke", "add", r#"{"id":1,"n":2}"#),
@@ -144,7 +144,7 @@ fn a_forked_set_is_not_linearizable() {
             Validity::Invalid
         );
     }
-    // Nothing is lost of it, and each session sees all it must.
+    // No element is lost, and no session misses an element that it must see.
     assert_eq!(answer(&forked, "set", &[Model::Causal]), Validity::Valid);
 }
 
@@ -161,7 +161,7 @@ fn a_read_of_nil_found_nothing() {
         nil_read_is_unknown: true,
         ..Params::default()
     };
-    // Where that tells nothing, there is nothing to hold against the store.
+    // If nil means an unknown result, there is no violation.
     let report = judged(&lost, "multi-register", None, &params);
     assert_ne!(report.validity, Validity::Invalid);
 }
@@ -189,7 +189,7 @@ fn a_compare_and_set_that_answered_false_did_not_swap() {
     );
 }
 
-/// Some functions answer their argument, others what the counter is then.
+/// Some functions return their argument, and others the new value.
 #[test]
 fn each_function_of_a_counter_answers_in_its_own_way() {
     let mixed = json(&[
@@ -218,8 +218,8 @@ fn an_element_may_be_a_list() {
     assert_eq!(answer(&missed, "linearizable-set", &[]), Validity::Invalid);
 }
 
-/// The write of y=2 had ended when that of y=3 began, so x=1, which precedes the one, precedes the
-/// read of x behind the other.
+/// The write of y=2 ended before the write of y=3 began. So x=1, written before y=2, must be
+/// visible to the read of x after y=3.
 #[test]
 fn a_sequential_order_has_the_writes_in_time_where_these_are_linearizable() {
     let events = json(&[
@@ -248,9 +248,9 @@ fn a_sequential_order_has_the_writes_in_time_where_these_are_linearizable() {
     }
 }
 
-/// A register that nobody wrote may hold 0, but not once somebody has.
+/// Zero counts as the initial value only if no client writes it.
 #[test]
-fn zero_is_what_numbers_begin_with() {
+fn zero_is_the_default_initial_value() {
     let reads = |first: &str, last: &str| {
         json(&[
             (0, "invoke", "read", "null"),
@@ -274,9 +274,9 @@ fn zero_is_what_numbers_begin_with() {
     assert_eq!(answer(&reads("0", "0"), "register", &[]), Validity::Invalid);
 }
 
-/// Three increments, of which the last two both made 2.
+/// Three increments, of which the last two both return 2.
 #[test]
-fn an_increment_that_is_lost_is_told() {
+fn an_increment_that_is_lost_is_reported() {
     let events = json(&[
         (0, "invoke", "txn", r#"[["inc","x",1],["r","x",null]]"#),
         (0, "ok", "txn", r#"[["inc","x",1],["r","x",1]]"#),
@@ -292,9 +292,9 @@ fn an_increment_that_is_lost_is_told() {
     assert_eq!(answer(&right, "counter-inc", &[]), Validity::Invalid);
 }
 
-/// Of reads that show all there is, histories of any length are decided at once.
+/// With whole-collection reads, long histories are decided without a search.
 #[test]
-fn whole_reads_tell_the_order() {
+fn whole_reads_reveal_the_order() {
     for (model, add) in [
         ("log", "append"),
         ("linearizable-set", "add"),
@@ -338,7 +338,7 @@ fn whole_reads_tell_the_order() {
 
 /// A transaction that failed is tried again with the same value.
 #[test]
-fn a_value_is_of_the_transaction_that_did_not_fail() {
+fn a_retried_value_belongs_to_the_successful_transaction() {
     for (model, write, read) in [
         ("list-append", r#"[["append","x",1]]"#, r#"[["r","x",[1]]]"#),
         ("rw-register", r#"[["w","x",1]]"#, r#"[["r","x",1]]"#),
@@ -366,7 +366,7 @@ fn a_value_is_of_the_transaction_that_did_not_fail() {
     }
 }
 
-/// Where nobody asked, nothing could contradict; where somebody asked in vain, something might have.
+/// A history without reads is valid. One whose reads all failed is unknown.
 #[test]
 fn a_history_without_reads_is_valid_and_says_so() {
     let mut recording = Recording::default();

@@ -1,4 +1,4 @@
-//! Stories of violations: who read what, what was newer, and how that was known.
+//! Explains violations of causal consistency and of session guarantees on registers.
 
 use serde_json::{Value as Json, json};
 
@@ -8,11 +8,11 @@ use super::path::{self, Step};
 use crate::check::{shrink, words};
 use crate::sessions::explain::Explanation;
 
-/// Steps of a path told in a summary; the details have all.
-const STEPS_TOLD_MAX: usize = 6;
+/// How many steps of a path a proof spells out. The details have all of them.
+const PROOF_STEPS_MAX: usize = 6;
 
 impl History {
-    /// A read nobody can explain.
+    /// Explains a read of a value that no committed write produced.
     pub(crate) fn misread(&self, misread: &Misread) -> Explanation {
         let value = self.data.values.value(misread.value);
         let key = self.data.keys.value(misread.key);
@@ -57,8 +57,8 @@ impl History {
         }
     }
 
-    /// A read of an older write than one that its unit had to see, with the path by which the
-    /// reader knows of the newer one and the path that orders the two.
+    /// Explains a read that returned an older write than the reader had to see. The details hold
+    /// the path from the older write to the newer one, and from there to the reader.
     pub(crate) fn overwritten(&self, anomaly: &'static str, found: &Overwritten) -> Explanation {
         let known = path::path(self, &[], found.newer, found.unit).unwrap_or_default();
         let mut units = vec![found.newer];
@@ -260,10 +260,10 @@ impl History {
     fn sentences(&self, steps: &[Step]) -> Vec<String> {
         let mut sentences: Vec<String> = steps
             .iter()
-            .take(STEPS_TOLD_MAX)
+            .take(PROOF_STEPS_MAX)
             .map(|step| self.step(step))
             .collect();
-        if steps.len() > STEPS_TOLD_MAX {
+        if steps.len() > PROOF_STEPS_MAX {
             sentences.push(format!("the chain has {} steps in all", steps.len()));
         }
         sentences
@@ -325,7 +325,7 @@ impl History {
 fn units_of(steps: &[Step]) -> impl Iterator<Item = UnitId> {
     steps
         .iter()
-        .take(STEPS_TOLD_MAX)
+        .take(PROOF_STEPS_MAX)
         .flat_map(|step| [step.source, step.reader])
 }
 

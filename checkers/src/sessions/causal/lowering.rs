@@ -1,4 +1,4 @@
-//! From operations to units: reads, writes and compare-and-sets of registers, and transactions.
+//! Converts register operations and transactions to units.
 
 use super::history::{Access, History, Outcome, Recorder};
 use crate::check::{InitialValue, OpError, Params, keys};
@@ -39,7 +39,7 @@ impl Lowering {
 impl Recording for Lowering {
     type Done = Vec<Access>;
 
-    /// What the operation accesses, in its order; reads only where their results are known.
+    /// The operation's accesses, in order. Reads are included only if their results are known.
     fn lower(&mut self, op: &Op, is_ok: bool) -> Result<Vec<Access>, OpError> {
         let key = keys::of(op);
         let recorder = &mut self.recorder;
@@ -53,7 +53,7 @@ impl Recording for Lowering {
                     let problem = format!("the arguments of a cas are {}", op.value);
                     return Err(OpError::new(op, problem, "[old new]"));
                 };
-                // Of one that did not succeed, what it read does not count.
+                // The read counts only if the compare-and-set succeeded.
                 accesses.push(recorder.read(key, old));
                 accesses.push(recorder.write(key, new));
             }
@@ -78,7 +78,7 @@ impl Recording for Lowering {
         Ok(accesses)
     }
 
-    /// A compare-and-set may answer that it swapped, and no more.
+    /// The result of a compare-and-set may be just a success flag.
     fn is_told_by_invocation(&self, op: &Op, _accesses: &Vec<Access>) -> bool {
         op.f == "cas"
     }

@@ -1,4 +1,4 @@
-//! Small random histories against the definitions; the sources of reads.
+//! Compares the checker with the definitions on small random histories.
 
 use proptest::prelude::*;
 
@@ -11,8 +11,8 @@ use crate::history::Span;
 use crate::sessions::{self, GUARANTEES};
 use crate::transactions::isolation::{self, Level};
 
-/// A unit of a random history: its session, and its accesses: a key, and a write or the number of
-/// the write to read from.
+/// A generated unit: its session and accesses. An access is a key with `None` for a write, or the
+/// number of the write to read from.
 pub(crate) type Shape = (i64, Vec<(i64, Option<usize>)>);
 
 pub(crate) fn shapes(units: usize, accesses: usize) -> impl Strategy<Value = Vec<Shape>> {
@@ -21,10 +21,10 @@ pub(crate) fn shapes(units: usize, accesses: usize) -> impl Strategy<Value = Vec
     prop::collection::vec(unit, 1..=units)
 }
 
-/// A history in which each read returns the initial value or one that its key was left with.
+/// A history in which each read returns the initial value or some unit's final write.
 pub(crate) fn history(shapes: &[Shape]) -> History {
     let mut recorder = Recorder::new(&Value::Nil);
-    // The values each key is left with by some unit.
+    // The final writes to each key.
     let mut values: [Vec<i64>; 2] = Default::default();
     let value = |unit: usize, at: usize| (unit * 10 + at) as i64;
     for (unit, (_, accesses)) in shapes.iter().enumerate() {
@@ -93,7 +93,7 @@ fn commits(history: &History, level: Level) -> bool {
 
 proptest! {
     #[test]
-    fn causality_is_decided_as_by_trying_every_order(shapes in shapes(7, 1)) {
+    fn causality_agrees_with_trying_every_order(shapes in shapes(7, 1)) {
         let history = history(&shapes);
         prop_assert_eq!(holds(&history, Model::Causal), oracle::is_causal(&history));
         prop_assert_eq!(
@@ -108,7 +108,7 @@ proptest! {
     }
 
     #[test]
-    fn isolation_is_decided_as_by_trying_every_order(shapes in shapes(5, 4)) {
+    fn isolation_agrees_with_trying_every_order(shapes in shapes(5, 4)) {
         let history = history(&shapes);
         for (level, name) in Level::NAMES {
             prop_assert_eq!(isolates(&history, level), commits(&history, level), "{}", name);
@@ -116,7 +116,7 @@ proptest! {
     }
 
     #[test]
-    fn isolation_without_sessions_is_decided_as_by_trying_every_order(shapes in shapes(5, 4)) {
+    fn isolation_without_sessions_agrees_with_trying_every_order(shapes in shapes(5, 4)) {
         let history = history(&shapes).without_session_order();
         let meter = &mut Budget::unlimited().meter();
         let causal = isolation::sessionless::violations(&history, meter).expect("no limit");
@@ -127,7 +127,7 @@ proptest! {
     }
 
     #[test]
-    fn what_holds_is_never_stronger_than_what_fails(shapes in shapes(8, 1)) {
+    fn stronger_models_imply_weaker_ones(shapes in shapes(8, 1)) {
         let history = history(&shapes);
         for guarantee in GUARANTEES {
 let name = guarantee.name();
@@ -219,7 +219,7 @@ fn reads_find_their_writers() {
 }
 
 #[test]
-fn values_written_twice_tell_nothing() {
+fn values_written_twice_are_ambiguous() {
     use Outcome::{Aborted, Committed};
     let history = recorded(&[
         (Committed, &[("w", 1, 5)]),

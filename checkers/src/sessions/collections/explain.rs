@@ -1,4 +1,4 @@
-//! What broke a guarantee of a collection, in words.
+//! Explains violations of session guarantees on sets and lists.
 
 use serde_json::json;
 
@@ -16,7 +16,7 @@ use crate::sessions::explain::Explanation;
 const LISTED_MAX: usize = 6;
 
 impl History {
-    /// A read of an element that cannot be there.
+    /// Explains a read of an element that was never successfully added.
     pub fn misread(&self, misread: &Misread) -> Finding {
         let (name, title, why) = match misread.aborted {
             Some(_) => (
@@ -96,12 +96,12 @@ impl History {
         let own = self.session_of(read.unit);
         let adder = self.add(add).unit;
         let mut units = vec![adder];
-        // What the read shows, or its session was shown, that speaks of the missing add.
-        let witness = |is_told: &dyn Fn(AddId) -> bool| {
+        // Finds an element of the read that implies the missing add.
+        let witness = |implies_add: &dyn Fn(AddId) -> bool| {
             self.shown(read)
                 .iter()
                 .copied()
-                .find(|shown| is_told(*shown))
+                .find(|shown| implies_add(*shown))
         };
         let element = self.element(add);
         let title = match why {
@@ -122,11 +122,11 @@ impl History {
                 format!("it had seen {element} in an earlier read")
             }
             Why::SameSession => {
-                let is_told = |shown| {
+                let implies_add = |shown| {
                     let unit = self.add(shown).unit;
                     self.session_of(unit) == self.session_of(adder) && unit > adder
                 };
-                let later = witness(&is_told);
+                let later = witness(&implies_add);
                 units.extend(later.map(|later| self.add(later).unit));
                 later.map_or_else(String::new, |later| {
                     format!(
@@ -153,7 +153,7 @@ impl History {
         self.of_read(guarantee, title, summary, units, read)
     }
 
-    /// Units that each come before the next; waypoints are left out.
+    /// Explains a cycle in which each unit must precede the next. Waypoints are skipped.
     fn cycle(&self, cycle: &[Edge]) -> Finding {
         let is_unit = |unit: u32| (unit as usize) < self.units();
         let mut told = Vec::new();
@@ -193,7 +193,7 @@ impl History {
         }
     }
 
-    /// The finding of a read, the last of the units.
+    /// Builds a finding about `read`, which is the last of `units`.
     fn of_read(
         &self,
         guarantee: Model,

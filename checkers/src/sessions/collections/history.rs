@@ -1,8 +1,8 @@
 //! Sessions of units that add to collections and read them whole.
 //!
-//! A unit is an operation, or a transaction. Elements are added once to a key, so a read tells
-//! exactly which units it saw. Units are numbered session by session, in session order; adds are
-//! numbered by their units.
+//! A unit is an operation or a transaction. Each element is added to a key only once, so a read
+//! shows exactly which units it saw. Units are numbered session by session, in session order, and
+//! adds in the order of their units.
 
 use rustc_hash::FxHashMap;
 
@@ -19,14 +19,13 @@ const MICRO_OPS: &str = "a list of micro-operations [append key element] and [r 
 /// A key and an element, interned.
 type Entry = (u32, u32);
 
-/// What a call does: what it adds, and what its reads showed, in order.
+/// A call's adds and read results, in order.
 #[derive(Debug, Default)]
 pub(super) struct Done {
     adds: Vec<Entry>,
     reads: Vec<(u32, Vec<u32>)>,
 }
 
-/// Takes operations and records units.
 #[derive(Default)]
 pub(super) struct Lowering {
     keys: Interner,
@@ -65,7 +64,7 @@ impl Recording for Lowering {
         Ok(done)
     }
 
-    /// A log answers an append with its place, so what was invoked tells what was added.
+    /// A log answers an append with an offset, so the element comes from the invocation.
     fn is_told_by_invocation(&self, op: &Op, done: &Done) -> bool {
         op.f != "txn" && !done.adds.is_empty()
     }
@@ -102,7 +101,7 @@ impl Lowering {
         Ok(())
     }
 
-    /// What the transaction added itself says nothing of others.
+    /// Records a read, ignoring elements that the same transaction added.
     pub fn shown<'v>(
         &mut self,
         key: &Value,
@@ -132,7 +131,7 @@ pub(super) struct Add {
     pub element: u32,
 }
 
-/// A read, and where what it showed lies.
+/// A read, with the range of its elements in `shown`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Read {
     pub unit: u32,
@@ -141,20 +140,19 @@ pub(super) struct Read {
     end: u32,
 }
 
-/// A read of an element that cannot be there.
+/// A read of an element that was never successfully added.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Misread {
     pub unit: u32,
     pub key: u32,
     pub element: u32,
-    /// When somebody added it, but failed.
+    /// The failed add of the element, if there was one.
     pub aborted: Option<Span>,
 }
 
-/// A history of collections.
 pub(super) type History = SessionHistory<Collections>;
 
-/// What units added and were shown.
+/// The adds and reads of all units.
 #[derive(Debug, Default)]
 pub(super) struct Collections {
     pub keys: Interner,
@@ -166,7 +164,7 @@ pub(super) struct Collections {
     pub reads: Rows<Read>,
     shown: Vec<AddId>,
     pub misreads: Vec<Misread>,
-    /// Elements that several units added to one key: they tell nothing.
+    /// The number of elements that several units added to one key. They are ignored.
     pub ambiguous: u64,
 }
 
@@ -175,19 +173,17 @@ impl History {
         self.data.reads.of(unit)
     }
 
-    /// What a unit added.
     pub fn adds_of(&self, unit: u32) -> &[Add] {
         let begin = self.data.adds.partition_point(|add| add.unit < unit);
         let end = self.data.adds.partition_point(|add| add.unit <= unit);
         &self.data.adds[begin..end]
     }
 
-    /// What a read showed, in its order.
+    /// The elements that a read returned, in order.
     pub fn shown(&self, read: &Read) -> &[AddId] {
         &self.data.shown[read.begin as usize..read.end as usize]
     }
 
-    /// All adds of a key.
     pub fn adds_of_key(&self, key: u32) -> &[AddId] {
         self.data.by_key.of(key)
     }
@@ -197,7 +193,7 @@ impl History {
     }
 }
 
-/// Which recorded units count, and their numbers.
+/// Selects the recorded units that took effect, and numbers them.
 struct Numbering {
     /// By entry: the recorded unit that added it, and whether another did too.
     adders: FxHashMap<Entry, (u32, bool)>,

@@ -1,7 +1,5 @@
-//! Parts of a history, each a history of its own.
-//!
-//! A collection without an element is one that it was never added to: what a read shows of a part
-//! is what the part adds.
+//! Extracts sub-histories for shrinking. In a sub-history, reads keep only the elements that the
+//! sub-history adds.
 
 use super::clocks;
 use super::history::{AddId, Done, History, Lowering, Read};
@@ -17,8 +15,8 @@ use crate::sessions::calls::Recording;
 use crate::sessions::causal::history::Outcome;
 use crate::sessions::judge::{Judged, Mark};
 
-/// The units on a shortest path by sessions and reads: on a cycle with the way back. Where these
-/// are cyclic by themselves, it may be one of those, which shows nothing and does no harm.
+/// The units on a shortest causal path, found as a cycle through an added back edge. If causality
+/// is already cyclic, an unrelated cycle may be returned, which is harmless.
 fn path(history: &History, from: u32, to: u32, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
     if history.session_of(from) == history.session_of(to) {
         return Ok(Vec::new());
@@ -31,7 +29,7 @@ fn path(history: &History, from: u32, to: u32, meter: &mut Meter) -> Result<Vec<
 }
 
 impl History {
-    /// A unit that is shown in a list what `edge` has one after the other.
+    /// A unit whose read lists the adds at the two ends of `edge` next to each other.
     fn reader_of(&self, edge: &Edge, meter: &mut Meter) -> Result<Option<u32>, Exhausted> {
         for read in self.data.reads.all() {
             meter.step(0)?;
@@ -46,8 +44,8 @@ impl History {
         Ok(None)
     }
 
-    /// A unit whose read shows `add` and no more than `read` does, and who added what only that one
-    /// shows.
+    /// Finds a read that contains `add` and is no longer than `read`. Returns its unit, and the
+    /// unit that added an element that only `read` contains.
     fn apart(&self, read: &Read, add: AddId, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let long = self.shown(read);
         for other in self
@@ -89,7 +87,7 @@ impl Parts for History {
         (!key.is_nil()).then(|| key.to_string())
     }
 
-    /// What is shown of a part is what the part adds, so nothing else is needed.
+    /// Reads are filtered to the remaining adds, so no writers need to be included.
     fn with_sources(&self, story: &[u32], _keys: &[u32]) -> Option<Vec<u32>> {
         reached(story.to_vec(), |_| [])
     }
@@ -131,9 +129,8 @@ impl Judged for History {
         (!has_reads).then(|| "no read succeeded, so no element was observed".to_owned())
     }
 
-    /// How a reader knew of what it lacks, or who else was shown it; how the late one of two
-    /// elements came before the early one, or which differ; which reads show the order of lists in
-    /// a cycle.
+    /// The units on the causal path behind a violation, or the reads and adds that show the
+    /// conflicting order.
     fn between(&self, violation: &Violation, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         match violation {
             Violation::Missing { read, add, why } => match why {
@@ -167,7 +164,7 @@ impl Judged for History {
         let is_kept = |key: &u32| keys.binary_search(key).is_ok();
         for unit in units {
             let mut done = Done::default();
-            // Reads first: what is shown of its own adds was not added before.
+            // Record reads first, so that the unit's own elements are not filtered out of them.
             for read in self.reads_of(*unit).iter().filter(|r| is_kept(&r.key)) {
                 let is_added = |add: &&AddId| units.binary_search(&self.add(**add).unit).is_ok();
                 let shown = self.shown(read).iter().filter(is_added);
@@ -178,7 +175,7 @@ impl Judged for History {
                 let element = self.data.elements.value(add.element);
                 lowering.add(self.data.keys.value(add.key), element, &mut done);
             }
-            // Sessions of one process stay apart.
+            // Keep different sessions of one process separate.
             let session = i64::from(self.session_of(*unit));
             lowering.unit(session, self.span(*unit), Outcome::Committed, done);
         }
@@ -187,7 +184,7 @@ impl Judged for History {
 
     fn mark(&self, violation: &Violation) -> Mark {
         match violation {
-            // Which of two reads is told to be wrong, the elements decide that they do not share.
+            // Shrinking may change which of the two reads is blamed.
             Violation::Forked { .. }
             | Violation::Missing {
                 why: Why::Shorter, ..

@@ -1,4 +1,4 @@
-//! Sets and lists against the definitions taken literally: every order is tried.
+//! Compares the checkers for sets and lists with brute force.
 
 mod minimal;
 
@@ -14,14 +14,14 @@ use crate::sessions::simulated::{self, Object, Shows, Store};
 use crate::testing::recording::{Recording, anomalies, ints};
 use Model::*;
 
-/// An operation: its session, its key, and an add or what a read shows: bits over the adds of its
-/// key, and how far they are turned.
+/// A generated operation: session, key, and `None` for an add. A read has a bit mask over the key's
+/// adds and a rotation.
 type Shape = (i64, i64, Option<(u8, usize)>);
 
 const KEYS: i64 = 2;
 
 fn shapes() -> impl Strategy<Value = Vec<Shape>> {
-    // Most reads show a beginning.
+    // Most reads return a prefix.
     let bits = prop_oneof![
         4 => prop::sample::select(vec![0u8, 1, 3, 7, 15]),
         1 => any::<u8>(),
@@ -73,10 +73,10 @@ fn report_together(recording: &Recording, claims: &[Model], is_ordered: bool) ->
     checker.finish(&Budget::unlimited())
 }
 
-/// Operations as numbers, and what must come before what.
+/// A brute-force checker over numbered operations.
 struct Oracle<'a> {
     shapes: &'a [Shape],
-    /// What each read shows, as numbers of operations.
+    /// The adds that each read returned.
     shown: Vec<Vec<usize>>,
     is_ordered: bool,
 }
@@ -178,7 +178,7 @@ impl Oracle<'_> {
             .filter(|at| self.is_add(*at))
             .collect();
         self.reads().into_iter().all(|read| {
-            // Some set of adds, in some order, that is closed and shows what was shown.
+            // Look for a closed, ordered set of adds that matches the read.
             (0u32..1 << adds.len()).any(|set| {
                 let held: Vec<usize> = (0..adds.len())
                     .filter(|bit| set >> bit & 1 == 1)
@@ -208,7 +208,7 @@ impl Oracle<'_> {
         })
     }
 
-    /// Whether no session is shown two elements of a list first in one order, then in the other.
+    /// Whether every session sees each pair of list elements in one order only.
     fn keeps_its_order(&self) -> bool {
         let reads = self.reads();
         let place = |read: usize, add: usize| self.shown[read].iter().position(|a| *a == add);
@@ -340,7 +340,7 @@ fn oracle<'a>(shapes: &'a [Shape], recording: &Recording, is_ordered: bool) -> O
 
 proptest! {
     #[test]
-    fn collections_are_judged_as_by_every_order(shapes in shapes(), is_ordered: bool) {
+    fn collections_agree_with_trying_every_order(shapes in shapes(), is_ordered: bool) {
         let recording = recorded(&shapes);
         let oracle = oracle(&shapes, &recording, is_ordered);
         for guarantee in GUARANTEES {
@@ -360,7 +360,7 @@ proptest! {
     fn guarantees_of_collections_hold_together(shapes in shapes(), is_ordered: bool) {
         let recording = recorded(&shapes);
         let oracle = oracle(&shapes, &recording, is_ordered);
-        // Nobody is shown what is only added later.
+        // No read may return an element from its causal future.
         let causality = oracle.causality();
         if (0..shapes.len()).any(|unit| causality[unit][unit]) {
             return Ok(());
@@ -400,7 +400,7 @@ fn collections_that_keep_their_promises_are_never_flagged() {
         objects(is_ordered, |collections| {
             let flagged = |store, broken: &[_]| collections.is_flagged_only_for(store, broken);
             flagged(Store::Beginnings, &[]);
-            // What differs between orders of sessions, sets do not show.
+            // Sets cannot show that sessions disagree on the order.
             let (own, one): (&[_], &[_]) = match is_ordered {
                 true => (&[Pram, CausalMemory], &[CausalConvergence]),
                 false => (&[], &[]),
@@ -414,7 +414,7 @@ fn collections_that_keep_their_promises_are_never_flagged() {
 }
 
 #[test]
-fn each_break_of_collections_is_caught_at_its_guarantee() {
+fn each_violation_of_collections_is_caught_at_its_guarantee() {
     let four = [
         ReadYourWrites,
         MonotonicReads,

@@ -1,4 +1,4 @@
-//! Counters by hand.
+//! Session guarantees for counters.
 
 use proptest::prelude::*;
 
@@ -43,7 +43,7 @@ fn each_bound_breaks_its_guarantee() {
         broken(&back),
         [&["monotonic-reads"][..], &WITH_CAUSAL].concat()
     );
-    // Neither by itself: the own add is there, and the sum does not go back.
+    // Each guarantee holds alone: the session's add is included, and the sum does not decrease.
     let mut swapped = Recording::default();
     swapped.call(0, "add", 5);
     swapped.call(1, "read", 5);
@@ -57,7 +57,7 @@ fn each_bound_breaks_its_guarantee() {
 }
 
 #[test]
-fn what_bounds_allow_is_valid_or_not_told() {
+fn reads_within_bounds_are_valid_or_unknown() {
     let mut recording = Recording::default();
     recording.call(0, "increment", Value::Nil);
     recording.invoke(1, "decrement", Value::Nil);
@@ -68,7 +68,8 @@ fn what_bounds_allow_is_valid_or_not_told() {
         let report = judged(&recording, guarantee);
         assert_eq!(report.validity, Validity::Valid, "{:?}", report.findings);
     }
-    // The first read shows the own increment only with the decrement, which the second lacks.
+    // The first read can include the session's increment only along with the decrement, which the
+    // second read lacks.
     for guarantee in [Pram, Causal] {
         assert_eq!(judged(&recording, guarantee).validity, Validity::Invalid);
     }
@@ -86,7 +87,7 @@ fn what_bounds_allow_is_valid_or_not_told() {
 }
 
 #[test]
-fn a_lost_own_add_is_told() {
+fn a_lost_own_add_is_reported() {
     let mut recording = Recording::default();
     recording.call(0, "add", 5);
     recording.call(0, "read", 0);
@@ -119,13 +120,13 @@ fn calls() -> impl Strategy<Value = Recording> {
 }
 
 proptest! {
-    /// What is left has the same read out of a bound that is no tighter, and nothing else wrong
-    /// that was not; nothing of it can be left out.
+    /// The minimized history has the same wrong read, no tighter bound, no new violation and no
+    /// unnecessary operation.
     #[test]
-    fn what_is_left_breaks_the_same_bound(recording in calls()) {
+    fn the_minimized_history_breaks_the_same_bound(recording in calls()) {
         for guarantee in GUARANTEES {
             let mut whole = judged(&recording, guarantee);
-            // What no choice of adds explains is within its bounds.
+            // Keep only the findings about bounds.
             whole.findings.retain(|finding| finding.details["least"].is_string());
             let about = |finding: &Finding| *finding.ops.last().expect("a read");
             let reads: Vec<u64> = whole.findings.iter().map(about).collect();
@@ -160,7 +161,7 @@ proptest! {
     }
 }
 
-/// Counters of simulated stores, to which each write adds an amount of its own.
+/// Counters on simulated stores. `amount` gives each write's increment.
 fn counters(amount: fn(usize) -> i64, test: impl Fn(&Object)) {
     test(&Object {
         shows: Shows::All,
@@ -189,7 +190,7 @@ fn counters_that_keep_their_promises_are_never_flagged() {
     }
 }
 
-/// Whose adds are in a sum, bounds do not tell.
+/// Bounds do not show which adds a sum includes.
 #[test]
 fn own_adds_and_earlier_reads_that_are_missed_are_caught() {
     counters(
@@ -198,7 +199,7 @@ fn own_adds_and_earlier_reads_that_are_missed_are_caught() {
     );
 }
 
-/// Whether some adds for each read explain what sessions read, by the definitions: all choices.
+/// Whether some combination of adds explains every read, by brute force.
 fn has_choice(recording: &Recording, claims: &[Model]) -> bool {
     let has = |guarantee: Model| {
         claims
@@ -251,7 +252,7 @@ fn has_choice(recording: &Recording, claims: &[Model]) -> bool {
 
 proptest! {
     #[test]
-    fn some_choice_of_adds_explains_what_holds(recording in calls()) {
+    fn verdicts_match_brute_force(recording in calls()) {
         let all = [vec![ReadYourWrites], vec![MonotonicReads], vec![Pram], vec![ReadYourWrites, MonotonicReads]];
         for claims in all {
             let mut checker = Box::new(Counters::new(claims.clone(), &Params::default()));
@@ -266,7 +267,7 @@ proptest! {
         }
     }
 
-    /// Of many adds, most sums are there or not for all that their range tells.
+    /// With many adds, the range of possible sums decides most reads.
     #[test]
     fn single_sums_of_many_adds_are_decided(
         amounts in prop::collection::vec(2..9i64, 13..20),

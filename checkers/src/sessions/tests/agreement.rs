@@ -1,4 +1,4 @@
-//! What can be told where all sessions agree on one order of each key's writes.
+//! Checks that assume all sessions agree on the order of each key's writes.
 
 use super::*;
 use crate::check::Assume;
@@ -29,7 +29,7 @@ fn is_kept(recording: &Recording, guarantee: Model, assume: Assume) -> bool {
     assuming(recording, guarantee, assume).validity == Validity::Valid
 }
 
-/// An acknowledged write of another session, an own one after it, and a read that shows the first.
+/// A session overwrites another session's acknowledged write, then reads the older value.
 fn missed_own_write() -> Recording {
     calls(&[
         (0, "write", 1, Some(1)),
@@ -98,7 +98,7 @@ fn an_indefinite_write_is_as_old_as_its_first_read() {
     }
 }
 
-/// Nobody knows when a call began whose completion stands alone.
+/// A completion without an invocation has no known start.
 #[test]
 fn a_completion_alone_does_not_say_when_its_write_began() {
     let mut recording = Recording::default();
@@ -116,7 +116,7 @@ fn a_completion_alone_does_not_say_when_its_write_began() {
     );
 }
 
-/// Sessions contradict each other about the order of two writes, each by one guarantee.
+/// For each guarantee, two sessions disagree on the order of two writes.
 #[test]
 fn sessions_that_disagree_break_the_guarantee_they_rest_on() {
     let own_writes = calls(&[
@@ -170,7 +170,7 @@ fn sessions_that_disagree_break_the_guarantee_they_rest_on() {
 
 /// Simulated stores order writes as they were issued, one after another.
 #[test]
-fn stores_that_have_what_is_assumed_are_never_flagged_for_what_they_promise() {
+fn correct_stores_pass_under_their_assumptions() {
     let registers = Object {
         shows: Shows::Last,
         judge: &|calls, guarantee| {

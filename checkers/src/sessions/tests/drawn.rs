@@ -1,5 +1,5 @@
-//! Random calls with failed, indefinite and overlapping ones, nil reads and assumptions: the
-//! checker against definitions taken literally.
+//! Compares the checker with literal definitions on random histories, including failed, indefinite
+//! and overlapping calls, nil reads and assumptions.
 
 mod transactions;
 
@@ -17,12 +17,12 @@ const KEYS: i64 = 2;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Does {
     Write,
-    /// What is read is chosen among the values of the key, the initial one included.
+    /// An index into the key's values, including the initial one.
     Read(usize),
     Cas(usize),
 }
 
-/// A call as it is drawn.
+/// A generated call.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Drawn {
     process: i64,
@@ -30,7 +30,7 @@ pub(super) struct Drawn {
     does: Does,
     /// `Invoke`: it never completes.
     end: OpType,
-    /// How long it takes, in calls of others.
+    /// The duration, measured in other calls.
     length: u64,
 }
 
@@ -60,10 +60,10 @@ pub(super) fn drawn() -> impl Strategy<Value = Vec<Drawn>> {
     prop::collection::vec(call, 4..=9)
 }
 
-/// A call with its values and when it was.
+/// A call with its values and times.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Call {
-    /// The calls of a process after an indefinite one are another session.
+    /// A process starts a new session after an indefinite call.
     session: (i64, u32),
     process: i64,
     key: i64,
@@ -74,7 +74,7 @@ pub(super) struct Call {
     finish: u64,
 }
 
-/// Puts the calls on a timeline: those of a process one after another.
+/// Schedules the calls so that each process runs one at a time.
 pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
     let mut values = vec![Vec::new(); KEYS as usize];
     for (at, call) in drawn.iter().enumerate() {
@@ -82,7 +82,7 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             values[call.key as usize].push(at as i64 + 1);
         }
     }
-    // Of each process: when it is free, its sessions so far, and how many it was followed by.
+    // For each process: when it is free, its session count, and how often it was replaced.
     let mut lanes = [(0, 0, 0); PROCESSES as usize];
     let mut calls = Vec::new();
     for (at, call) in (0..).zip(drawn) {
@@ -97,7 +97,7 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             let others: Vec<i64> = values[call.key as usize]
                 .iter()
                 .copied()
-                // One more than has begun: it may overlap, or be read from the future.
+                // Allow the next write too: it may overlap the read, or lie in its future.
                 .filter(|v| *v != own && *v <= own + 1)
                 .collect();
             others.get(choice % (others.len() + 1)).copied()
@@ -151,12 +151,12 @@ pub(super) fn events(calls: &[Call], initial: &Value) -> Recording {
     recording
 }
 
-/// What the calls come to, read by read: those that happened, and when each write had taken effect.
+/// The calls that took effect, and when.
 pub(super) struct Meant {
     pub history: History,
-    /// By unit: when it began, and when what it wrote had certainly taken effect.
+    /// For each unit: its start, and when its write had certainly taken effect.
     pub times: Vec<(u64, u64)>,
-    /// A read of what only failed calls wrote.
+    /// Some read returned a value that only failed calls wrote.
     is_impossible: bool,
 }
 
@@ -234,7 +234,7 @@ impl Meant {
             .any(|write| write.key == key)
     }
 
-    /// The guarantee by what sessions can tell by themselves.
+    /// Whether the guarantee holds in each session's own view.
     fn is_kept(&self, guarantee: Model) -> bool {
         !self.is_impossible && minimal::keeps(&self.history, guarantee)
     }
@@ -296,7 +296,7 @@ impl Meant {
             }
     }
 
-    /// The reads of a key that must each be newer than some writes: reader, older, newer.
+    /// The constraints that reads put on a key's writes: reader, older write, newer write.
     fn reasons(
         &self,
         key: u32,
@@ -321,9 +321,9 @@ impl Meant {
         reasons
     }
 
-    /// The sessions whose own writes and reads contradict what is known of the order.
+    /// The sessions whose writes and reads contradict the known order.
     pub fn contradicted(&self, naive: &Naive<'_>, real_time: bool) -> Vec<u32> {
-        // Of a transaction that was read from, only what was read of it counts as seen.
+        // Only the writes that were actually read count as seen, not their whole transaction.
         let is_old = |unit: UnitId, read: &Read| {
             let own = &naive.own[self.history.session_of(unit) as usize];
             self.units().any(|other| {
@@ -403,7 +403,7 @@ impl Meant {
         })
     }
 
-    /// Causal convergence by an order of everything that keeps real time of each key's writes.
+    /// Whether causal convergence holds with each key's writes in real-time order.
     fn converges_in_time(&self) -> bool {
         let keys = 0..self.history.keys() as u32;
         let before = |a: UnitId, b: UnitId| {
@@ -430,7 +430,7 @@ pub(super) const AGREEMENTS: [Agreement; 3] =
 
 proptest! {
     #[test]
-    fn calls_are_judged_as_defined(drawn in drawn(), begins_at_zero: bool, returns_nil: bool) {
+    fn calls_are_checked_as_defined(drawn in drawn(), begins_at_zero: bool, returns_nil: bool) {
         let calls = timeline(&drawn);
         let meant = meant(&calls);
         let zero = begins_at_zero.then_some(Value::Int(0));

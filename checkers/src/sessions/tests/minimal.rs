@@ -1,4 +1,4 @@
-//! What is left of a history shows what the whole does, and nothing of it can be left out.
+//! A minimized history shows the same anomaly, and needs all its operations.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,8 +7,7 @@ use super::*;
 use crate::sessions::judge::Judged;
 use crate::testing::recording::minimal as left_of;
 
-/// Whether the minimal part of every finding shows the violation it is of, and by the oracle breaks
-/// what the whole does.
+/// Whether each finding's minimized history reproduces it, and also fails the oracle.
 fn are_shown(
     history: &History,
     report: &Report,
@@ -61,7 +60,7 @@ pub(super) fn keeps(history: &History, guarantee: Model) -> bool {
 
 proptest! {
     #[test]
-    fn what_is_left_breaks_the_guarantee(shapes in shapes(9, 1)) {
+    fn the_minimized_history_breaks_the_guarantee(shapes in shapes(9, 1)) {
         let history = history(&shapes);
         for guarantee in GUARANTEES {
             let report = judge(&history, &[guarantee], Agreement::None, 1, &Budget::unlimited());
@@ -74,9 +73,8 @@ proptest! {
     }
 }
 
-/// Of a long history there is as little left.
 #[test]
-fn little_is_left_of_a_long_history() {
+fn a_long_history_shrinks_to_a_few_operations() {
     let mut recording = Recording::default();
     for at in 0..2000 {
         let (process, key) = (at % 5, at % 50);
@@ -113,7 +111,7 @@ fn little_is_left_of_a_long_history() {
 }
 
 #[test]
-fn a_read_that_nothing_explains_is_left_with_its_writer() {
+fn an_impossible_read_keeps_its_writer() {
     let mut recording = Recording::default();
     recording.call(1, "write", 1);
     recording.invoke(1, "write", 2);
@@ -126,7 +124,7 @@ fn a_read_that_nothing_explains_is_left_with_its_writer() {
     assert_eq!(left_of(&report.findings[1]), Some((vec![2, 3, 4, 5], true)));
 }
 
-/// The clock is looked at for each part; when it runs out, what is left is more than it takes.
+/// If time runs out during shrinking, the result is larger but the verdict is the same.
 #[test]
 fn time_that_runs_out_changes_no_answer() {
     let recording = calls(&[

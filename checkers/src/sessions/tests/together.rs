@@ -1,5 +1,4 @@
-//! Guarantees claimed together: what a read must have seen follows from all of them, and one order
-//! of writes must fit.
+//! Guarantees that are claimed together must all hold for the same order of writes.
 
 use super::drawn::{AGREEMENTS, Meant, assume, drawn, events, meant, timeline};
 use super::*;
@@ -12,7 +11,7 @@ fn judged_together(recording: &Recording, claims: &[Model], params: &Params) -> 
     checker.finish(&Budget::unlimited())
 }
 
-/// The definitions of Terry et al. 1994, with the writes of a read that its server must have had.
+/// The definitions of Terry et al. 1994, in terms of the writes that a read's server must have.
 struct Together<'a> {
     meant: &'a Meant,
     naive: Naive<'a>,
@@ -32,7 +31,8 @@ impl Together<'_> {
             session.take_while(move |other| *other < of)
         };
         let sources = |of: UnitId| history.reads_from(of).map(|(_, source)| source);
-        // Both see and never forget: else the other two guarantees say nothing of single reads.
+        // Assume that sessions never forget a write. Otherwise the other two guarantees would not
+        // constrain single reads.
         let mut open: Vec<UnitId> = earlier(unit).flat_map(sources).collect();
         open.extend(earlier(unit).filter(|own| !history.writes(*own).is_empty()));
         open.extend(sources(unit));
@@ -103,7 +103,7 @@ impl Together<'_> {
     }
 }
 
-/// Every choice of at least two of the four.
+/// Every combination of two or more of the four guarantees.
 fn choices() -> impl Iterator<Item = Vec<Model>> {
     let chosen = |bits: u32| {
         let all = UNITED.into_iter().enumerate();
@@ -177,7 +177,8 @@ fn no_order_is_monotonic_and_has_the_own_write() {
     );
 }
 
-/// The four together are causal: who had read 1 wrote 2, so everybody takes 2 for the newer.
+/// The four guarantees imply causality: the writer of 2 had read 1, so 2 is newer for every
+/// session.
 #[test]
 fn all_four_together_keep_causality() {
     let recording = calls(&[

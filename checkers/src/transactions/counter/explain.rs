@@ -1,4 +1,4 @@
-//! Why one transaction depends on another by a counter.
+//! Explains dependencies between transactions on counters.
 
 use super::Counter;
 use crate::graph::WR;
@@ -11,7 +11,7 @@ pub(super) fn reason(
     from: &str,
     to: &str,
 ) -> Option<Reason> {
-    // A read of one, and what the other added to that counter.
+    // Finds a read by `reader` of a counter that `adder` changed, and the amount added.
     let read_beside = |reader: TxnId, adder: TxnId| {
         let mut reads = history
             .reads(reader)
@@ -36,7 +36,7 @@ pub(super) fn reason(
     })
 }
 
-/// Two reads of a counter that only grows, or falls, of which the second shows more.
+/// Explains the edge by two reads of a monotonic counter, of which the second is newer.
 fn grown(history: &History<Counter>, step: &Step, from: &str, to: &str) -> Option<Reason> {
     let directions = history.directions();
     history.reads(step.from).find_map(|read| {
@@ -59,7 +59,7 @@ fn grown(history: &History<Counter>, step: &Step, from: &str, to: &str) -> Optio
     })
 }
 
-/// All that a transaction added to a counter.
+/// The sum of a transaction's increments to a counter.
 fn added(history: &History<Counter>, txn: TxnId, key: u32) -> i128 {
     let amounts = history.writes(txn).filter(|mop| mop.key == key);
     let amounts = amounts.filter_map(|mop| history.codes.as_int(mop.value));

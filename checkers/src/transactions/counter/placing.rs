@@ -1,13 +1,12 @@
-//! An order of transactions on counters in which every sum is right: what proves that they are
-//! serializable, as no dependency does, or that they are not.
+//! Searches for a serial order of counter transactions that produces every sum that was read.
+//! Dependencies alone cannot prove that one exists.
 //!
-//! Transactions are placed one after another, each when all that the graph puts before it are
-//! placed and it reads what is there. One that changes nothing is placed at once: whatever follows
-//! finds all as before. Of the others the one that ended first is tried first, and another if that
-//! leads nowhere; none that takes a counter that only grows (or falls) past what a transaction yet
-//! to be placed has read. What is there depends on who is placed, not on their order, so no set of
-//! them is tried twice. One of unknown outcome that nothing proves is placed where nothing else can
-//! be. The search is bounded; where it comes to its end without an order, there is none.
+//! A transaction can be placed once all its predecessors in the graph are placed and its reads
+//! match the current values. Read-only transactions are placed immediately. The others are tried in
+//! completion order, with backtracking. A branch is abandoned if a monotonic counter passes a value
+//! that still has to be read. The values depend only on the set of placed transactions, so no set
+//! is tried twice. Transactions that may not have committed are tried last. If the search ends
+//! within its step limit without an order, none exists.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,10 +24,10 @@ use crate::transactions::evidence::{Evidence, Searched};
 use crate::transactions::history::{History, MopKind, Outcome, TxnId};
 use crate::transactions::isolation::polygraph::Access;
 
-/// Steps of the search for an order: many more would not find what these do not.
+/// The step limit of one search. A much higher limit would rarely help.
 const STEPS_MAX: u64 = 1 << 22;
 
-/// Models, the order each keeps, and what there is where it has none; the strongest first.
+/// Each model with the order it respects, its anomaly and its wording, strongest first.
 const ORDERS: [(Model, Kinds, Anomaly, &str); 3] = [
     (
         Model::StrictSerializable,
@@ -45,7 +44,7 @@ const ORDERS: [(Model, Kinds, Anomaly, &str); 3] = [
     (Model::Serializable, 0, Anomaly::Nonserializable, ""),
 ];
 
-/// Looks for orders that prove what is not ruled out.
+/// Searches for orders that prove the models that no anomaly has ruled out.
 pub(super) fn search(
     evidence: &Evidence<Counter>,
     graph: &Graph,
@@ -60,8 +59,8 @@ pub(super) fn search(
     let is_timeless = evidence.history.sessions_only;
     let always = if is_timeless { PROCESS } else { 0 };
     for (model, kept, anomaly, how) in ORDERS {
-        let is_untold = is_timeless && model.keeps_real_time();
-        if is_untold || ruled_out(shown).contains(model) || searched.valid.contains(model) {
+        let needs_times = is_timeless && model.keeps_real_time();
+        if needs_times || ruled_out(shown).contains(model) || searched.valid.contains(model) {
             continue;
         }
         let mask = WW | WR | RW | THROUGH | kept | always;
@@ -83,7 +82,7 @@ pub(super) fn search(
     searched
 }
 
-/// What a transaction must find, by key, and what it adds.
+/// The values that a transaction must find, and the amounts it adds, by key.
 struct Deed {
     needs: Vec<(usize, i128)>,
     adds: Vec<(usize, i128)>,
@@ -113,14 +112,13 @@ impl Deed {
     }
 }
 
-/// What may be placed next, the best first: whether it need not have happened, when it ended, and
-/// which it is.
+/// A transaction that is ready: whether it is optional, its end and its id. The best sorts first.
 type Candidate = (bool, u32, TxnId);
 
-/// A choice that was made, and the others there were.
+/// A backtracking point with its untried alternatives.
 struct Choice {
     rest: Vec<Candidate>,
-    /// How many were placed before it.
+    /// The number of transactions placed before this point.
     placed: usize,
 }
 
@@ -129,22 +127,21 @@ struct Placing<'a, 'h> {
     graph: &'a Graph,
     deeds: &'a [Deed],
     mask: Kinds,
-    /// By node: edges into it from what is not placed.
+    /// For each node, the number of edges from unplaced nodes.
     open: Vec<u32>,
     ready: BTreeSet<Candidate>,
     placed: Vec<TxnId>,
-    /// Sure transactions that are not placed.
+    /// The number of committed transactions still to place.
     left: usize,
-    /// By key: its value, whether it only grows (1) or falls (-1), and what is yet to be read, with
-    /// that sign.
+    /// For each key: its value, its direction (1 or -1 if monotonic), and the values still to be
+    /// read, multiplied by the direction.
     values: Vec<i128>,
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,
-    /// Who is placed as a number, and those numbers that lead nowhere. Two alike would only hide an
-    /// order.
+    /// A hash of the placed set, and the hashes of dead ends. A collision could only hide an order.
     print: u128,
     dead: FxHashSet<u128>,
-    /// The most that were placed, and one that found no place thereafter.
+    /// The length of the longest order so far, and a transaction that could not extend it.
     furthest: (usize, TxnId),
 }
 
@@ -197,7 +194,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         &self.deeds[txn as usize]
     }
 
-    /// Takes note that what a transaction read is yet to be there, or no longer.
+    /// Adds a transaction's reads to `awaited`, or removes them.
     fn await_reads(&mut self, txn: TxnId, comes: bool) {
         for (key, value) in &self.deed(txn).needs {
             let awaited = &mut self.awaited[*key];
@@ -213,13 +210,14 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// Whether a transaction reads what is there.
+    /// Whether a transaction's reads match the current values.
     fn runs(&self, txn: TxnId) -> bool {
         let mut needs = self.deed(txn).needs.iter();
         needs.all(|(key, value)| self.values[*key] == *value)
     }
 
-    /// A node without anything before it: a transaction is ready, a waypoint leads on.
+    /// Handles a node without unplaced predecessors: a transaction becomes ready, and a waypoint
+    /// releases its successors.
     fn reach(&mut self, node: Node) {
         let mut reached = vec![node];
         while let Some(node) = reached.pop() {
@@ -256,7 +254,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// Adds what a transaction adds, or takes it out again.
+    /// Applies a transaction's increments, or undoes them if `sign` is -1.
     fn apply(&mut self, txn: TxnId, sign: i128) {
         for (key, amount) in &self.deed(txn).adds {
             self.values[*key] += sign * amount;
@@ -299,7 +297,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// Whether a counter has gone past what is yet to be read.
+    /// Whether a counter has passed a value that still has to be read.
     fn is_past(&self, txn: TxnId) -> bool {
         self.deed(txn).adds.iter().any(|(key, _)| {
             let next = self.awaited[*key].keys().next();
@@ -308,12 +306,13 @@ impl<'a, 'h> Placing<'a, 'h> {
         })
     }
 
-    /// Places what changes nothing; answers what may come next, the best last.
+    /// Places ready read-only transactions, then returns the other candidates, best last.
     fn candidates(&mut self, meter: &mut Meter) -> Result<Vec<Candidate>, Exhausted> {
         loop {
             let mut idle = Vec::new();
             let mut others = Vec::new();
-            // When the first that is to come had ended: what began later is to come later.
+            // The earliest end of a required writer. Candidates that start after it are tried
+            // later.
             let mut first_end = None;
             for candidate in &self.ready {
                 meter.step(0)?;
@@ -337,7 +336,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// Whether all that happened for sure finds a place.
+    /// Whether every committed transaction can be placed.
     fn solve(&mut self, meter: &mut Meter) -> Result<bool, Exhausted> {
         let mut choices = vec![Choice {
             rest: self.candidates(meter)?,
@@ -373,7 +372,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         Ok(true)
     }
 
-    /// Notes the first to end of those that are left, if there were never fewer.
+    /// Updates `furthest` if the current order is the longest so far.
     fn note_progress(&mut self) {
         if self.placed.len() > self.furthest.0 {
             let first = self.ready.iter().find(|(optional, ..)| !optional);
@@ -384,7 +383,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// The finding that no order was found where all were tried.
+    /// The finding for an exhaustive search that found no order.
     fn refuted(&self, anomaly: Anomaly, how: &str) -> Finding {
         let history = self.evidence.history;
         let (placed, stuck) = self.furthest;

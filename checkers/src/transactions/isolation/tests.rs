@@ -17,7 +17,7 @@ fn txn(micro_ops: &[MicroOp]) -> Value {
     Value::List(items.collect())
 }
 
-/// The weakest level that one transaction after another breaks.
+/// The weakest level that this sequence of transactions violates.
 fn broken(transactions: &[(i64, &[MicroOp])]) -> Option<Model> {
     let mut recording = Recording::default();
     for (process, micro_ops) in transactions {
@@ -94,7 +94,7 @@ fn each_anomaly_breaks_its_level() {
 }
 
 #[test]
-fn a_transaction_that_writes_more_than_others_read_is_looked_at_from_their_side() {
+fn large_writers_are_checked_from_the_readers_side() {
     let all: Vec<MicroOp> = (0..100).map(|key| ("w", key, Some(key))).collect();
     let fractured: &[(i64, &[_])] = &[(1, &all), (2, &[("r", 7, Some(7)), ("r", 8, None)])];
     assert_eq!(broken(fractured), Some(Model::ReadCommitted));

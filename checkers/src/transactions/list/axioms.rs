@@ -1,16 +1,13 @@
-//! Lists as the [axioms](crate::transactions::axioms) of weak models see them, with the order of
-//! versions that they show ([`ordered`](crate::transactions::isolation::ordered)).
+//! Presents lists to the [axioms](crate::transactions::axioms) of weak models, along with their
+//! version order ([`ordered`](crate::transactions::isolation::ordered)).
 //!
-//! A read comes from the writer of the last element it found, nil and the empty list from nobody.
-//! What a transaction appended itself stands behind what it found, so a read after that still tells
-//! of it. A transaction's write of a key is the last of its appends. Whoever appended an element
-//! follows who appended the one before in the longest list, and committed appends that no read
-//! shows are behind its end: had one come before, that read would show it.
+//! A read reads from the writer of its last element, ignoring the reader's own trailing appends. An
+//! empty list is the initial value. A transaction's write to a key is its last append. The longest
+//! list orders the writers, and committed appends that no read shows follow its end.
 //!
-//! That is all there is, for models whose weakest anomalies (G1) were not found: then every list
-//! that was read begins the longest one, ends where a committed transaction left it, and has
-//! nothing of a failed one. Reads that lack what their own transaction appended (`internal`) tell
-//! nothing here, as on registers.
+//! This view is complete if the history has no G1 anomaly: every read is then a prefix of the
+//! longest list and shows only committed state. As for registers, reads that miss their own
+//! transaction's appends (`internal`) are ignored.
 
 use rustc_hash::FxHashMap;
 
@@ -41,10 +38,10 @@ pub(super) const VIEW: View<List> = View {
     explain,
 };
 
-/// The transaction of an element that was found in its place already.
+/// Marks an element that is already in the order.
 const PLACED: TxnId = TxnId::MAX - 1;
 
-/// Committed transactions. They, keys and elements bear their numbers instead of names.
+/// The committed transactions, with transactions, keys and elements identified by number.
 fn units(evidence: &Evidence<List>) -> causal::History {
     let history = evidence.history;
     let is_unique_elements = unique_elements(evidence);
@@ -73,7 +70,7 @@ fn units(evidence: &Evidence<List>) -> causal::History {
                 accesses.push(recorder.read(&number(mop.key), &last));
             }
         }
-        // Nobody reads from a transaction before it has written all, so writes can come last.
+        // Writes become visible only at commit, so they can come last.
         let writes = mops().filter(|mop| mop.kind == MopKind::Write);
         accesses.extend(writes.map(|mop| recorder.write(&number(mop.key), &number(mop.value))));
         let span = Span {
@@ -81,7 +78,7 @@ fn units(evidence: &Evidence<List>) -> causal::History {
             completed: u64::from(txn),
             time: None,
         };
-        // When one began that nobody saw begin is not known, nor when one ended without an answer.
+        // Split the session where a transaction's start or end is unknown.
         if !row.invoked {
             recorder.end_session(row.process);
         }
@@ -107,7 +104,7 @@ fn txn_of(units: &causal::History, unit: UnitId) -> TxnId {
     units.span(unit).completed as TxnId
 }
 
-/// Which writers of each key follow each other, sorted.
+/// The sorted constraints between consecutive writers of each key.
 fn versions(evidence: &Evidence<List>, units: &causal::History, meter: &mut Meter) -> Versions {
     let history = evidence.history;
     let mut unit_of: Vec<UnitId> = vec![causal::INIT; history.txns.len()];
@@ -198,7 +195,7 @@ fn explain(
     history.cyclic(anomaly, &cycle, &labels)
 }
 
-/// Adds the edges of a path, and those of sessions between its steps.
+/// Adds the edges of a path, with session edges between its steps.
 fn walk(units: &causal::History, from: UnitId, path: &[Step], to: UnitId, cycle: &mut Vec<Edge>) {
     let mut at = from;
     let mut go = |from: &mut UnitId, to: UnitId, kind| {
@@ -220,7 +217,7 @@ fn walk(units: &causal::History, from: UnitId, path: &[Step], to: UnitId, cycle:
     go(&mut at, to, PROCESS);
 }
 
-/// Which read is older than what its transaction knew of.
+/// Describes the read that missed the newer write.
 fn stale(
     history: &History<List>,
     units: &causal::History,

@@ -1,4 +1,4 @@
-//! Why one transaction depends on another by a list.
+//! Explains dependencies between transactions on lists.
 
 use super::List;
 use crate::graph::{WR, WW};
@@ -6,7 +6,7 @@ use crate::transactions::codes::Code;
 use crate::transactions::history::{History, Mop, MopKind, TxnId};
 use crate::transactions::{Reason, Step};
 
-/// The place of an element in the order of its key.
+/// The position of an element in its key's version order.
 fn place(history: &History<List>, mop: &Mop) -> Option<usize> {
     let lists = &history.results[mop.key as usize];
     let mut order = lists.branch(lists.longest()).iter();
@@ -39,7 +39,7 @@ fn read(history: &History<List>, step: &Step, from: &str, to: &str) -> Option<Re
         let mut writes = history.writes(txn);
         writes.any(|mop| mop.key == key && mop.value == element)
     };
-    // What the reader appended itself comes after what it found.
+    // Skip the reader's own trailing appends.
     let (read, element) = history.reads(step.to).find_map(|read| {
         let mut seen = history.elements(read).iter().rev().copied();
         let found = seen.find(|element| !wrote(step.to, read.key, *element))?;
@@ -53,15 +53,15 @@ fn read(history: &History<List>, step: &Step, from: &str, to: &str) -> Option<Re
     })
 }
 
-/// What a transaction appended behind a place of a list.
+/// A transaction's first append beyond some position of a list.
 pub(super) struct Next {
     element: Code,
-    /// Its own place; `None` where no read shows it, so that it is behind all that are shown.
+    /// `None` if no read shows the element, which then follows all elements that were read.
     place: Option<usize>,
 }
 
 impl Next {
-    /// The first append of `txn` behind the first `length` elements of the key.
+    /// The first append of `txn` beyond the first `length` elements of the key.
     pub fn after(history: &History<List>, txn: TxnId, key: u32, length: usize) -> Option<Next> {
         let appends = history.writes(txn).filter(|mop| mop.key == key);
         let nexts = appends.map(|mop| Next {
@@ -73,7 +73,7 @@ impl Next {
             .min_by_key(|next| next.place.unwrap_or(usize::MAX))
     }
 
-    /// Why `to`, who appended it, comes after `from`, who did `mop`.
+    /// Explains why this append by `to` must follow `mop` by `from`.
     pub fn reason(self, history: &History<List>, mop: &Mop, from: &str, to: &str) -> Reason {
         let (key, next) = (history.key_text(mop.key), history.codes.text(self.element));
         let seen = history.seen_text(mop);

@@ -1,5 +1,5 @@
-//! Lists that are linearizable each by itself: who begins after another has ended must not find
-//! less than that one left.
+//! Checks that each list is linearizable: a transaction must not find a shorter list than one that
+//! finished before it began.
 
 use serde_json::json;
 
@@ -9,20 +9,20 @@ use crate::transactions::codes::Code;
 use crate::transactions::history::{Mop, MopKind, NEVER, TxnId};
 use crate::transactions::inference::{Case, Inference, by_txn};
 
-/// What one transaction did with a list, by the lengths that it had.
+/// The lengths of a list during one transaction.
 #[derive(Debug, Clone, Copy)]
 struct Touch {
     txn: TxnId,
     begin: u32,
     end: u32,
-    /// What it found.
+    /// The length at the first access.
     first: u32,
-    /// What it left, or saw last.
+    /// The length after the last access.
     last: u32,
 }
 
 impl List {
-    /// Reports the first transaction that found less of a list than one before it had left.
+    /// Reports the first transaction that found a shorter list than an earlier transaction left.
     pub(super) fn check_real_time(
         &self,
         key: u32,
@@ -71,8 +71,7 @@ impl List {
         let txn = inference.mop(own[0]).txn;
         let row = history.txn(txn);
         let is_known = inference.committed[txn as usize] && row.invoked;
-        // An append that no read shows is behind all that are shown; which of several came first is
-        // free.
+        // Appends that no read shows follow all others, in any order.
         let unread = order.len() as u32;
         let lengths = |mop: &Mop| match mop.kind {
             MopKind::Write => match self.positions.get(mop.value) {

@@ -28,9 +28,11 @@ fn explain(
 ) -> Finding {
     let found = units.explain(violation);
     let completed = |unit: &u32| units.span(*unit).completed;
-    let told: Vec<u64> = found.units.iter().map(completed).collect();
-    let is_told = |txn: &TxnId| told.contains(&history.txn(*txn).indices[1]);
-    let txns: Vec<TxnId> = (0..history.txns.len() as TxnId).filter(is_told).collect();
+    let involved: Vec<u64> = found.units.iter().map(completed).collect();
+    let is_involved = |txn: &TxnId| involved.contains(&history.txn(*txn).indices[1]);
+    let txns: Vec<TxnId> = (0..history.txns.len() as TxnId)
+        .filter(is_involved)
+        .collect();
     let mut details = found.details;
     details["pattern"] = found.anomaly.into();
     details["transactions"] = txns.iter().map(|txn| history.txn_json(*txn)).collect();
@@ -43,7 +45,7 @@ fn explain(
     .with_wrong(found.wrong.iter().map(completed))
 }
 
-/// Transactions in the order of their invocations, which is that of sessions.
+/// The transactions in invocation order, which is also session order.
 fn units(evidence: &Evidence<Register>) -> causal::History {
     let history = evidence.history;
     let (versions, version_of) = versions_of(history);
@@ -80,7 +82,7 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
             Outcome::Fail => causal::Outcome::Aborted,
             Outcome::Info => causal::Outcome::Indefinite,
         };
-        // When one began that nobody saw begin is not known.
+        // Without an invocation, the transaction's place in its session is unknown.
         if !row.invoked {
             recorder.end_session(row.process);
         }
@@ -92,8 +94,8 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
     recorder.finish()
 }
 
-/// The value of each version, and the version that each micro-operation read or wrote. In the order
-/// of the history, so that what is read soon after it was written is close to it.
+/// The value of each version, and the version of each micro-operation. Versions are numbered in
+/// history order, for memory locality.
 pub(super) fn versions_of(history: &History<Register>) -> (Vec<Code>, Vec<u32>) {
     let mut versions: Vec<(u32, Code)> = Vec::new();
     // Most values are only ever in one key.

@@ -1,4 +1,4 @@
-//! Why one transaction depends on another by a register.
+//! Explains dependencies between transactions on registers.
 
 use super::Register;
 use crate::graph::{WR, WW};
@@ -46,8 +46,8 @@ pub(super) fn reason(
     })
 }
 
-/// The write of `txn` in the place of what this one saw or wrote, and how sure it is that it came
-/// after: 0 where the transaction had read that itself, 1 where that was the initial value, else 2.
+/// The write by `txn` that replaced the value of `mop`, with a rank for how evident that is: 0 if
+/// `txn` read the value, 1 if it was the initial value, and 2 otherwise.
 fn overwritten<'h>(
     history: &'h History<Register>,
     mop: &Mop,

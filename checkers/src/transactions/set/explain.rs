@@ -1,4 +1,4 @@
-//! Why one transaction depends on another by a set.
+//! Explains dependencies between transactions on sets.
 
 use super::Set;
 use crate::graph::{WR, WW};
@@ -14,7 +14,7 @@ pub(super) fn reason(history: &History<Set>, step: &Step, from: &str, to: &str) 
     if step.kind == WW {
         return order_of_adds(history, step, from, to);
     }
-    // A read of one that shows what the other added, or lacks it.
+    // Finds a read by `reader` that contains, or lacks, an element from `adder`.
     let find = |reader: TxnId, adder: TxnId, is_shown: bool| {
         history.reads(reader).find_map(|read| {
             let mut adds = history.writes(adder).filter(|add| add.key == read.key);
@@ -35,7 +35,7 @@ pub(super) fn reason(history: &History<Set>, step: &Step, from: &str, to: &str) 
     Some(Reason { why, key })
 }
 
-/// The read that shows what one transaction added without what another did.
+/// Explains a `ww` edge by a read that contains the first add but not the second.
 fn order_of_adds(history: &History<Set>, step: &Step, from: &str, to: &str) -> Option<Reason> {
     let pairs = history.writes(step.from).flat_map(|first| {
         let second = history.writes(step.to).filter(|add| add.key == first.key);

@@ -1,5 +1,4 @@
-//! Transactions whose reads return whatever of their key others may have left: nothing keeps a
-//! promise but by chance.
+//! Generates transactions with arbitrary read results, which satisfy a model only by chance.
 
 use super::Vocabulary;
 use crate::history::value::MicroF;
@@ -19,8 +18,7 @@ impl Random {
     }
 }
 
-/// How many transactions of how many processes on how many keys, of so many micro-operations at
-/// the most.
+/// The numbers of transactions, processes and keys, and the limit on micro-operations.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Size {
     pub txns: u64,
@@ -31,10 +29,10 @@ pub(super) struct Size {
 
 type Mops = Vec<(i64, Option<i64>)>;
 
-/// Of so many reads one returns anything that was ever written to the key.
+/// One read in this many returns any value ever written to its key.
 const ODD_READS: u64 = 8;
 
-/// The same with a read of each key before it is written, so that reads tell the order of versions.
+/// Inserts a read before the writes to each key, so that reads reveal the version order.
 fn read_first(mops: &Mops) -> Mops {
     let mut all = Mops::new();
     for (key, write) in mops {
@@ -97,7 +95,7 @@ pub(super) fn arbitrary(size: Size, vocabulary: Vocabulary, seed: u64) -> Record
         .collect();
     let mut shuffle = Random(!seed);
     let endings: Vec<OpType> = txns.iter().map(|_| ending(&mut shuffle)).collect();
-    // Whose writes others may see, and the order in which lists show them.
+    // Choose the visible transactions and their order in lists.
     let is_seen = |txn: &usize| endings[*txn] != OpType::Fail || seed % 8 == 1;
     let mut order: Vec<usize> = (0..txns.len()).filter(is_seen).collect();
     for at in (1..order.len()).rev() {
@@ -123,7 +121,7 @@ pub(super) fn arbitrary(size: Size, vocabulary: Vocabulary, seed: u64) -> Record
             let asked = value(vocabulary, &txns[txn], |_| Value::Nil);
             recording.event(client, endings[txn], "txn", asked);
             if endings[txn] == OpType::Info {
-                // As Jepsen has it: what is done afterwards is another session.
+                // As in Jepsen, continue under a new process id.
                 processes[process] += size.processes as i64;
             }
             continue;
@@ -139,8 +137,8 @@ pub(super) fn arbitrary(size: Size, vocabulary: Vocabulary, seed: u64) -> Record
     recording
 }
 
-/// What a transaction on registers reads and writes, by micro-operation: mostly what it left or
-/// found there before, else what another transaction left.
+/// The value of each register micro-operation. A read usually repeats the transaction's last value
+/// for the key, and otherwise returns another transaction's write.
 fn registers(txns: &[Mops], order: &[usize], txn: usize, random: &mut Random) -> Vec<Value> {
     let writes = |other: usize, key: i64| {
         let own = txns[other].iter().filter(move |(k, _)| *k == key);
@@ -176,7 +174,7 @@ fn choose(values: &[i64], random: &mut Random) -> Value {
     values.get(choice).map_or(Value::Nil, |v| Value::Int(*v))
 }
 
-/// The same of sets and counters: of each key a few of the others are seen, mostly as wholes.
+/// Values for sets and counters. Each read sees a few other transactions, usually in full.
 fn collections(
     vocabulary: Vocabulary,
     txns: &[Mops],
@@ -209,8 +207,8 @@ fn collections(
     reads
 }
 
-/// The same of lists: each read shows a beginning of one order of all appends, mostly as it was
-/// before the transaction itself and whole transactions of it, and its own appends so far.
+/// Values for lists. Each read returns a prefix of one global order, usually ending at a
+/// transaction boundary, followed by the reader's own appends.
 fn lists(txns: &[Mops], order: &[usize], txn: usize, random: &mut Random) -> Vec<Value> {
     let mut own: Vec<i64> = Vec::new();
     let mut seen: Vec<(i64, usize)> = Vec::new();

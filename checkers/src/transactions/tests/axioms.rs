@@ -1,4 +1,4 @@
-//! What axioms prove by themselves is what all that can be looked at does not refute.
+//! The full check never refutes a claim that the axioms alone prove.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! A budget that does not suffice makes an answer unknown, never another one.
+//! An insufficient budget can make a verdict unknown, but never wrong.
 
 use super::*;
 use crate::testing::recording::InHaste;
@@ -22,7 +22,7 @@ fn a_search_without_steps_is_unknown() {
 }
 
 #[test]
-fn every_budget_allows_the_truth_or_doubt() {
+fn every_budget_gives_the_correct_verdict_or_unknown() {
     let in_haste = Budget {
         workers: &InHaste,
         ..Budget::unlimited()
@@ -67,7 +67,7 @@ fn every_budget_allows_the_truth_or_doubt() {
 }
 
 #[test]
-fn time_that_is_over_is_over() {
+fn an_expired_deadline_stops_the_check() {
     let recording = planted(Level::StrictSerializable, Vocabulary::Registers, 3);
     let budget = Budget {
         wall: std::time::Duration::from_secs(1),

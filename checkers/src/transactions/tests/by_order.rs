@@ -1,5 +1,4 @@
-//! A serial order in real time is found by running the transactions wherever dependencies and the
-//! search for one say that there is one, and nowhere else.
+//! Replaying transactions finds a strict serial order exactly when the dependency search does.
 
 use super::*;
 
@@ -9,7 +8,7 @@ fn is_found(recording: &Recording) -> bool {
     look(&transactions.history, &mut Budget::unlimited().meter()).is_some()
 }
 
-/// What is said where nobody runs the transactions.
+/// The verdict without the replay shortcut.
 fn by_dependencies(recording: &Recording) -> Validity {
     let transactions = taken(recording, &Params::default());
     let meter = &mut Budget::unlimited().meter();
@@ -22,7 +21,7 @@ fn agree(recording: &Recording) -> Result<(), TestCaseError> {
     let found = by_dependencies(recording);
     let said = judged(recording, Vocabulary::Registers, StrictSerializable);
     prop_assert_eq!(said.validity, found, "{}", recording);
-    // Where nothing succeeded there is an order, which says nothing.
+    // If nothing succeeded, an order exists trivially.
     if found != Validity::Unknown {
         let expected = found == Validity::Valid;
         prop_assert_eq!(is_found(recording), expected, "{}", recording);

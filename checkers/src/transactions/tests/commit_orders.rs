@@ -1,4 +1,4 @@
-//! Weak levels of lists against their axioms taken literally: every order of commits is tried.
+//! Compares weak isolation levels of lists with a brute-force search over commit orders.
 
 use std::collections::HashMap;
 
@@ -16,11 +16,11 @@ struct Oracle {
 #[derive(Clone, Default)]
 struct Order {
     placed: Vec<usize>,
-    /// By key: who wrote it, and what it appended.
+    /// Each key's writers and their appends.
     lists: HashMap<i64, Vec<(usize, Vec<i64>)>>,
-    /// What each placed transaction had seen of others.
+    /// The transactions that each placed transaction saw.
     seen: HashMap<usize, Vec<usize>>,
-    /// Lists that lack what their reader had appended itself: they only tell the order.
+    /// Reads that miss their own transaction's appends. They only constrain the order.
     shown: Vec<(i64, Vec<i64>)>,
 }
 
@@ -32,7 +32,7 @@ impl Order {
     }
 }
 
-/// Whether some order of the commits explains all lists, and has what the level asks for.
+/// Whether some commit order explains all reads and satisfies the level.
 fn has_commit_order(recording: &Recording, level: Axiom, keeps_sessions: bool) -> bool {
     let oracle = Oracle {
         txns: txns(recording),
@@ -70,7 +70,7 @@ impl Oracle {
         (0..at).filter(is_before).collect()
     }
 
-    /// Commits a transaction behind the others; false if it could not have read what it did.
+    /// Commits a transaction next. Returns false if its reads are impossible there.
     fn place(&self, at: usize, order: &mut Order) -> bool {
         let before = self.before(at);
         if !before.iter().all(|other| order.placed.contains(other)) {
@@ -119,7 +119,7 @@ impl Oracle {
         true
     }
 
-    /// Whom each read came from; `None` where it returned what no beginning of the order leaves.
+    /// The writer that each read saw, or `None` if some read matches no prefix of the order.
     fn sources(&self, at: usize, order: &mut Order) -> Option<Vec<(i64, Option<usize>)>> {
         let mut own: HashMap<i64, Vec<i64>> = HashMap::new();
         let mut reads = Vec::new();
@@ -136,7 +136,7 @@ impl Oracle {
             let own = own.get(key).map_or(&[][..], Vec::as_slice);
             let found = match seen.strip_suffix(own) {
                 Some(found) => found,
-                // Who judges sessions alone lets no transaction miss what it wrote itself.
+                // With session order, a transaction must always see its own writes.
                 None if self.level == Axiom::ReadCommitted && !self.keeps_sessions => {
                     let last = seen.iter().rfind(|element| !own.contains(element));
                     let mut left = order.lists.get(key).into_iter().flatten();
@@ -155,7 +155,7 @@ impl Oracle {
                 let shown = writers[..*count].iter().flat_map(|(_, elements)| elements);
                 shown.eq(found)
             };
-            // Its own appends come at the end, so nobody's are between.
+            // The reader's own appends come last, so it must have seen all earlier ones.
             let least = if own.is_empty() { 0 } else { writers.len() };
             let count = (least..=writers.len()).find(shows)?;
             let last = writers[..count].last();
@@ -196,14 +196,14 @@ fn as_by_every_commit_order(recording: &Recording) -> Result<(), TestCaseError> 
 
 proptest! {
     #[test]
-    fn weak_levels_of_lists_are_judged_as_by_every_order_of_commits(
+    fn weak_levels_of_lists_agree_with_trying_every_order_of_commits(
         shape in small(Vocabulary::Lists),
     ) {
         as_by_every_commit_order(&simulate(shape))?;
     }
 
     #[test]
-    fn arbitrary_lists_are_judged_as_by_every_order_of_commits(
+    fn arbitrary_lists_agree_with_trying_every_order_of_commits(
         size in (1u64..=5, 1u64..=4, 1u64..=3, 1u64..=4),
         seed: u64,
     ) {
@@ -213,7 +213,7 @@ proptest! {
     }
 }
 
-/// The generators give answers of all kinds.
+/// The generators produce both valid and invalid histories.
 #[test]
 fn arbitrary_lists_keep_and_break_each_weak_level() {
     let size = Size {
@@ -238,7 +238,7 @@ fn arbitrary_lists_keep_and_break_each_weak_level() {
 
 /// One reader sees half of what another transaction did, and reads the halves in either order.
 #[test]
-fn stale_reads_are_told_with_what_was_known() {
+fn stale_reads_name_the_write_that_was_seen() {
     let list = |items: &[i64]| crate::testing::recording::ints(items);
     let told = |first: [(&str, Value); 2]| {
         let mut recording = Recording::default();
@@ -270,15 +270,15 @@ fn stale_reads_are_told_with_what_was_known() {
     assert_eq!(view, [("nonatomic-view", why.to_owned())]);
     assert_eq!(atomic[0], ("fractured-reads", why.to_owned()));
     assert_eq!(causal[0], ("noncausal", why.to_owned()));
-    // What was read before is not known to be old.
+    // The stale read comes first, before the transaction has seen the writer.
     let [view, atomic, _] = told([y, x]);
     assert_eq!(view, []);
     assert_eq!(atomic, [("fractured-reads", why.to_owned())]);
 }
 
-/// What a transaction appended itself hides nothing of what it found before that.
+/// A transaction's own appends do not hide the prefix that it read.
 #[test]
-fn own_appends_stand_behind_what_was_found() {
+fn own_appends_follow_the_prefix_that_was_read() {
     let list = |items: &[i64]| crate::testing::recording::ints(items);
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(&[("append", "x", 1.into())]));
@@ -307,7 +307,7 @@ fn own_appends_stand_behind_what_was_found() {
     }
 }
 
-/// Long forks keep causality, and what a store commits a key at a time does not.
+/// Long forks are causally consistent. Committing one key at a time is not.
 #[test]
 fn planted_levels_of_lists_keep_and_break_causality() {
     for (level, expected) in [

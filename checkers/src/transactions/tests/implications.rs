@@ -1,4 +1,4 @@
-//! Answers about several models fit together, and do not depend on which were asked for.
+//! Verdicts on several models agree with each other, whichever models were claimed.
 
 use super::*;
 use crate::consistency::{MODELS, weaker_or_equal};
@@ -25,8 +25,7 @@ fn answers(
     consistency.into_iter().zip(validities).collect()
 }
 
-/// No model holds where a weaker one fails, and each answer stands when the model is asked for
-/// alone.
+/// No model holds if a weaker one fails, and claiming a model alone gives the same verdict.
 fn fit_together(
     recording: &Recording,
     vocabulary: Vocabulary,

@@ -1,4 +1,4 @@
-//! Serializable lists that are linearizable each by itself.
+//! Serializable transactions on individually linearizable lists.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -7,7 +7,7 @@ use super::*;
 use crate::check::Assume;
 use crate::testing::recording::ints;
 
-/// What the next process in turn does: ends its call, or begins one that appends or reads so much.
+/// A process completes its pending call, or starts an append or a read of the given length.
 type Step = (i64, Option<u8>);
 
 /// Transactions of one micro-operation on one list.
@@ -58,7 +58,7 @@ fn judged(recording: &Recording, claim: Model, linearizable_keys: bool) -> Valid
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, ..ProptestConfig::default() })]
 
-    /// With one list both say the same: strict serializability of single operations.
+    /// For single operations on one list, this equals strict serializability.
     #[test]
     fn one_list_is_strictly_serializable(
         steps in vec((0i64..3, prop::option::of(0u8..5)), 2..16)
@@ -69,7 +69,7 @@ proptest! {
     }
 }
 
-/// Each list may be as it should, and both together not.
+/// Two lists can each be linearizable without being strictly serializable together.
 #[test]
 fn lists_are_linearizable_each_by_itself() {
     let list =

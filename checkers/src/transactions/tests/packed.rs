@@ -1,4 +1,4 @@
-//! Transactions read packed are judged word for word as those that come as lists.
+//! Packed and unpacked transactions give identical reports.
 
 use std::io::Cursor;
 
@@ -27,7 +27,7 @@ fn reread(text: &[u8], vocabulary: Vocabulary, packs: bool) -> (serde_json::Valu
 
 proptest! {
     #[test]
-    fn packing_changes_no_word(
+    fn packing_does_not_change_the_report(
         shape in prop_oneof![small(Vocabulary::Lists), small(Vocabulary::Registers)],
     ) {
         let recording = simulate(shape);
@@ -44,9 +44,9 @@ proptest! {
     }
 }
 
-/// What a reader packs and no transaction of the vocabulary holds is refused in the same words.
+/// Invalid micro-operations give the same error, packed or not.
 #[test]
-fn misfits_are_refused_alike() {
+fn packing_does_not_change_errors() {
     for (vocabulary, value) in [
         (Vocabulary::Lists, "[[:r 1 nil] [:w 1 2]]"),
         (Vocabulary::Lists, "[[:append 1 nil]]"),

@@ -33,7 +33,7 @@ fn calls(calls: &[&str]) -> Recording {
     history(&events)
 }
 
-/// All that was found, whatever is claimed.
+/// Every anomaly found, regardless of the claim.
 fn named(recording: &Recording, vocabulary: Vocabulary) -> Vec<String> {
     let report = judged(recording, vocabulary, StrictSerializable);
     let names = report.figures["anomalies"]
@@ -207,7 +207,7 @@ fn every_anomaly_of_counters_is_named() {
 
 /// No bound refutes the sum, and no order explains it.
 #[test]
-fn a_sum_of_no_amounts_is_refuted() {
+fn an_unreachable_sum_is_refuted() {
     let recording = calls(&[
         "0 info [[:inc :x 2]]",
         "1 info [[:inc :x 2]]",
@@ -219,7 +219,7 @@ fn a_sum_of_no_amounts_is_refuted() {
 }
 
 #[test]
-fn edges_of_sets_and_counters_are_told_with_their_reasons() {
+fn edges_of_sets_and_counters_are_reported_with_their_reasons() {
     let sets = calls(&["0 ok [[:add :x 7]]", "1 ok [[:r :x nil]]"]);
     let report = judged(&sets, Vocabulary::Sets, StrictSerializable);
     let summary = &report.findings[0].summary;
@@ -242,9 +242,9 @@ fn edges_of_sets_and_counters_are_told_with_their_reasons() {
     assert!(summary.contains("the counter only grows"), "{summary}");
 }
 
-/// What is no micro-operation of the vocabulary is refused with what was expected.
+/// The error for an unsupported micro-operation lists the expected ones.
 #[test]
-fn other_micro_operations_are_refused() {
+fn other_micro_operations_are_rejected() {
     for (model, mops) in [
         ("set-add", "[[:append :x 1]]"),
         ("set-add", "[[:add :x nil]]"),

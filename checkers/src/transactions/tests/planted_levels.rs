@@ -1,4 +1,4 @@
-//! Stores of planted isolation levels: what they keep is never flagged, what they break is caught.
+//! Simulated stores pass at their own isolation level and fail at stronger ones.
 
 use super::*;
 use crate::testing::recording::planted_seeds;
@@ -16,13 +16,13 @@ pub(super) fn planted_shape(level: Level, vocabulary: Vocabulary, seed: u64, txn
     }
 }
 
-/// Transactions of a history that must keep a promise.
+/// The length of histories that are expected to pass.
 pub(super) const TXNS: usize = 60;
 
-/// A history long enough to break what its level breaks.
+/// A history long enough to show the anomalies that its level allows.
 pub(super) fn planted(level: Level, vocabulary: Vocabulary, seed: u64) -> Recording {
     simulate(match level {
-        // That two sites were read while they differed is up to chance.
+        // A long fork needs two sites to be read while they differ, which is rare.
         Level::ParallelSnapshotIsolation => Shape {
             keys: 8,
             ..planted_shape(level, vocabulary, seed, 1200)
@@ -31,8 +31,8 @@ pub(super) fn planted(level: Level, vocabulary: Vocabulary, seed: u64) -> Record
     })
 }
 
-/// Each level with the strongest model it keeps and the weakest listed one it breaks. Of parallel
-/// snapshot isolation (long forks) the strongest that anomalies decide.
+/// Each level with the strongest model it satisfies and the weakest listed model it violates.
+/// Parallel snapshot isolation gets the strongest model that anomalies alone decide.
 pub(super) const PLANTED: [(Level, Model, Option<Model>); 8] = [
     (Level::StrictSerializable, StrictSerializable, None),
     (
@@ -66,7 +66,7 @@ pub(super) const PLANTED: [(Level, Model, Option<Model>); 8] = [
 
 fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
     for (level, keeps, _) in PLANTED.into_iter().filter(|(l, ..)| *l != Level::Nothing) {
-        // Without an order of versions, an axiom tells how strong it is.
+        // Without a version order, use a model that an axiom decides.
         let keeps = match (vocabulary, keeps) {
             (Vocabulary::Registers, ConsistentView) => TransactionalCausal,
             (_, keeps) => keeps,
@@ -75,7 +75,7 @@ fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
             let recording = simulate(planted_shape(level, vocabulary, seed, TXNS));
             let report = judged(&recording, vocabulary, keeps);
             let is_kept = match report.validity {
-                // Who came first of several that no read tells apart is not known.
+                // Reads may leave some writers unordered.
                 Validity::Unknown => keeps == ConsistentView,
                 validity => validity == Validity::Valid,
             };
@@ -86,8 +86,8 @@ fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
 
 fn what_levels_break_is_always_caught(vocabulary: Vocabulary) {
     for (level, _, broken) in PLANTED {
-        // Dirty writes need an order of versions to be seen as such, which registers hide; not to
-        // lock shows in what is read all the same.
+        // Registers hide the version order, and with it dirty writes. The missing locks still show
+        // up in reads.
         let broken = match (vocabulary, broken) {
             (Vocabulary::Registers, Some(ReadUncommitted)) => ReadCommitted,
             (_, Some(broken)) => broken,
@@ -130,7 +130,7 @@ fn isolation_of_registers_that_is_broken_is_caught() {
     what_levels_break_is_always_caught(Vocabulary::Registers);
 }
 
-/// Transactions that read a key again, and such as read what they wrote, are drawn.
+/// The generator produces repeated reads and reads of a transaction's own writes.
 #[test]
 fn histories_have_repeated_reads_and_reads_of_own_writes() {
     for (level, ..) in PLANTED {
@@ -152,8 +152,8 @@ fn histories_have_repeated_reads_and_reads_of_own_writes() {
     }
 }
 
-/// Sums hide whose amounts are in them: what a level keeps is proven where a serial order does, and
-/// never refuted; what it breaks is seen where bounds or the order of values show it.
+/// Sums hide their increments. A satisfied model is never refuted, but only a serial order proves
+/// it. A violation is found if bounds or the order of values reveal it.
 #[test]
 fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     for (level, keeps, broken) in PLANTED {
@@ -185,9 +185,9 @@ fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     }
 }
 
-/// A history without times tells of sessions, whose order every model has, and not of real time.
+/// Without times, every model includes session order, and real-time models are undecided.
 #[test]
-fn without_times_nothing_is_said_of_real_time() {
+fn real_time_models_are_unknown_without_times() {
     for vocabulary in VOCABULARIES {
         let shape = planted_shape(Level::SessionReads, vocabulary, 3, TXNS);
         let params = Params {
@@ -200,7 +200,7 @@ fn without_times_nothing_is_said_of_real_time() {
         let answers: Vec<Validity> = report.claims.iter().map(|claim| claim.validity).collect();
         let expected = [Validity::Valid, Validity::Unknown];
         assert_eq!(answers, expected, "{vocabulary:?} {report:#?}");
-        // What does not keep the order of sessions is found out.
+        // Violations of session order are still found.
         let shape = planted_shape(Level::StaleReads, vocabulary, 3, 300);
         let answer = simulate(shape).judge(vocabulary.model(), &params).claims[0].validity;
         assert_eq!(answer, Validity::Invalid, "{vocabulary:?}");

@@ -1,4 +1,4 @@
-//! The oracle: every order of a few transactions, or of their snapshots and commits, tried.
+//! A brute-force oracle that tries every order of transactions, or of their snapshots and commits.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use crate::testing::recording::Recording;
 use crate::transactions::isolation::polygraph::Form;
 use crate::{OpType, Value};
 
-/// The order that is kept between transactions beside what they read.
+/// The order that must be respected besides data dependencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Keeps {
     Nothing,
@@ -30,9 +30,9 @@ pub(super) struct Txn {
     pub process: i64,
     begin: usize,
     end: usize,
-    /// Must have happened; else it may have.
+    /// Whether the transaction certainly committed.
     pub is_sure: bool,
-    /// Key, element written or what was read; `None` for a read nobody knows.
+    /// Each key with the element written (`Ok`) or the result read (`Err`, `None` if unknown).
     pub mops: Vec<(i64, Result<i64, Option<Value>>)>,
 }
 
@@ -78,10 +78,10 @@ pub(super) fn txns(recording: &Recording) -> Vec<Txn> {
 
 type Store = HashMap<i64, Vec<i64>>;
 
-/// Where the transactions are, and what is stored.
+/// The progress of each transaction, and the store's contents.
 #[derive(Clone)]
 struct State {
-    /// By transaction: the store as it saw it.
+    /// Each transaction's snapshot.
     began: Vec<Option<Store>>,
     ended: Vec<bool>,
     store: Store,
@@ -167,7 +167,7 @@ impl Oracle {
     }
 }
 
-/// Runs a transaction; false if it did not read what is there.
+/// Runs a transaction. Returns false if its reads do not match the store.
 fn run(txn: &Txn, store: &mut Store, vocabulary: Vocabulary) -> bool {
     txn.mops.iter().all(|(key, mop)| {
         let list = store.entry(*key).or_default();
@@ -182,7 +182,7 @@ fn run(txn: &Txn, store: &mut Store, vocabulary: Vocabulary) -> bool {
     })
 }
 
-/// Whether a read of what was written in this order returns that.
+/// Whether a read after the writes in `written` returns `seen`.
 fn shows(written: &[i64], seen: &Value, vocabulary: Vocabulary) -> bool {
     let mut there: Vec<Value> = written.iter().map(|n| Value::Int(*n)).collect();
     match (vocabulary, seen) {

@@ -10,9 +10,9 @@ use crate::{OpType, Process, Value};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Level {
     StrictSerializable,
-    /// Transactions that only read may read the past, but no process goes back.
+    /// Read-only transactions may be stale, but each process's view only moves forward.
     SessionReads,
-    /// Transactions that only read may read the past.
+    /// Read-only transactions may be stale.
     StaleReads,
     SnapshotIsolation,
     /// Snapshots of two sites, each of which sees its own commits at once and those of the other
@@ -34,7 +34,7 @@ pub(super) struct Shape {
     pub processes: usize,
     pub keys: i64,
     pub mops_max: u64,
-    /// Failed and indefinite ones, of 1000.
+    /// Failed and indefinite transactions per thousand.
     pub failed_permille: u64,
     pub seed: u64,
 }
@@ -54,16 +54,16 @@ struct Running {
 struct Run {
     shape: Shape,
     random: u64,
-    /// Every state there was, the last is the present.
+    /// Every state so far, with the current one last.
     states: Vec<Store>,
     next: i64,
     recording: Recording,
-    /// By process: the state it saw or made last.
+    /// The last state that each process read or wrote.
     floors: HashMap<i64, usize>,
-    /// Of each site: its present, and what it has not applied yet of the other.
+    /// Each site's current state, followed by its queue of commits from the other site.
     heads: [usize; SITES],
     queues: [Vec<Vec<(i64, i64)>>; SITES],
-    /// Everything committed, of all sites.
+    /// The commits of all sites.
     all: Store,
 }
 
@@ -90,7 +90,7 @@ impl Run {
             .collect()
     }
 
-    /// What the next write is of: unique values, or amounts of few kinds.
+    /// The next value to write: unique, or one of a few amounts for counters.
     fn written(&mut self) -> i64 {
         match (self.shape.vocabulary, self.shape.seed % 3) {
             (Vocabulary::Counters, 0) => 1,
@@ -116,7 +116,7 @@ impl Run {
         }
     }
 
-    /// Whether a transaction does all it does at its end.
+    /// Whether a transaction runs entirely at commit time.
     fn is_atomic(&self) -> bool {
         matches!(
             self.shape.level,
@@ -144,7 +144,7 @@ impl Run {
         self.states.push(store);
     }
 
-    /// Applies to a site's present what is queued for it, now and then.
+    /// Sometimes applies a site's queued commits.
     fn propagate(&mut self, site: usize) {
         if self.below(24) > 0 {
             return;
@@ -199,7 +199,8 @@ impl Run {
         txn.done.push(self.mop(key, write, read));
     }
 
-    /// Whether another committed to a key this one writes since it began.
+    /// Whether another transaction has committed a write to one of `txn`'s written keys since it
+    /// began.
     fn conflicts(&self, txn: &Running) -> bool {
         let count = |store: &Store, key: i64| store.get(&key).map_or(0, Vec::len);
         let before = &self.states[txn.snapshot];

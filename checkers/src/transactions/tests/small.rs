@@ -1,4 +1,4 @@
-//! Small histories that were judged wrongly once, with the right answers.
+//! Regression tests with small histories.
 
 use super::*;
 
@@ -6,7 +6,7 @@ fn list(items: &[i64]) -> Value {
     crate::testing::recording::ints(items)
 }
 
-/// A transaction invoked by its process before any of these ends.
+/// Runs the transactions concurrently, each on its own process.
 fn at_once(txns: &[Value]) -> Recording {
     let mut recording = Recording::default();
     for (process, txn) in (0..).zip(txns) {
@@ -32,7 +32,7 @@ fn a_read_that_does_not_repeat_breaks_repeatable_read() {
 }
 
 #[test]
-fn a_read_behind_an_own_write_may_not_be_of_a_failed_transaction() {
+fn a_dirty_read_after_an_own_write_is_found() {
     let mut recording = Recording::default();
     recording.invoke(0, "txn", txn(&[("w", "x", 2.into())]));
     recording.call(1, "txn", txn(&[("w", "x", 1.into()), ("r", "x", 2.into())]));
@@ -42,9 +42,9 @@ fn a_read_behind_an_own_write_may_not_be_of_a_failed_transaction() {
     assert_eq!(anomalies(&report), ["G1a"]);
 }
 
-/// Each transaction reads what the other wrote, one of them behind its own write.
+/// Each transaction reads the other's write, one of them after its own write.
 #[test]
-fn circles_through_reads_behind_own_writes_break_read_committed() {
+fn cycles_through_reads_after_own_writes_break_read_committed() {
     let lists = at_once(&[
         txn(&[("append", "x", 1.into()), ("r", "x", list(&[1, 2]))]),
         txn(&[("r", "x", list(&[1])), ("append", "x", 2.into())]),
@@ -91,7 +91,7 @@ fn read_committed_is_one_model_where_there_are_times() {
 }
 
 #[test]
-fn nil_is_what_registers_hold_at_first() {
+fn registers_start_at_nil() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(&[("w", "x", 1.into()), ("w", "y", 1.into())]));
     recording.call(
@@ -105,7 +105,7 @@ fn nil_is_what_registers_hold_at_first() {
     }
 }
 
-/// As many processes as transactions that committed, but two of these are of one session.
+/// There are as many processes as committed transactions, but two transactions share a session.
 #[test]
 fn a_session_misses_its_own_write_whoever_else_failed() {
     let mut recording = Recording::default();
@@ -119,9 +119,9 @@ fn a_session_misses_its_own_write_whoever_else_failed() {
     }
 }
 
-/// Two checkers judge the claims; the second refuses a transaction without micro-operations.
+/// Two checkers check the claims; the second refuses a transaction without micro-operations.
 #[test]
-fn what_another_checker_refused_is_forgotten() {
+fn an_event_rejected_by_another_checker_is_forgotten() {
     let mut recording = Recording::default();
     recording.invoke(0, "txn", Value::Nil);
     recording.call(1, "txn", txn(&[("w", "x", 1.into())]));
@@ -141,7 +141,7 @@ fn what_another_checker_refused_is_forgotten() {
 }
 
 #[test]
-fn who_writes_what_a_register_held_at_first_is_not_told_by_reads() {
+fn writing_the_initial_value_is_ambiguous() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(&[("w", "x", 5.into())]));
     recording.call(0, "txn", txn(&[("r", "x", 5.into()), ("w", "x", 0.into())]));
@@ -158,7 +158,7 @@ fn who_writes_what_a_register_held_at_first_is_not_told_by_reads() {
     assert!(why.contains("also its initial value"), "{why}");
 }
 
-/// A session goes on after a transaction of unknown outcome, wherever that took place.
+/// A session continues after a transaction with an unknown outcome.
 #[test]
 fn a_session_outlives_a_transaction_of_unknown_outcome() {
     let mut recording = Recording::default();

@@ -6,16 +6,16 @@ use std::collections::{BTreeSet, HashMap};
 use super::serial_orders::{Keeps, Txn, txns};
 use super::*;
 
-/// What no order of the versions may leave.
+/// The kind of cycle that a level forbids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cycle {
-    /// G0: of writes over writes.
+    /// G0: only write-write edges.
     Writes,
-    /// G1c: of these and reads of what was written.
+    /// G1c: write-write and write-read edges.
     Dependencies,
-    /// G-single: of these with one anti-dependency.
+    /// G-single: one anti-dependency.
     OneAntiDependency,
-    /// G2-item: of any edges.
+    /// G2-item: any edges.
     Any,
 }
 
@@ -36,16 +36,16 @@ const LEVELS: [(Model, Keeps, Cycle); 8] = [
 
 type Element = i64;
 
-/// A read as the elements it showed: all of a list, the one value of a register.
+/// The elements that a read returned. A register has one.
 struct Seen {
     txn: usize,
     elements: Vec<Element>,
-    /// What its transaction had written to the key before.
+    /// The transaction's own earlier writes to the key.
     own: Vec<Element>,
 }
 
 impl Seen {
-    /// What others had left there.
+    /// The elements that other transactions wrote.
     fn found(&self) -> &[Element] {
         let last = self.elements.iter().rposition(|e| !self.own.contains(e));
         last.map_or(&[], |last| &self.elements[..=last])
@@ -97,7 +97,7 @@ impl Oracle {
         .collect()
     }
 
-    /// What a transaction wrote to a key, in its order.
+    /// A transaction's writes to a key, in order.
     fn writes(&self, txn: usize, key: i64) -> Vec<Element> {
         let own = self.txns[txn].mops.iter().filter(|(k, _)| *k == key);
         own.filter_map(|(_, mop)| mop.as_ref().ok().copied())
@@ -123,7 +123,8 @@ impl Oracle {
         reads
     }
 
-    /// One of unknown outcome took effect if anybody saw that, and else need not have.
+    /// A transaction with an unknown outcome counts as committed only if one of its writes was
+    /// read.
     fn is_committed(&self, txn: usize) -> bool {
         let is_seen = |key: &i64| {
             let own = self.writes(txn, *key);
@@ -134,7 +135,7 @@ impl Oracle {
         self.txns[txn].is_sure || self.keys.iter().any(is_seen)
     }
 
-    /// Whether all that was read had been written, committed, and not replaced by its writer.
+    /// Whether every read returned final, committed writes.
     fn is_clean(&self) -> bool {
         let is_clean = |key: i64, read: &Seen| {
             let is_own = |element: &Element| read.own.contains(element);
@@ -151,7 +152,7 @@ impl Oracle {
         keys.all(|key| self.reads(*key).iter().all(|read| is_clean(*key, read)))
     }
 
-    /// The longest list of a key; `None` where another does not begin it.
+    /// The longest list of a key, or `None` if another read is not a prefix of it.
     fn shown(&self, key: i64) -> Option<Vec<Element>> {
         if self.vocabulary != Vocabulary::Lists {
             return Some(Vec::new());
@@ -166,8 +167,8 @@ impl Oracle {
             .then_some(longest)
     }
 
-    /// Whether some order of all versions leaves no such cycle. `None` where lists contradict each
-    /// other, so that there is none at all.
+    /// Whether some version order avoids such a cycle. Returns `None` if the lists contradict each
+    /// other.
     fn is_possible(&self, keeps: Keeps, cycle: Cycle) -> Option<bool> {
         let shown: Option<Vec<_>> = self.keys.iter().map(|key| self.shown(*key)).collect();
         let shown = shown?;
@@ -219,7 +220,7 @@ impl Oracle {
 
     fn connect(&self, order: &[Element], reads: &[Seen], edges: &mut Edges) {
         let writer = |element: &Element| self.writers.get(element).copied();
-        // What failed transactions left is no version.
+        // Failed transactions install no versions.
         let installed: Vec<usize> = order.iter().filter_map(writer).collect();
         edges.extend(
             installed
@@ -251,7 +252,7 @@ impl Oracle {
     }
 }
 
-/// Whether `accepts` takes one of the orders in which the blocks can follow what is there.
+/// Whether `accepts` holds for some way of appending the blocks to the order.
 fn orders(
     order: Vec<Element>,
     left: &[Vec<Element>],
@@ -298,7 +299,7 @@ fn as_by_every_version_order(
         let report = judged(recording, vocabulary, claim);
         let possible = match oracle.is_possible(keeps, cycle) {
             Some(possible) => possible,
-            // Nothing more is asked of the levels that allow all reads.
+            // These levels allow any read.
             None if cycle == Cycle::Writes => continue,
             None => false,
         };
@@ -306,7 +307,7 @@ fn as_by_every_version_order(
             Validity::Valid => possible,
             Validity::Invalid => !possible,
             Validity::Unknown => {
-                // Its one anti-dependency depends on which of two unordered versions came first.
+                // A G-single cycle may depend on the order of two unordered versions.
                 let is_open = claim == ConsistentView;
                 is_open
                     || report
@@ -322,7 +323,7 @@ fn as_by_every_version_order(
 
 proptest! {
     #[test]
-    fn levels_are_judged_as_by_every_order_of_versions(
+    fn levels_agree_with_trying_every_order_of_versions(
         size in (1u64..=4, 1u64..=4, 1u64..=2, 1u64..=4),
         seed: u64,
     ) {

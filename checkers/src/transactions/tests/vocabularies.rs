@@ -28,9 +28,9 @@ fn registers(recording: &Recording) -> Recording {
     registers
 }
 
-/// Whether every append follows, in the longest list, what its transaction had read before, so
-/// that what was read gives the order of versions away.
-fn is_told_by_reads(recording: &Recording) -> bool {
+/// Whether every append directly follows its transaction's read, so that reads reveal the version
+/// order.
+fn reads_reveal_order(recording: &Recording) -> bool {
     let all = txns(recording);
     let mut longest: HashMap<i64, Vec<i64>> = HashMap::new();
     let items = |seen: &Value| -> Vec<i64> {
@@ -61,13 +61,12 @@ fn is_told_by_reads(recording: &Recording) -> bool {
     })
 }
 
-/// Registers hide an order of versions, so they keep what lists keep; and no more than that where
-/// what was read gives the order away. Of reads that go against the transaction's own, registers
-/// tell less than lists; and what a transaction read tells of the order of its writes only from
-/// read committed on.
+/// Registers hide the version order, so they satisfy every model that the lists satisfy. If reads
+/// reveal the order, the verdicts are equal, except for internal anomalies and for levels below
+/// read committed.
 fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
     let registers = registers(recording);
-    let is_told = is_told_by_reads(recording);
+    let is_told = reads_reveal_order(recording);
     for claim in implications::all() {
         let of_list = judged(recording, Vocabulary::Lists, claim);
         let of_register = judged(&registers, Vocabulary::Registers, claim);
@@ -103,9 +102,9 @@ proptest! {
     }
 }
 
-/// The generator draws histories that registers can tell as much of as lists.
+/// The generator produces histories in which reads reveal the version order.
 #[test]
-fn some_lists_are_told_by_reads() {
+fn some_histories_reveal_their_version_order() {
     let size = Size {
         txns: 3,
         processes: 3,
@@ -115,7 +114,7 @@ fn some_lists_are_told_by_reads() {
     let recordings = (0..400).map(|seed| arbitrary(size, Vocabulary::Lists, seed));
     let told = recordings.filter(|recording| {
         let writes = txns(recording).into_iter().flat_map(|txn| txn.mops);
-        is_told_by_reads(recording) && writes.filter(|(_, mop)| mop.is_ok()).count() > 1
+        reads_reveal_order(recording) && writes.filter(|(_, mop)| mop.is_ok()).count() > 1
     });
     let told = told.count();
     assert!(told > 10, "{told}");

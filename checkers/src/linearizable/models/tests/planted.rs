@@ -1,4 +1,4 @@
-//! Anomalies planted in valid histories are found, of every model.
+//! Every model finds anomalies planted in valid histories.
 
 use proptest::strategy::ValueTree;
 
@@ -8,12 +8,12 @@ use crate::testing::recording::{Recording, ints, planted_seeds};
 use crate::testing::synthetic::{Container, ContainerLoad};
 use crate::{OpType, Process};
 
-/// Events of each; elements put are distinct in so many.
+/// Events per history, few enough to keep the elements distinct.
 const EVENTS: usize = 40;
-/// Steps of a search; where a direct method answers, it may take more than that.
+/// The step limit of the search, which may run out if a direct method gives the answer.
 const STEPS_MAX: u64 = 5000;
 
-/// Draws valid histories, and appends operations one after another that cannot all have happened.
+/// Generates valid histories and appends an impossible sequence of operations.
 fn plant<V: Vocabulary>(
     vocabulary: &V,
     mut pool: impl FnMut() -> Vec<V::Op>,
@@ -23,7 +23,7 @@ fn plant<V: Vocabulary>(
     let events = proptest::collection::vec(step(1.0), EVENTS);
     for _ in 0..planted_seeds(10) {
         let mut steps = events.new_tree(&mut runner).expect("a draw").current();
-        // What is indefinite could explain an anomaly.
+        // Avoid unknown outcomes, which could explain the anomaly.
         steps.iter_mut().for_each(|step| step.outcome = u8::MAX);
         let valid = run(vocabulary, &steps, &mut pool);
         assert_eq!(decide(vocabulary, &valid), Some(true), "{valid:?}");
@@ -137,7 +137,7 @@ fn anomalies_in_locks_are_found() {
     plant(&Semaphores::new(&two_permits()), semaphore_ops, &permits);
 }
 
-/// `f` with what it is invoked with and what it returns, by process 0.
+/// Records a call by process 0.
 fn call(recording: &mut Recording, f: &'static str, arguments: Value, result: Value) {
     recording.invoke(0, f, arguments);
     recording.event(Process::Client(0), OpType::Ok, f, result);
@@ -233,7 +233,7 @@ fn every_model_reads_its_functions_and_finds_a_planted_anomaly() {
             call(&mut recording, f, arguments, result);
         }
         let report = recording.check(model);
-        // Some have not read yet, which proves nothing.
+        // Some histories have no read yet, so they may be unknown.
         assert_ne!(
             report.validity,
             Validity::Invalid,

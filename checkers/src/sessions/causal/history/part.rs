@@ -1,4 +1,4 @@
-//! Parts of a history, each a history of its own.
+//! Extracts sub-histories for shrinking.
 
 use super::{Access, History, Outcome, Recorder, UnitId};
 use crate::check::budget::{Exhausted, Meter};
@@ -119,7 +119,7 @@ impl Judged for History {
                 let key = self.data.keys.value(write.key);
                 accesses.push(recorder.write(key, self.data.values.value(write.value)));
             }
-            // Sessions of one process stay apart.
+            // Keep different sessions of one process separate.
             let session = i64::from(self.session_of(*unit));
             let outcome = match self.is_acknowledged(*unit) {
                 true => Outcome::Committed,

@@ -1,10 +1,10 @@
-//! What is left of a history shows what the whole does, and nothing of it can be left out.
+//! A minimized history shows the same anomaly, and needs all its operations.
 
 use super::*;
 use crate::check::report::Finding;
 use crate::testing::recording::minimal;
 
-/// Some operations of a history, with what they show of each other.
+/// A sub-history whose reads contain only its own adds.
 struct Part {
     shapes: Vec<Shape>,
     recording: Recording,
@@ -43,8 +43,7 @@ impl Part {
         part
     }
 
-    /// Whether it shows the anomaly, and at the same read where it is one of a read: the last
-    /// operation of a story.
+    /// Whether the sub-history shows the same anomaly, at the same read if the finding has one.
     fn shows(&self, guarantee: Model, is_ordered: bool, whole: &Finding) -> bool {
         let is_of_a_read = whole.anomaly != "cyclic-causality" && guarantee != Prefix;
         let report = report(&self.recording, guarantee, is_ordered);
@@ -57,7 +56,7 @@ impl Part {
 
 proptest! {
     #[test]
-    fn what_is_left_breaks_the_guarantee(shapes in shapes(), is_ordered: bool) {
+    fn the_minimized_history_breaks_the_guarantee(shapes in shapes(), is_ordered: bool) {
         let recording = recorded(&shapes);
         for guarantee in GUARANTEES {
 let name = guarantee.name();
@@ -69,7 +68,7 @@ let name = guarantee.name();
                 prop_assert!(is_least);
                 let part = Part::new(&shapes, &recording, &ops);
                 prop_assert!(part.shows(guarantee, is_ordered, finding), "{name} {finding:#?}");
-                // Writes that follow reads are not asked for where causality is cyclic.
+                // Writes-follow-reads is not checked if causality is cyclic.
                 let by_oracle = Oracle {
                     shapes: &part.shapes,
                     shown: part.shown.clone(),
@@ -91,7 +90,7 @@ let name = guarantee.name();
 }
 
 #[test]
-fn what_a_failed_add_left_is_left_with_it() {
+fn a_dirty_read_keeps_its_failed_add() {
     let mut recording = Recording::default();
     recording.call(0, "add", 1);
     recording.invoke(0, "add", 2);
@@ -102,9 +101,9 @@ fn what_a_failed_add_left_is_left_with_it() {
     assert_eq!(minimal(&report.findings[0]), Some((vec![2, 3, 4, 5], true)));
 }
 
-/// Elements that have nothing to do with it are not left.
+/// Unrelated elements are removed.
 #[test]
-fn little_is_left_of_a_long_history() {
+fn a_long_history_shrinks_to_a_few_operations() {
     for is_ordered in [false, true] {
         let mut recording = Recording::default();
         let mut all = Vec::new();

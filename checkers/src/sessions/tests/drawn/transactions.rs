@@ -1,13 +1,13 @@
-//! Transactions of several keys against the same definitions.
+//! Compares the checker with the definitions on multi-key transactions.
 
 use super::*;
 
 proptest! {
-    /// A transaction shows several keys at once, and so more of what its session must have seen.
+    /// A transaction reads several keys at once, which constrains its session more.
     #[test]
-    fn transactions_are_judged_as_defined(shapes in shapes(7, 3)) {
+    fn transactions_are_checked_as_defined(shapes in shapes(7, 3)) {
         let history = history(&shapes);
-        // Two values of a key in one transaction are no matter of sessions.
+        // Non-repeatable reads are outside the scope of session guarantees.
         let is_repeatable = |unit: UnitId| {
             let reads = history.reads(unit);
             reads.iter().all(|a| reads.iter().all(|b| a.key != b.key || a.source == b.source))
