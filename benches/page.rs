@@ -99,6 +99,7 @@ fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
         warnings: &analysis.warnings,
         setting: None,
         run: None,
+        explanations: &[],
     };
     let details = lookup::details(survey, history, story.report).expect("its history");
     html::write(page, &story, details).expect("a page is written");

@@ -16,9 +16,9 @@ use faultbench_checkers::formats::{self, OpReader, json_lines};
 
 use crate::analysis::{Analysis, Examples, Limits, Request, analyse};
 use crate::explanation::{Context, Explanation};
-use crate::gate::record::command;
 use crate::plan::Setting;
 use crate::report::text;
+use crate::shell::command;
 use crate::store::RunDir;
 use crate::verdict::{Findings, judge};
 use part::Parts;

@@ -8,7 +8,6 @@
 //!
 //! Two gates are built in: [`selftest`] for the embedded stores, [`findings`] for real databases.
 
-pub mod anomalies;
 pub mod class;
 pub mod conduct;
 pub mod engine;

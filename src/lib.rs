@@ -38,7 +38,9 @@ pub mod probe;
 pub mod report;
 pub mod results;
 pub mod runner;
+pub mod seed;
 pub mod serve;
+pub mod shell;
 pub mod shrink;
 #[cfg(target_os = "linux")]
 pub mod simulation;

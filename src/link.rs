@@ -3,6 +3,7 @@
 pub mod conditions;
 pub mod counters;
 pub mod dice;
+pub mod fate;
 pub mod impositions;
 pub mod presets;
 pub mod text;

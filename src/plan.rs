@@ -7,7 +7,6 @@ pub mod file;
 pub mod origin;
 pub mod schedule;
 pub mod script;
-pub mod seed;
 pub mod swarm;
 
 use std::collections::BTreeMap;
@@ -25,10 +24,10 @@ use crate::faults::request::Request;
 use crate::link::conditions::Conditions;
 use crate::names;
 use crate::node::NodeId;
+use crate::seed::Seed;
 use origin::{Maker, Origin};
 use schedule::{PlannedFault, Rhythm};
 use script::Script;
-use seed::Seed;
 
 /// The version of the plan's file format.
 pub const PLAN_VERSION: u32 = 2;

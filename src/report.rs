@@ -5,7 +5,7 @@ pub mod compare;
 pub mod diagram;
 #[cfg(target_os = "linux")]
 pub mod doctor;
-mod explanation;
+pub mod explanation;
 pub mod findings;
 pub mod folder;
 pub mod gate;
@@ -17,12 +17,8 @@ pub mod outage;
 pub mod probe;
 pub mod progress;
 pub mod reading;
-#[cfg(target_os = "linux")]
-pub mod reruns;
 pub mod selftest;
 pub mod sentence;
 mod service;
-#[cfg(target_os = "linux")]
-pub mod shrunk;
 mod style;
 pub mod text;

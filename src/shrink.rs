@@ -12,7 +12,11 @@ pub mod example;
 pub mod odds;
 #[cfg(target_os = "linux")]
 pub mod of_run;
+#[cfg(target_os = "linux")]
+pub mod progress;
 pub mod recorded;
+#[cfg(target_os = "linux")]
+pub mod report;
 #[cfg(target_os = "linux")]
 pub mod reruns;
 #[cfg(target_os = "linux")]

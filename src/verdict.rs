@@ -30,6 +30,36 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// The verdict as reports print it.
+    pub fn word(self) -> &'static str {
+        match self {
+            Exit::Valid => "valid",
+            Exit::Safety => "VIOLATION",
+            Exit::Unknown => "unknown",
+            Exit::Liveness => "not live",
+            Exit::Coverage => "not covered",
+            Exit::Usage => "unreadable",
+            Exit::Harness => "harness failed",
+        }
+    }
+
+    /// Counts the verdicts of a series of runs.
+    pub fn tally(exits: &[Exit]) -> String {
+        if exits.is_empty() {
+            return "no runs".to_owned();
+        }
+        let counts = Exit::TABLE.iter().filter_map(|(exit, _)| {
+            let count = exits.iter().filter(|e| *e == exit).count();
+            (count > 0).then(|| format!("{count} {}", exit.word()))
+        });
+        let runs = if exits.len() == 1 { "run" } else { "runs" };
+        format!(
+            "{} {runs}: {}",
+            exits.len(),
+            counts.collect::<Vec<_>>().join(", ")
+        )
+    }
+
     /// Every code with its meaning, for help and documentation.
     pub const TABLE: [(Exit, &'static str); 7] = [
         (Exit::Valid, "valid: all checks passed"),

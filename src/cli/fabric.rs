@@ -98,8 +98,8 @@ mod tests {
     use crate::faults::in_place::{InPlace, Members};
     use crate::host::fabric::Backend;
     use crate::link::conditions::Conditions;
-    use crate::plan::seed::Seed;
     use crate::plan::swarm;
+    use crate::seed::Seed;
 
     #[test]
     fn a_mix_has_no_fault_that_its_fabric_lacks() {

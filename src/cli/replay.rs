@@ -42,7 +42,12 @@ pub fn main(args: ReplayArgs) -> Ended {
     };
     let plan = Plan::load(&path).map_err(Failure::usage)?;
     if plan.setting.simulated {
-        return sim::replay(&plan, &args.output.store, args.output.json);
+        return sim::replay(
+            &plan,
+            &args.output.store,
+            args.output.json,
+            args.output.verbose > 0,
+        );
     }
     let plans = std::iter::repeat_n(plan, args.times).map(Ok);
     Series::default().carry_out(plans, &args.output, started)

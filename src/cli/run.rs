@@ -104,7 +104,7 @@ pub struct OutputOptions {
 
     /// Print more log messages and all statistics (-v, -vv)
     #[arg(long, short, action = clap::ArgAction::Count)]
-    verbose: u8,
+    pub verbose: u8,
 }
 
 pub fn main(args: &RunArgs) -> Ended {
@@ -227,7 +227,7 @@ impl Series {
             }
         }
         if runs > 1 && !output.json {
-            outln!("{}", text::tally(&tally));
+            outln!("{}", Exit::tally(&tally));
         }
         self.shrink(broken.as_deref(), |within| How {
             within,

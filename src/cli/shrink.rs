@@ -11,10 +11,11 @@ use super::store_dir::StoreDir;
 use super::{Ended, Failure};
 use crate::log;
 use crate::plan::Plan;
+use crate::report::html;
 use crate::report::layout::fitted;
-use crate::report::reruns::Searching;
-use crate::report::{html, shrunk};
 use crate::shrink::of_run::{self, ShrinkError, Shrunk};
+use crate::shrink::progress::Searching;
+use crate::shrink::report;
 use crate::shrink::reruns::Settings;
 use crate::store::RunDir;
 use crate::verdict::Exit;
@@ -99,7 +100,7 @@ impl How {
     /// process must be a sandbox controller.
     pub fn shrink(&self, run: &Path) -> Ended {
         let shrunk = self.find(run)?;
-        super::print_either(&shrunk, self.json, |shrunk| fitted(&shrunk::text(shrunk)));
+        super::print_either(&shrunk, self.json, |shrunk| fitted(&report::text(shrunk)));
         Ok(Exit::Valid)
     }
 
@@ -132,7 +133,7 @@ impl How {
             message: error.to_string(),
         })?;
         let page = run.page();
-        if let Err(error) = html::add_smallest(&page, &shrunk::section(&shrunk)) {
+        if let Err(error) = html::add_smallest(&page, &report::section(&shrunk)) {
             let page = page.display();
             tracing::warn!("{page} does not show the smallest plan: {error}");
         }

@@ -55,6 +55,10 @@ pub struct SimArgs {
     #[arg(long)]
     twice: bool,
 
+    /// Print more findings, their proofs, and all statistics
+    #[arg(long, short)]
+    verbose: bool,
+
     #[command(flatten)]
     store: StoreDir,
 
@@ -92,7 +96,7 @@ pub fn main(args: &SimArgs) -> Ended {
     seen.bar.finish_and_clear();
     let tally = seen.ended?;
     if seeds.len() > 1 && !args.json {
-        outln!("{}", text::tally(&tally));
+        outln!("{}", Exit::tally(&tally));
     }
     args.until.shrink(seen.broken.as_deref(), |within| How {
         within,
@@ -104,10 +108,15 @@ pub fn main(args: &SimArgs) -> Ended {
 }
 
 /// Simulates a plan again.
-pub fn replay(plan: &Plan, store: &Path, json: bool) -> Ended {
+pub fn replay(plan: &Plan, store: &Path, json: bool, verbose: bool) -> Ended {
+    let summary = if verbose {
+        text::summary_in_full
+    } else {
+        text::summary
+    };
     let judged = simulate_checked(plan, Limits::default(), true)?;
     let results = judged.keep(store).map_err(Failure::harness)?;
-    super::print_either(&results, json, |results| fitted(&text::summary(results)));
+    super::print_either(&results, json, |results| fitted(&summary(results)));
     Ok(results.verdict.exit())
 }
 
@@ -182,6 +191,7 @@ impl Seen<'_> {
         self.bar.suspend(|| {
             if self.is_one || self.args.json || exit != Exit::Valid {
                 super::print_either(&results, self.args.json, |results| match self.is_one {
+                    true if self.args.verbose => fitted(&text::summary_in_full(results)),
                     true => fitted(&text::summary(results)),
                     false => text::line(results),
                 });

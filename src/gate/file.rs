@@ -20,10 +20,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::anomalies;
 use super::expect::{Expectation, Minimum, VALID};
 use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
+use crate::glossary;
 use crate::names::same;
 use crate::typed::Whole;
 
@@ -180,7 +180,7 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
         _ if valid == expected.len() => &[],
         _ => return Err("`expect` takes \"valid\" or anomalies, not both".to_owned()),
     };
-    let anomalies = expected.iter().map(|name| anomalies::named(name));
+    let anomalies = expected.iter().map(|name| glossary::anomaly_name(name));
     let anomalies: Vec<String> = anomalies.collect::<Result<_, _>>()?;
     let at_least = raw.at_least.map(|Whole(seeds)| seeds);
     let shown_min = match (at_least, anomalies.is_empty()) {

@@ -6,7 +6,6 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::expect::Surprise;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
-use crate::report::text::plain_word;
 use crate::verdict::Exit;
 
 pub fn document(summary: &Summary) -> Result<String, String> {
@@ -59,7 +58,7 @@ fn failure(surprise: &Surprise, text: &str) -> TestCaseStatus {
     };
     let mut status = TestCaseStatus::non_success(kind);
     status
-        .set_type(plain_word(exit))
+        .set_type(exit.word())
         .set_message(&*surprise.problem)
         .set_description(text);
     status

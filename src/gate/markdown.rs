@@ -4,7 +4,6 @@ use std::fmt::Write;
 
 use super::class::classes;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
-use crate::report::text::tally;
 use crate::verdict::Exit;
 
 pub fn document(summary: &Summary) -> String {
@@ -20,7 +19,7 @@ pub fn document(summary: &Summary) -> String {
             "| {mark} | {} | {} | {} | {:.0} s |",
             cell(&case.name),
             cell(&case.expected),
-            tally(&case.exits()),
+            Exit::tally(&case.exits()),
             case.seconds()
         );
     }

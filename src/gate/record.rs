@@ -6,9 +6,10 @@ use std::time::{Duration, SystemTime};
 use faultbench_checkers::check::report::Report;
 use serde::{Deserialize, Serialize};
 
-use super::anomalies;
 use super::service::Service;
+use crate::glossary;
 use crate::results::Results;
+use crate::shell::command;
 use crate::verdict::Exit;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -85,7 +86,7 @@ impl Record {
         let mut anomalies: Vec<String> = Vec::new();
         for finding in findings {
             debug_assert!(
-                anomalies::known().any(|name| name == finding.anomaly),
+                glossary::anomaly(finding.anomaly).is_some(),
                 "{} is missing in gate/anomalies.rs: no gate could expect it",
                 finding.anomaly
             );
@@ -173,23 +174,6 @@ impl Record {
     }
 }
 
-/// Formats a `faultbench run` command line.
-pub fn command(args: &[String]) -> String {
-    let quoted = args.iter().map(|arg| quote(arg));
-    let args: Vec<String> = quoted.collect();
-    format!("faultbench run {}", args.join(" "))
-}
-
-/// Quotes an argument for the shell, if necessary.
-pub fn quote(arg: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_=.,:/+".contains(c);
-    if arg.chars().all(plain) {
-        arg.to_owned()
-    } else {
-        format!("'{}'", arg.replace('\'', r"'\''"))
-    }
-}
-
 #[cfg(test)]
 pub mod tests {
     use super::*;
@@ -224,7 +208,7 @@ pub mod tests {
             record(Exit::Valid, &[]).command(),
             "faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1"
         );
-        assert_eq!(quote("it's"), r"'it'\''s'");
+        assert_eq!(crate::shell::quote("it's"), r"'it'\''s'");
     }
 
     #[test]

@@ -6,8 +6,9 @@ use serde::Serialize;
 
 use super::expect::Surprise;
 use super::file::Case;
-use super::record::{Record, quote};
+use super::record::Record;
 use super::records::Records;
+use crate::shell::quote;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 

@@ -2,6 +2,7 @@
 
 use std::iter::Sum;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -82,6 +83,14 @@ counters! {
     queue_full_packets,
     /// Packets the receiving interface had no room for: congestion, not a fault.
     overrun_packets,
+}
+
+impl LiveCounters {
+    pub fn count_delay(&self, delay: Duration) {
+        count(&self.delayed_packets);
+        self.delayed_us
+            .fetch_add(delay.as_micros() as u64, Ordering::Relaxed);
+    }
 }
 
 impl LinkCounters {

@@ -6,10 +6,10 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
-use super::seed::Seed;
 use crate::faults::Fault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
+use crate::seed::Seed;
 
 /// A fault with its time in the load phase, in milliseconds from its start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

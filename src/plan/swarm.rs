@@ -4,9 +4,9 @@
 use rand::Rng;
 use rand::seq::SliceRandom;
 
-use super::seed::Seed;
 use crate::faults::FAMILIES;
 use crate::faults::request::Request;
+use crate::seed::Seed;
 
 /// Limits the families per run, so that each gets enough time.
 const FAMILIES_MAX: usize = 5;

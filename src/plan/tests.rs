@@ -146,7 +146,7 @@ fn consistency_model_must_fit_the_workload() {
     assert!(unknown.contains("\"casual\""), "{unknown}");
     let misfit = claiming("bank", "causal").unwrap_err().to_string();
     assert!(
-        misfit.contains("causal cannot be judged of model bank"),
+        misfit.contains("causal cannot be checked for model bank"),
         "{misfit}"
     );
 }

@@ -6,8 +6,8 @@ use super::gate;
 use crate::gate::file::Case;
 use crate::gate::findings::measured::{Measured, Measurements};
 use crate::gate::markdown::cell;
-use crate::gate::record::command;
 use crate::gate::summary::Summary;
+use crate::shell::command;
 use crate::targets::version::number;
 
 /// What the page says before its table.

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::sentence;
 use super::style::DIM;
-use super::text::{plain_word, tally, word};
+use super::text::word;
 use crate::analysis::{Analysis, AnalysisError};
 use crate::verdict::Exit;
 
@@ -64,11 +64,11 @@ pub fn table(rows: &[Row]) -> String {
         "verdict", "model", "succeeded"
     );
     for row in sorted {
-        let verdict = plain_word(row.exit);
+        let verdict = row.exit.word();
         let (model, ok, source) = (row.model, row.ok_ops, &row.source);
         let _ = writeln!(out, "{verdict:<11} {model:<widest$} {ok:>9} {source}");
     }
     let exits: Vec<Exit> = rows.iter().map(|row| row.exit).collect();
-    let _ = writeln!(out, "\n{}", tally(&exits));
+    let _ = writeln!(out, "\n{}", Exit::tally(&exits));
     out
 }

@@ -4,11 +4,12 @@ use std::fmt::Write;
 
 use super::layout::field;
 use super::style::{BAD, DIM, GOOD};
-use super::text::{tally, word};
+use super::text::word;
 use crate::gate::class::classes;
 use crate::gate::conduct::Ended;
 use crate::gate::service::Service;
 use crate::gate::summary::{CaseOutcome, Summary};
+use crate::verdict::Exit;
 
 /// The progress line for a finished run.
 pub fn ended(ended: &Ended<'_>) -> Option<String> {
@@ -57,7 +58,7 @@ pub fn summary(summary: &Summary) -> String {
             "  {style}{}{style:#}  {DIM}expected {}{DIM:#}  {}",
             case.name,
             case.expected,
-            tally(&case.exits())
+            Exit::tally(&case.exits())
         );
         surprises(&mut out, case);
     }

@@ -17,7 +17,7 @@ pub mod survey;
 pub mod texts;
 mod tracks;
 mod window;
-pub(super) mod words;
+pub(crate) mod words;
 
 use std::io;
 use std::path::Path;
@@ -32,7 +32,7 @@ use self::window::Window;
 use crate::explanation::Explanation;
 use crate::plan::Setting;
 use crate::report::markup::{escape, fill};
-use crate::report::{sentence, text};
+use crate::report::sentence;
 use crate::results::Results;
 use crate::verdict::{Exit, Verdict};
 
@@ -110,7 +110,7 @@ impl<'a> Story<'a> {
     /// The verdict word and its CSS class.
     fn word(&self) -> (&'static str, &'static str) {
         match self.verdict.map(Verdict::exit) {
-            Some(exit) => (text::plain_word(exit), class(exit)),
+            Some(exit) => (exit.word(), class(exit)),
             None => ("running", "doubt"),
         }
     }

@@ -6,7 +6,6 @@ use std::fmt::Write;
 
 use super::html::{STYLE, class, texts::clipped};
 use super::markup::{escape, fill, inert};
-use super::text::plain_word;
 use crate::store::listing::{Entry, State};
 use crate::verdict::Exit;
 
@@ -63,7 +62,7 @@ fn word(state: State) -> (&'static str, &'static str) {
     match state {
         State::Ended(code) => {
             let exit = Exit::from_code(code).unwrap_or(Exit::Harness);
-            (plain_word(exit), class(exit))
+            (exit.word(), class(exit))
         }
         State::GoingOn => ("running", "doubt"),
         State::BrokenOff => ("aborted", "doubt"),

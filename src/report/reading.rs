@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 const TICK_EVERY: Duration = Duration::from_millis(200);
 
-pub(super) fn spinner(template: &str) -> ProgressBar {
+pub(crate) fn spinner(template: &str) -> ProgressBar {
     if !io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }

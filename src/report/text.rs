@@ -11,10 +11,10 @@ use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::{explanation, sentence, service};
 use crate::analysis::Analysis;
 use crate::explanation::Explanation;
-use crate::gate::record::{command, quote};
 use crate::glossary;
 use crate::plan::Setting;
 use crate::results::Results;
+use crate::shell::{command, quote};
 use crate::store::RunDir;
 use crate::verdict::{Exit, Verdict};
 
@@ -51,6 +51,9 @@ fn summarize(results: &Results, in_full: bool) -> String {
     }
     for (name, line) in service::faults(results, in_full) {
         field(&mut out, &name, &line);
+    }
+    if !results.setting.network.are_none() {
+        field(&mut out, "network", &results.setting.network.to_string());
     }
     recovery(&mut out, results);
     problems(&mut out, &results.verdict, Some(results.verdict.exit()));
@@ -92,23 +95,6 @@ pub fn line(results: &Results) -> String {
     )
 }
 
-/// Counts the verdicts of a series of runs.
-pub fn tally(exits: &[Exit]) -> String {
-    if exits.is_empty() {
-        return "no runs".to_owned();
-    }
-    let counts = Exit::TABLE.iter().filter_map(|(exit, _)| {
-        let count = exits.iter().filter(|e| *e == exit).count();
-        (count > 0).then(|| format!("{count} {}", plain_word(*exit)))
-    });
-    let runs = if exits.len() == 1 { "run" } else { "runs" };
-    format!(
-        "{} {runs}: {}",
-        exits.len(),
-        counts.collect::<Vec<_>>().join(", ")
-    )
-}
-
 /// The summary of a checked history. `in_full` makes it verbose.
 pub fn checked(
     source: &str,
@@ -136,25 +122,13 @@ pub fn checked(
     out
 }
 
-pub(crate) fn plain_word(exit: Exit) -> &'static str {
-    match exit {
-        Exit::Valid => "valid",
-        Exit::Safety => "VIOLATION",
-        Exit::Unknown => "unknown",
-        Exit::Liveness => "not live",
-        Exit::Coverage => "not covered",
-        Exit::Usage => "unreadable",
-        Exit::Harness => "harness failed",
-    }
-}
-
 pub(super) fn word(exit: Exit) -> String {
     let style = match exit {
         Exit::Valid => GOOD,
         Exit::Safety => BAD,
         _ => DOUBT,
     };
-    format!("{style}{}{style:#}", plain_word(exit))
+    format!("{style}{}{style:#}", exit.word())
 }
 
 fn headline(out: &mut String, exit: Exit, sentence: &str) {

@@ -58,7 +58,9 @@ pub enum ShrinkError {
     Unfit(String),
     #[error("could not reproduce {violation} reliably in {runs} runs")]
     Rare { violation: Violation, runs: usize },
-    #[error("the search stopped after {runs} runs, before it reproduced {violation} reliably")]
+    #[error(
+        "the search stopped after {runs} runs, before it reproduced {violation}; allow more time with --within"
+    )]
     TooSoon { violation: Violation, runs: usize },
     /// Runs failed for reasons unrelated to the violation.
     #[error("{0}")]

@@ -18,8 +18,8 @@ use super::wires::Wires;
 use crate::faults::Needs;
 use crate::node::NodeId;
 use crate::plan::Plan;
-use crate::plan::seed::Seed;
 use crate::runner::client::{Client, System};
+use crate::seed::Seed;
 use crate::targets::embedded::node_status;
 use crate::targets::embedded::session::{Session, Way};
 use crate::targets::template::Template;
@@ -106,7 +106,8 @@ impl Cluster {
 
     /// Describes each node crash.
     pub fn crashes(&self) -> Vec<String> {
-        let describe = |(id, how)| format!("{} ended by itself: {how}", NodeId(id as usize - 1));
+        let describe =
+            |(id, how)| format!("{} exited unexpectedly: {how}", NodeId(id as usize - 1));
         self.nodes.crashes().into_iter().map(describe).collect()
     }
 

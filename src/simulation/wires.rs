@@ -5,7 +5,6 @@
 //! traffic. Removing a call from a plan therefore does not change the fate of other messages.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -17,6 +16,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::{LinkCounters, LiveCounters, count};
 use crate::link::dice::{Dice, Rolls};
+use crate::link::fate::Fate;
 use crate::link::impositions::{Imposed, Impositions};
 use crate::node::NodeId;
 
@@ -57,15 +57,13 @@ struct Links {
 
 /// A link's random source and rate limiter.
 struct Chance {
-    dice: Dice,
+    fate: Fate,
     /// The step of the last packet, and the number of packets in that step.
     step: u64,
     packets: u64,
-    /// When the rate-limited link will finish sending its backlog.
-    busy_until: Instant,
 }
 
-enum Fate {
+enum Delivery {
     Arrives(Duration),
     Lost,
     Held,
@@ -80,16 +78,18 @@ impl Wires {
         conditions.always(always);
         let start = Instant::now();
         let chance = |index: usize| Chance {
-            dice: Dice::new(
-                seed,
-                Link {
-                    from: NodeId(index / nodes),
-                    to: NodeId(index % nodes),
-                },
+            fate: Fate::new(
+                Dice::new(
+                    seed,
+                    Link {
+                        from: NodeId(index / nodes),
+                        to: NodeId(index % nodes),
+                    },
+                ),
+                start.into(),
             ),
             step: 0,
             packets: 0,
-            busy_until: start,
         };
         Ok(Wires {
             start,
@@ -144,7 +144,7 @@ impl Wires {
         self.judge(link, PROBE_BYTES);
     }
 
-    fn judge(&self, link: Link, bytes: usize) -> Fate {
+    fn judge(&self, link: Link, bytes: usize) -> Delivery {
         let index = self.index(link);
         let live = &self.counters[index];
         let mut links = self.links();
@@ -158,23 +158,25 @@ impl Wires {
         let by_chance = STEP * rolls.bit.below(STEPS_BY_CHANCE) as u32;
         // Link conditions do not affect clients.
         if link.from == link.to {
-            return Fate::Arrives(STEP + by_chance);
+            return Delivery::Arrives(STEP + by_chance);
         }
         let packet_bytes = (bytes + HEADER_BYTES).min(PACKET_BYTES_MAX);
         count(&live.packets);
         let there = conditions.of(link);
-        let lost = lost_by(there, &rolls, chance, packet_bytes, live);
-        if let Some(why) = lost {
-            count(why);
-            return Fate::Lost;
+        if chance.fate.drops(there, &rolls, packet_bytes, live) {
+            return Delivery::Lost;
+        }
+        if rolls.corrupt.hits(there.corrupt) {
+            count(&live.corrupted_packets);
+            return Delivery::Lost;
         }
         if there.hold {
             count(&live.held_packets);
-            return Fate::Held;
+            return Delivery::Held;
         }
         if rolls.reset.hits(there.reset) {
             count(&live.reset_packets);
-            return Fate::Reset;
+            return Delivery::Reset;
         }
         if rolls.duplicate.hits(there.duplicate) {
             count(&live.duplicated_packets);
@@ -184,23 +186,13 @@ impl Wires {
             count(&live.reordered_packets);
             takes += STEP * STEPS_BY_CHANCE as u32;
         }
-        let mut late = Duration::ZERO;
-        if let Some(rate) = there.rate_bits_per_s {
-            let bits = 8 * (bytes + HEADER_BYTES) as u64;
-            let passes = Duration::from_secs_f64(bits as f64 / rate as f64);
-            chance.busy_until = chance.busy_until.max(now) + passes;
-            late += chance.busy_until - now;
-        }
-        if let Some(delay) = there.delay {
-            late += Duration::from_nanos(delay.draw_ns(rolls.delay));
-        }
+        let late = chance
+            .fate
+            .send(there, &rolls, bytes + HEADER_BYTES, now.into());
         if !late.is_zero() {
-            count(&live.delayed_packets);
-            let late_us = late.as_micros() as u64;
-            let delayed = &live.delayed_us;
-            delayed.fetch_add(late_us, Ordering::Relaxed);
+            live.count_delay(late);
         }
-        Fate::Arrives(takes + late)
+        Delivery::Arrives(takes + late)
     }
 
     async fn pass(&self, link: Link, bytes: usize) -> io::Result<()> {
@@ -208,16 +200,16 @@ impl Wires {
         loop {
             let changed = self.changed.notified();
             match self.judge(link, bytes) {
-                Fate::Arrives(after) => {
+                Delivery::Arrives(after) => {
                     sleep(after).await;
                     return Ok(());
                 }
-                Fate::Lost => {
+                Delivery::Lost => {
                     sleep(again).await;
                     again = (again * 2).min(RETRANSMIT_AFTER_MAX);
                 }
-                Fate::Held => changed.await,
-                Fate::Reset => return Err(io::ErrorKind::ConnectionReset.into()),
+                Delivery::Held => changed.await,
+                Delivery::Reset => return Err(io::ErrorKind::ConnectionReset.into()),
             }
         }
     }
@@ -231,32 +223,7 @@ impl Chance {
         }
         self.packets += 1;
         let index = step * PACKETS_PER_STEP + self.packets % PACKETS_PER_STEP;
-        self.dice.of_packet(index)
-    }
-}
-
-/// If the packet is lost, returns the counter for the cause.
-fn lost_by<'a>(
-    there: &Conditions,
-    rolls: &Rolls,
-    chance: &mut Chance,
-    packet_bytes: usize,
-    live: &'a LiveCounters,
-) -> Option<&'a AtomicU64> {
-    let is_too_big = |mtu| packet_bytes > usize::from(mtu);
-    if there.cut {
-        Some(&live.cut_packets)
-    } else if there.mtu_bytes.is_some_and(is_too_big) {
-        Some(&live.too_big_packets)
-    } else if there
-        .loss
-        .is_some_and(|loss| chance.dice.loses(loss, rolls.loss))
-    {
-        Some(&live.lost_packets)
-    } else if rolls.corrupt.hits(there.corrupt) {
-        Some(&live.corrupted_packets)
-    } else {
-        None
+        self.fate.dice.of_packet(index)
     }
 }
 

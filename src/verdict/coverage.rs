@@ -73,8 +73,8 @@ pub fn unfelt(statistics: &Statistics) -> Option<String> {
     let is_felt = |at: usize| statistics.takeover(at).is_some() || waited(at);
     (!windows.is_empty() && !windows.clone().any(is_felt)).then(|| {
         format!(
-            "none of the {} faults had a visible effect: the leader did not change and every node \
-             kept serving. If you expected an effect, raise --fault-duration",
+            "none of the {} faults interrupted service or changed the leader. If you expected a \
+             failover, raise --fault-duration",
             windows.len()
         )
     })

@@ -73,7 +73,7 @@ fn a_client_that_cannot_work_fails_the_harness_at_once() -> Outcome {
         ("echo no module named x >&2; exit 1", "no module named x"),
         (
             "while read -r call; do echo hello; done",
-            "with hello: that is no answer",
+            "with hello: a valid answer looks like",
         ),
         (
             r#"while read -r call; do echo '{"id":0,"type":"ok"}'; done"#,
@@ -138,7 +138,10 @@ fn invalid_response_aborts_the_run() -> Outcome {
         &["--time-limit", "60s", "--nemesis", "pause:one"],
     );
     assert_eq!(run.code, Some(255), "{run}");
-    assert!(run.stdout.contains("with oops: that is no answer"), "{run}");
+    assert!(
+        run.stdout.contains("with oops: a valid answer looks like"),
+        "{run}"
+    );
     assert!(start.elapsed() < SOON, "{run}");
     Ok(())
 }

@@ -71,8 +71,8 @@ fn cpu_and_memory_faults_are_observed() -> Outcome {
     let run = scheduled(&lab, schedule, &["--time-limit", "6s"]);
     assert_eq!(run.code, Some(0), "{run}");
     let observed = observed(&run);
-    assert!(observed[0].contains("held back in"), "{observed:?}");
-    assert!(observed[1].contains("n1 got no more than"), "{observed:?}");
+    assert!(observed[0].contains("throttled in"), "{observed:?}");
+    assert!(observed[1].contains("n1 was limited to"), "{observed:?}");
     Ok(())
 }
 
@@ -322,7 +322,7 @@ fn upgrade_runs_the_new_binary() -> Outcome {
     let schedule = "upgrade on all at 1s for 1s";
     let run = scheduled(&lab, schedule, &[&upgrade, "--time-limit", "5s"]);
     assert_eq!(run.code, Some(0), "{run}");
-    let ran = format!("then it ran with {}", newer.display());
+    let ran = format!("then restarted with {}", newer.display());
     assert_eq!(observed(&run)[0].matches(&ran).count(), 5, "{run}");
     let unsaid = lab.run(&["--nemesis", "upgrade"]);
     assert_eq!(unsaid.code, Some(254), "{unsaid}");
@@ -336,7 +336,7 @@ fn a_new_member_takes_the_place_of_a_lost_one() -> Outcome {
     assert_eq!(run.code, Some(0), "{run}");
     let observed = observed(&run);
     assert!(
-        observed[0].contains("lost, then n1 had a new member"),
+        observed[0].contains("lost, then n1 added a replacement member"),
         "{run}"
     );
     Ok(())

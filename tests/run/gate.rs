@@ -55,7 +55,7 @@ fn only_unexpected_results_fail_a_gate_and_are_kept() -> Outcome {
     let bug_unknown = GATE.replace("expect = 'wrong-total'", "");
     let resumed = gate(&lab, &bug_unknown, &["--resume"]);
     assert_eq!(resumed.code, Some(1), "{resumed}");
-    assert!(resumed.stderr.contains("carried out before"), "{resumed}");
+    assert!(resumed.stderr.contains("reused result"), "{resumed}");
 
     let surprise = gate(&lab, &bug_unknown, &["--shard", "2/2"]);
     assert_eq!(surprise.code, Some(1), "{surprise}");

@@ -123,7 +123,7 @@ fn gates_of_released_versions_are_resumed() -> Outcome {
         let args = ["gate", text(&gate), "--resume", "--store", text(&store)];
         let resumed = lab.faultbench(&args);
         assert_code(&resumed, 0);
-        let again = resumed.stderr.matches("carried out before").count();
+        let again = resumed.stderr.matches("reused result").count();
         assert_eq!(again, 3, "{resumed}");
     });
     Ok(())

@@ -16,7 +16,7 @@ fn a_bug_is_caught_and_reported() -> Outcome {
     assert_eq!(caught.code, Some(0), "{caught}");
     let line = "[1/1] caught raft bank split-transfer: wrong-total  seed 1, ";
     assert!(caught.stderr.contains(line), "{caught}");
-    let counts = "bugs: 1 caught, 0 missed; right stores: 0 passed, 0 accused";
+    let counts = "bugs: 1 caught, 0 missed; correct stores: 0 passed, 0 failed";
     assert!(caught.stdout.contains(counts), "{caught}");
     Ok(())
 }

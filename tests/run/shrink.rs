@@ -38,7 +38,7 @@ fn failing_run_ends_the_series_and_is_shrunk() -> Outcome {
     assert!((1..before / 10).contains(&after), "{run}");
 
     let page = std::fs::read_to_string(format!("{dir}/report.html")).unwrap();
-    assert!(page.contains("The smallest plan that shows it"));
+    assert!(page.contains("The smallest failing plan"));
     let plan = format!("{dir}/smallest.json");
     let replay = lab.faultbench(&["replay", &plan, "--times=3", "--quiet"]);
     assert_eq!(replay.code, Some(1), "{replay}");

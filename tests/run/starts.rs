@@ -52,11 +52,11 @@ fn a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option() -> Ou
     assert_eq!(run.code, Some(3), "{run}");
     assert!(
         run.stdout
-            .contains("n1 did not serve within 1.0s (--recovery-deadline)"),
+            .contains("n1 did not become ready within 1.0s (--recovery-deadline)"),
         "{run}"
     );
     assert_eq!(occurrences(&run, "PT1S is out of range"), 1, "{run}");
-    assert_eq!(occurrences(&run, "did not serve within"), 1, "{run}");
+    assert_eq!(occurrences(&run, "did not become ready within"), 1, "{run}");
     Ok(())
 }
 
@@ -67,7 +67,7 @@ fn startup_crash_is_reported_promptly_and_once() -> Outcome {
     assert!(begun.elapsed() < Duration::from_secs(10), "{run}");
     assert_eq!(run.code, Some(3), "{run}");
     assert_eq!(occurrences(&run, "the disk is full"), 1, "{run}");
-    assert_eq!(occurrences(&run, "ended by itself"), 1, "{run}");
+    assert_eq!(occurrences(&run, "exited unexpectedly"), 1, "{run}");
     Ok(())
 }
 
@@ -143,7 +143,7 @@ fn a_store_that_never_answers_is_reported_with_the_deadline() -> Outcome {
         "1s",
     ]);
     assert_eq!(run.code, Some(3), "{run}");
-    assert_eq!(occurrences(&run, "no answer came within 5s"), 1, "{run}");
+    assert_eq!(occurrences(&run, "no response within 5s"), 1, "{run}");
     Ok(())
 }
 
@@ -164,7 +164,7 @@ fn recovery_deadline_applies_to_restarted_nodes() -> Outcome {
         &[&restart[..], &["--recovery-deadline", "2s"]].concat(),
     );
     let evidence = &run.results()["faults"][0]["evidence"];
-    let told = "n1 did not serve within 2.0s (--recovery-deadline)";
+    let told = "n1 did not become ready within 2.0s (--recovery-deadline)";
     assert!(evidence["reason"].as_str().unwrap().contains(told), "{run}");
     Ok(())
 }

@@ -1,28 +1,25 @@
-//! Which module of `checkers/` imports which: rooms run one way, and no modules import each other
-//! in a circle.
+//! Imports run one way: between the top-level modules of a crate, and between its files.
 //!
-//! Read from the source: every `use` and every path that begins with `crate`, `self` or `super`,
-//! followed through re-exports to the file that defines the name. What is compiled for tests only
-//! does not count, nor does a child that uses what its parent defines.
+//! The test reads every `use` and every path that starts with `crate`, `self` or `super`, and
+//! follows re-exports to the defining file. It ignores test code, and a child's use of its parent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{none, sources};
 
-/// The rooms, each of which imports only from those before it.
-const ROOMS: [&str; 12] = [
-    "history",
-    "formats",
-    "statistics",
-    "consistency",
-    "check",
-    "graph",
-    "sessions",
-    "linearizable",
-    "transactions",
-    "invariants",
-    "registry",
-    "testing",
+/// The top-level modules of two crates. Each may import only the modules listed before it.
+const LAYERS: [(&str, &str); 2] = [
+    (
+        "checkers/src",
+        "history formats statistics consistency check graph sessions linearizable transactions \
+         invariants registry testing",
+    ),
+    (
+        "src",
+        "version terminal names shell duration typed seed node skew glossary log link trouble \
+         faults plan runner verdict host targets store cluster analysis explanation results compare \
+         probe gate report outcome simulation execute shrink fixture serve cli main",
+    ),
 ];
 
 /// A path below the root of the crate, a segment each.
@@ -31,12 +28,12 @@ type Module = Vec<String>;
 #[derive(Default)]
 struct Modules {
     text: BTreeMap<Module, String>,
-    /// By module and name it gives on: what that is.
+    /// Maps the path of each re-export to the original path.
     reexports: BTreeMap<Module, Module>,
 }
 
 impl Modules {
-    /// Those of the crate whose sources are in this folder.
+    /// Reads the crate whose sources are in `root`.
     fn read(root: &str) -> Modules {
         let mut modules = Modules::default();
         for (path, text) in sources() {
@@ -79,7 +76,7 @@ impl Modules {
         modules
     }
 
-    /// The path from the root of the crate; `None` for what is of another crate.
+    /// The path from the root of the crate; `None` for a path into another crate.
     fn absolute(&self, path: &[String], here: &Module) -> Option<Module> {
         let ups = path.iter().take_while(|name| *name == "super").count();
         match path.first()?.as_str() {
@@ -94,7 +91,7 @@ impl Modules {
         }
     }
 
-    /// The file that defines what the path names.
+    /// The file that defines the item at `path`.
     fn definer(&self, path: &Module) -> Module {
         let mut at = Module::new();
         for (depth, name) in path.iter().enumerate() {
@@ -143,7 +140,7 @@ fn joined(text: &str) -> String {
         .replace("]pub mod", "]mod")
 }
 
-/// What follows each `use`, up to its semicolon, and whether it is public.
+/// Each `use` statement: whether it is public, and its tree of paths.
 fn uses(text: &str) -> impl Iterator<Item = (bool, &str)> {
     text.split(';').filter_map(|statement| {
         let begin = statement.rfind("use ").filter(|at| {
@@ -181,7 +178,7 @@ fn leaves(tree: &str) -> Vec<Vec<String>> {
         .collect()
 }
 
-/// Paths in code that begin at the root, here or above.
+/// Paths in code that start with `crate`, `self` or `super`.
 fn inline_paths(text: &str) -> impl Iterator<Item = Vec<String>> {
     let words = text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
     let paths = words.filter(|word| {
@@ -193,29 +190,27 @@ fn inline_paths(text: &str) -> impl Iterator<Item = Vec<String>> {
 }
 
 #[test]
-fn rooms_import_one_way() {
-    let modules = Modules::read("checkers/src");
-    let place = |module: &Module| {
-        let room = module.first()?;
-        Some(
-            ROOMS
-                .iter()
-                .position(|known| known == room)
-                .unwrap_or_else(|| panic!("{room} has no place in ROOMS")),
-        )
-    };
-    let mut back = Vec::new();
-    for module in modules.text.keys() {
-        for other in modules.imports(module) {
-            if place(module)
-                .zip(place(&other))
-                .is_some_and(|(from, to)| to > from)
-            {
-                back.push(format!("{} imports {}", module.join("/"), other.join("/")));
+fn top_level_modules_import_one_way() {
+    let mut upwards = Vec::new();
+    for (root, layers) in LAYERS {
+        let modules = Modules::read(root);
+        let layer = |module: &Module| {
+            let position = layers.split_whitespace().position(|name| name == module[0]);
+            position.unwrap_or_else(|| panic!("{root}/{} is missing in LAYERS", module[0]))
+        };
+        for module in modules.text.keys().filter(|module| !module.is_empty()) {
+            for other in modules.imports(module) {
+                if layer(&other) > layer(module) {
+                    upwards.push(format!(
+                        "{root}: {} imports {}",
+                        module.join("/"),
+                        other.join("/")
+                    ));
+                }
             }
         }
     }
-    none("a room imports from one that comes after it", back);
+    none("imports from a later module of LAYERS", upwards);
 }
 
 #[test]
@@ -241,7 +236,7 @@ fn no_modules_import_each_other() {
     none("modules that import each other", in_circles);
 }
 
-/// What is left when those go who import nobody that is left, or whom nobody left imports.
+/// Repeatedly removes modules without imports or without importers, which leaves the cycles.
 fn circles(mut left: BTreeMap<&Module, BTreeSet<Module>>) -> BTreeMap<&Module, BTreeSet<Module>> {
     loop {
         let imported: BTreeSet<Module> = left.values().flatten().cloned().collect();

@@ -9,7 +9,7 @@ use std::fs;
 use clap::Command;
 use faultbench::faults::FAMILIES;
 use faultbench::faults::choice::CHOICES;
-use faultbench::gate::anomalies;
+use faultbench::glossary;
 use faultbench::link::presets::PRESETS;
 use faultbench::targets::{self, TARGETS};
 use faultbench::verdict::Exit;
@@ -100,7 +100,7 @@ fn names(found: &mut BTreeSet<String>) {
     for row in CHOICES {
         add("victims", row.name);
     }
-    for name in anomalies::known() {
+    for name in glossary::anomalies().map(|entry| entry.name) {
         add("anomaly", name);
     }
     for family in FAMILIES {

@@ -124,7 +124,7 @@ fn a_mixed_vocabulary_is_an_error_that_helps() {
     recording.invoke(2, "frobnicate", Value::Nil);
     let error = detected(&recording).unwrap_err();
     assert!(
-        error.contains("functions frobnicate; the rest is of cas-register"),
+        error.contains("functions frobnicate; the other operations fit cas-register"),
         "{error}"
     );
     assert!(detected(&Recording::default()).is_ok());
@@ -212,9 +212,9 @@ fn every_model_reports_history_warnings() {
         assert_eq!(
             report.warnings,
             [
-                "operation 2: process 0 is used again after its indefinite operation 1; that one \
-                 is taken to be open for ever",
-                "operation 2: time goes back from 1000000 ns to 500000 ns; order is the file's",
+                "operation 2: process 0 is reused after operation 1, whose outcome is unknown; \
+                 that operation may still take effect at any time",
+                "operation 2: time goes back from 1000000 ns to 500000 ns; using file order",
             ],
             "{}",
             kind.name

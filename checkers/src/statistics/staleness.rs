@@ -96,7 +96,8 @@ impl Stale {
             self.stale, self.reads
         );
         if self.stale > 0 {
-            text += &format!(", by up to {} writes", self.k_max);
+            let plural = if self.k_max == 1 { "" } else { "s" };
+            text += &format!(", by up to {} write{plural}", self.k_max);
         }
         if let Some(delta) = self.delta {
             let ms = |ns: u64| ns as f64 / 1e6;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::node::NodeId;
-use crate::plan::seed::Seed;
+use crate::seed::Seed;
 
 fn faults(request: &str, nodes: usize, count: usize) -> Vec<Fault> {
     let request: Request = request.parse().unwrap();

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::{Engine, Job, ask};
 use crate::gate::journal::Folder;
-use crate::gate::record::{Record, quote};
+use crate::gate::record::Record;
+use crate::shell::quote;
 
 /// Retries per shard after a pod is lost.
 const RETRIES: u32 = 3;

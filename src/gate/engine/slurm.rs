@@ -4,7 +4,7 @@ use std::fs;
 
 use super::{Engine, Job, ask};
 use crate::gate::journal::Folder;
-use crate::gate::record::quote;
+use crate::shell::quote;
 
 pub struct Slurm;
 

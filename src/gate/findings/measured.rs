@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use crate::gate::file::Case;
 use crate::gate::record::{Elements, Record};
 use crate::gate::summary::CaseOutcome;
-use crate::report::text::plain_word;
 use crate::verdict::Exit;
 
 /// The results of one case with one version of its database.
@@ -49,7 +48,7 @@ impl Measured {
         let mut others = BTreeMap::new();
         for exit in runs.iter().map(|run| run.exit()) {
             if exit != Exit::Safety && exit != Exit::Valid {
-                *others.entry(plain_word(exit).to_owned()).or_default() += 1;
+                *others.entry(exit.word().to_owned()).or_default() += 1;
             }
         }
         let violations = || runs.iter().filter(|run| run.exit() == Exit::Safety);

@@ -1,13 +1,13 @@
 //! Applies a link's conditions to its packets and queues them until they are due.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use super::packet;
 use crate::link::conditions::Conditions;
 use crate::link::counters::{LiveCounters, count};
 use crate::link::dice::{Dice, Rolls};
+use crate::link::fate::Fate;
 
 /// The queue limit per link: one second at 128 Mbit/s. Further packets are dropped.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
@@ -39,9 +39,7 @@ struct Waiting {
 
 pub(super) struct Lane {
     conditions: Conditions,
-    dice: Dice,
-    /// When the rate-limited link finishes transmitting the queued packets.
-    busy_until: Instant,
+    fate: Fate,
     /// In delivery order.
     queue: VecDeque<Waiting>,
     queue_bytes: usize,
@@ -55,8 +53,7 @@ impl Lane {
     pub(super) fn new(dice: Dice) -> Lane {
         Lane {
             conditions: Conditions::default(),
-            dice,
-            busy_until: Instant::now(),
+            fate: Fate::new(dice, Instant::now()),
             queue: VecDeque::new(),
             queue_bytes: 0,
             aside: None,
@@ -78,9 +75,7 @@ impl Lane {
         if let Some(late) = self.aside.take() {
             self.enqueue(late);
         }
-        let longest = conditions.delay.map_or(Duration::ZERO, |delay| {
-            Duration::from_micros(u64::from(delay.mean_us) + u64::from(delay.jitter_us))
-        });
+        let longest = self.fate.change(&conditions, now);
         let newly_held = conditions.hold && !self.conditions.hold;
         for waiting in &mut self.queue {
             waiting.due = waiting.due.min(now + longest);
@@ -89,16 +84,17 @@ impl Lane {
                 count(&live.held_packets);
             }
         }
-        self.busy_until = self.busy_until.min(now);
         self.conditions = conditions;
     }
 
     /// Drops or queues a packet. Returns a TCP reset for the sender, if there is one.
     pub(super) fn admit(&mut self, sent: &Sent<'_>, live: &LiveCounters) -> Option<Box<[u8]>> {
         let packet_bytes = sent.frame.len() - sent.header_bytes;
-        let rolls = self.dice.of_packet(sent.index);
-        if let Some(why) = self.drop_reason(packet_bytes, &rolls, live) {
-            count(why);
+        let rolls = self.fate.dice.of_packet(sent.index);
+        if self
+            .fate
+            .drops(&self.conditions, &rolls, packet_bytes, live)
+        {
             return None;
         }
         let Some(due) = self.due(sent.at, packet_bytes, &rolls) else {
@@ -121,48 +117,13 @@ impl Lane {
         answer
     }
 
-    /// If the packet must be dropped, returns the counter for the reason.
-    fn drop_reason<'a>(
-        &mut self,
-        packet_bytes: usize,
-        rolls: &Rolls,
-        live: &'a LiveCounters,
-    ) -> Option<&'a AtomicU64> {
-        let Conditions {
-            cut,
-            mtu_bytes,
-            loss,
-            ..
-        } = self.conditions;
-        if cut {
-            return Some(&live.cut_packets);
-        }
-        if mtu_bytes.is_some_and(|mtu| packet_bytes > usize::from(mtu)) {
-            return Some(&live.too_big_packets);
-        }
-        let lost = loss.is_some_and(|loss| self.dice.loses(loss, rolls.loss));
-        lost.then_some(&live.lost_packets)
-    }
-
     /// The packet's delivery time; `None` if the queue is full.
     fn due(&mut self, now: Instant, packet_bytes: usize, rolls: &Rolls) -> Option<Instant> {
-        if self.queue_bytes + packet_bytes > QUEUE_BYTES_MAX {
-            return None;
-        }
-        let mut due = now;
-        if let Some(rate) = self.conditions.rate_bits_per_s {
-            let takes = |bits: u64| Duration::from_secs_f64(bits as f64 / rate as f64);
-            let start = self.busy_until.max(now);
-            if start - now > takes(rate_queue_bits(rate)) {
-                return None;
-            }
-            due = start + takes(packet_bytes as u64 * 8);
-            self.busy_until = due;
-        }
-        if let Some(delay) = self.conditions.delay {
-            due += Duration::from_nanos(delay.draw_ns(rolls.delay));
-        }
-        Some(due)
+        let backlog_s = self.fate.backlog(now).as_secs_f64();
+        let overflows = |rate| backlog_s > rate_queue_bits(rate) as f64 / rate as f64;
+        let is_full = self.queue_bytes + packet_bytes > QUEUE_BYTES_MAX
+            || self.conditions.rate_bits_per_s.is_some_and(overflows);
+        (!is_full).then(|| now + self.fate.send(&self.conditions, rolls, packet_bytes, now))
     }
 
     fn change_frame(
@@ -246,9 +207,7 @@ impl Lane {
                 continue;
             }
             if head.delayed {
-                count(&live.delayed_packets);
-                let waited_us = (now - head.sent).as_micros() as u64;
-                live.delayed_us.fetch_add(waited_us, Ordering::Relaxed);
+                live.count_delay(now - head.sent);
             }
             return Some(head.frame);
         }

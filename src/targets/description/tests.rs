@@ -70,7 +70,7 @@ fn promises_must_name_a_workload_and_a_checkable_model() {
     let problem = |promises| promising(promises).expect_err(promises);
     assert!(problem("{ set = [] }").contains("not in `workloads`"));
     assert!(problem("{ register = [\"casual\"] }").contains("\"casual\""));
-    assert!(problem("{ register = [\"serializable\"] }").contains("cannot be judged"));
+    assert!(problem("{ register = [\"serializable\"] }").contains("cannot be checked"));
 }
 
 #[test]

@@ -56,8 +56,9 @@ fn an_assumption_is_accepted_if_it_orders_writes() {
     let refused = answer("register", &[Model::Linearizable], assume("one-order"));
     assert_eq!(
         refused.expect_err("nothing is left to assume"),
-        "--assume one-order has no meaning for model register judged by linearizable: it is for \
-         registers judged by a session guarantee, pram, a causal model or sequential; claim one \
+        "--assume one-order has no meaning for model register with consistency linearizable: it \
+         is for registers checked for a session guarantee, pram, a causal model or sequential; \
+         select one \
          with --consistency"
     );
 }

@@ -6,7 +6,6 @@ use std::io::{self, ErrorKind};
 use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use nix::sys::socket::{Shutdown, shutdown};
 use tokio::net::TcpStream;
@@ -18,6 +17,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::count;
 use crate::link::dice::{Dice, Rolls};
+use crate::link::fate::Fate;
 
 /// Read sizes: large without conditions, and one packet at a time with conditions.
 const READ_BYTES: usize = 64 << 10;
@@ -32,9 +32,7 @@ struct Lane<'a> {
     link: Link,
     network: &'a Network,
     conditions: Conditions,
-    dice: Dice,
-    /// When the rate-limited link finishes transmitting the queued data.
-    busy_until: Instant,
+    fate: Fate,
     queue: VecDeque<Waiting>,
     queue_bytes: usize,
 }
@@ -70,8 +68,7 @@ impl<'a> Lane<'a> {
             link,
             network,
             conditions: Conditions::default(),
-            dice: Dice::new(network.seed, link),
-            busy_until: Instant::now(),
+            fate: Fate::new(Dice::new(network.seed, link), Instant::now().into()),
             queue: VecDeque::new(),
             queue_bytes: 0,
         }
@@ -105,13 +102,10 @@ impl<'a> Lane<'a> {
     fn change(&mut self) {
         let conditions = self.network.conditions(self.link);
         let now = Instant::now();
-        let longest = conditions.delay.map_or(Duration::ZERO, |delay| {
-            Duration::from_micros(u64::from(delay.mean_us) + u64::from(delay.jitter_us))
-        });
+        let longest = self.fate.change(&conditions, now.into());
         for waiting in &mut self.queue {
             waiting.due = waiting.due.min(now + longest);
         }
-        self.busy_until = self.busy_until.min(now);
         self.conditions = conditions;
     }
 
@@ -147,7 +141,7 @@ impl<'a> Lane<'a> {
         let live = self.network.live(self.link);
         let index = live.packets.fetch_add(1, Ordering::Relaxed);
         live.bytes.fetch_add(sent.len() as u64, Ordering::Relaxed);
-        let rolls = self.dice.of_packet(index);
+        let rolls = self.fate.dice.of_packet(index);
         if rolls.reset.hits(self.conditions.reset) {
             count(&live.reset_packets);
             return Err(ErrorKind::ConnectionReset.into());
@@ -176,15 +170,7 @@ impl<'a> Lane<'a> {
 
     /// A chunk's delivery time, which is never before the previous chunk's.
     fn due(&mut self, now: Instant, bytes: usize, rolls: &Rolls) -> Instant {
-        let mut due = now;
-        if let Some(rate) = self.conditions.rate_bits_per_s {
-            let takes = Duration::from_secs_f64(bytes as f64 * 8.0 / rate as f64);
-            due = self.busy_until.max(now) + takes;
-            self.busy_until = due;
-        }
-        if let Some(delay) = self.conditions.delay {
-            due += Duration::from_nanos(delay.draw_ns(rolls.delay));
-        }
+        let due = now + self.fate.send(&self.conditions, rolls, bytes, now.into());
         self.queue.back().map_or(due, |last| due.max(last.due))
     }
 
@@ -206,10 +192,9 @@ impl<'a> Lane<'a> {
         };
         self.queue_bytes -= head.bytes.len();
         if head.delayed {
-            let live = self.network.live(self.link);
-            count(&live.delayed_packets);
-            let waited_us = head.sent.elapsed().as_micros() as u64;
-            live.delayed_us.fetch_add(waited_us, Ordering::Relaxed);
+            self.network
+                .live(self.link)
+                .count_delay(head.sent.elapsed());
         }
         let mut rest = &head.bytes[..];
         while !rest.is_empty() {

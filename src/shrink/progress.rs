@@ -6,10 +6,10 @@ use std::io::{self, IsTerminal};
 
 use indicatif::ProgressBar;
 
-use super::layout::counted;
-use super::reading::spinner;
+use super::reruns::{Reproduction, Watch};
 use crate::plan::Plan;
-use crate::shrink::reruns::{Reproduction, Watch};
+use crate::report::layout::counted;
+use crate::report::reading::spinner;
 
 /// The progress display, cleared on drop.
 pub struct Searching {

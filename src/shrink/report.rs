@@ -2,15 +2,15 @@
 
 use std::fmt::Write;
 
-use super::explanation;
-use super::html::words;
-use super::layout::{counted, field, fields};
-use super::markup::escape;
+use super::example::CALLS_MAX;
+use super::of_run::Shrunk;
+use super::reruns::Reproduction;
 use crate::link::conditions::Conditions;
 use crate::plan::Plan;
-use crate::shrink::example::CALLS_MAX;
-use crate::shrink::of_run::Shrunk;
-use crate::shrink::reruns::Reproduction;
+use crate::report::explanation;
+use crate::report::html::words;
+use crate::report::layout::{counted, field, fields};
+use crate::report::markup::escape;
 use crate::store::SMALLEST;
 
 /// Seeds of the suggested gate case. One run may miss the anomaly, but all three should not.

@@ -1,0 +1,78 @@
+//! A packet's fate on a link: whether the packet is dropped, and when it arrives.
+//!
+//! The user-space fabric, the loopback proxies and the simulation all decide with this code. They
+//! differ only in how they act on the decision, since they carry packets, streams and messages.
+
+use std::time::{Duration, Instant};
+
+use super::conditions::Conditions;
+use super::counters::{LiveCounters, count};
+use super::dice::{Dice, Rolls};
+
+/// The state that one direction of a link keeps from packet to packet.
+pub struct Fate {
+    pub dice: Dice,
+    /// When a rate limit will have passed everything sent so far.
+    busy_until: Instant,
+}
+
+impl Fate {
+    pub fn new(dice: Dice, now: Instant) -> Fate {
+        Fate {
+            dice,
+            busy_until: now,
+        }
+    }
+
+    /// Decides whether the link drops a packet, and counts the reason.
+    pub fn drops(
+        &mut self,
+        link: &Conditions,
+        rolls: &Rolls,
+        bytes: usize,
+        live: &LiveCounters,
+    ) -> bool {
+        if link.cut {
+            count(&live.cut_packets);
+        } else if link.mtu_bytes.is_some_and(|mtu| bytes > usize::from(mtu)) {
+            count(&live.too_big_packets);
+        } else if link
+            .loss
+            .is_some_and(|loss| self.dice.loses(loss, rolls.loss))
+        {
+            count(&live.lost_packets);
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// Sends a packet and returns how long the rate limit and the delay hold it up.
+    pub fn send(
+        &mut self,
+        link: &Conditions,
+        rolls: &Rolls,
+        bytes: usize,
+        now: Instant,
+    ) -> Duration {
+        let mut wait = Duration::ZERO;
+        if let Some(rate) = link.rate_bits_per_s {
+            wait = self.backlog(now) + Duration::from_secs_f64(bytes as f64 * 8.0 / rate as f64);
+            self.busy_until = now + wait;
+        }
+        wait + Duration::from_nanos(link.delay.map_or(0, |delay| delay.draw_ns(rolls.delay)))
+    }
+
+    /// How long a rate limit is still busy with earlier packets.
+    pub fn backlog(&self, now: Instant) -> Duration {
+        self.busy_until.saturating_duration_since(now)
+    }
+
+    /// Switches to new conditions. Returns how much longer a queued packet may wait at most.
+    pub fn change(&mut self, link: &Conditions, now: Instant) -> Duration {
+        self.busy_until = self.busy_until.min(now);
+        link.delay.map_or(Duration::ZERO, |delay| {
+            Duration::from_micros(u64::from(delay.mean_us) + u64::from(delay.jitter_us))
+        })
+    }
+}
