@@ -22,7 +22,7 @@ mod linux {
     use std::path::{Path, PathBuf};
     use std::time::{Duration, Instant};
 
-    use faultbench::host::fabric::{Backend, Choice, Fabric};
+    use faultbench::host::fabric::{Backend, Fabric, FabricChoice};
     use faultbench::host::sandbox;
     use faultbench::link::Link;
     use faultbench::link::conditions::Conditions;
@@ -68,8 +68,8 @@ mod linux {
         let loopback = measure_loopback();
         print("loopback", &loopback, &loopback);
         for backend in [Backend::Tun, Backend::PacketSocket, Backend::Kernel] {
-            if backend == Backend::Tun && Choice::of_host().backend != Backend::Tun {
-                println!("{backend}: skipped, {}", Choice::of_host().why);
+            if backend == Backend::Tun && FabricChoice::of_host().backend != Backend::Tun {
+                println!("{backend}: skipped, {}", FabricChoice::of_host().why);
                 continue;
             }
             print(&backend.to_string(), &measure(backend), &loopback);
@@ -88,7 +88,7 @@ mod linux {
                 );
             }
         }
-        accuracy(Choice::of_host().backend);
+        accuracy(FabricChoice::of_host().backend);
         accuracy(Backend::Kernel);
     }
 
@@ -111,7 +111,7 @@ mod linux {
     }
 
     fn measure(backend: Backend) -> Measured {
-        let fabric = Fabric::build_on(2, SEED, Choice::wanted(backend)).unwrap();
+        let fabric = Fabric::build_on(2, SEED, FabricChoice::wanted(backend)).unwrap();
         let address = SocketAddr::from((fabric.address(LINK.to), 7000));
         let bind = || TcpListener::bind(address).unwrap();
         let listener = within(fabric.namespace(LINK.to), bind);
@@ -247,7 +247,7 @@ mod linux {
         let mut times: Vec<Duration> = (0..BUILDS)
             .map(|_| {
                 let start = Instant::now();
-                let fabric = Fabric::build_on(5, SEED, Choice::wanted(backend)).unwrap();
+                let fabric = Fabric::build_on(5, SEED, FabricChoice::wanted(backend)).unwrap();
                 let built = start.elapsed();
                 drop(fabric);
                 std::thread::sleep(CLEAN_UP);
@@ -259,7 +259,7 @@ mod linux {
 
     /// CPU time of the forwarding thread per packet, which does not depend on machine load.
     fn cpu_per_packet(backend: Backend, conditions: &str) -> Duration {
-        let fabric = Fabric::build_on(2, SEED, Choice::wanted(backend)).unwrap();
+        let fabric = Fabric::build_on(2, SEED, FabricChoice::wanted(backend)).unwrap();
         fabric
             .impose(&[LINK], &conditions.parse().unwrap())
             .unwrap();
@@ -280,7 +280,7 @@ mod linux {
 
     /// Times injecting and healing a partition of five nodes into two groups.
     fn partition_times(backend: Backend) {
-        let fabric = Fabric::build_on(5, SEED, Choice::wanted(backend)).unwrap();
+        let fabric = Fabric::build_on(5, SEED, FabricChoice::wanted(backend)).unwrap();
         let (few, many) = ([0, 1], [2, 3, 4]);
         let across = few.iter().flat_map(|a| many.iter().map(move |b| (*a, *b)));
         let links: Vec<Link> = across
@@ -310,7 +310,7 @@ mod linux {
 
     /// Compares requested link conditions with measurements.
     fn accuracy(backend: Backend) {
-        let fabric = Fabric::build_on(2, SEED, Choice::wanted(backend)).unwrap();
+        let fabric = Fabric::build_on(2, SEED, FabricChoice::wanted(backend)).unwrap();
         let sockets = datagram_sockets(&fabric);
         let idle = one_way(&sockets);
         println!("{backend}, one way without conditions: {idle:?} (median)");

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use faultbench::analysis::{Analysis, Limits, Request, analyse, analyse_watched};
 use faultbench::report::html::survey::Survey;
-use faultbench::report::html::{self, Story, lookup};
+use faultbench::report::html::{self, PageContent, lookup};
 use faultbench_checkers::check::Params;
 use faultbench_checkers::formats::{Format, ReadOptions, json_lines};
 use faultbench_checkers::registry::{Asked, model_named};
@@ -90,7 +90,7 @@ fn request() -> Request {
 
 fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
     let verdict = analysis.verdict();
-    let story = Story {
+    let story = PageContent {
         title: "bench",
         sentence: "bench",
         verdict: Some(&verdict),

@@ -11,13 +11,13 @@ use std::time::{Duration, Instant};
 
 use faultbench::link::conditions::Conditions;
 use faultbench::node::NodeId;
-use faultbench::plan::schedule::Rhythm;
+use faultbench::plan::schedule::FaultTiming;
 use faultbench::plan::{PLAN_VERSION, Plan, Setting, Timing};
 use faultbench::report::progress::Silent;
 use faultbench::runner::client::{Client, System};
 use faultbench::runner::recorder::Recorder;
 use faultbench::runner::stop::stop_pair;
-use faultbench::runner::{self, Parts, Scene};
+use faultbench::runner::{self, RunContext, RunInputs};
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
 
@@ -74,7 +74,7 @@ fn plan() -> Plan {
         asked: Vec::new(),
         origin: None,
     };
-    let rhythm = Rhythm {
+    let rhythm = FaultTiming {
         fault: LOAD,
         calm: LOAD,
         overlap: false,
@@ -104,19 +104,19 @@ fn main() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("history.jsonl");
     let (_stopper, stop) = stop_pair();
-    let parts = Parts {
+    let parts = RunInputs {
         system: Arc::new(NoOp),
         testbed: None,
         progress: Box::new(Silent),
     };
     let recorder = Recorder::create(&path).expect("a history file");
-    let scene = Arc::new(Scene::new(plan, parts, recorder, stop).expect("a scene"));
+    let context = Arc::new(RunContext::new(plan, parts, recorder, stop).expect("a context"));
     let facts = {
-        let scene = Arc::clone(&scene);
-        runtime.block_on(runtime.spawn(async move { runner::run(&scene).await }))
+        let context = Arc::clone(&context);
+        runtime.block_on(runtime.spawn(async move { runner::run(&context).await }))
     };
     let facts = facts.expect("the runner does not panic");
-    let events = scene.recorder.close().expect("a complete history");
+    let events = context.recorder.close().expect("a complete history");
     let bytes = std::fs::metadata(&path).expect("a history").len();
     let rate = facts.issued as f64 / facts.load.as_secs_f64();
     println!(

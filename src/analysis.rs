@@ -22,7 +22,7 @@ use faultbench_checkers::statistics::{Collector, Statistics};
 
 use crate::plan::Setting;
 use crate::targets;
-use crate::verdict::{Findings, Verdict, judge};
+use crate::verdict::{Verdict, VerdictInputs, judge};
 use intake::Intake;
 
 /// Options for analyzing a history.
@@ -162,11 +162,11 @@ pub struct Analysis {
 impl Analysis {
     /// The verdict based on the history alone, for histories recorded by other tools.
     pub fn verdict(&self) -> Verdict {
-        judge(&Findings {
+        judge(&VerdictInputs {
             report: Some(&self.report),
             ok_ops: self.ok_ops,
             statistics: Some(&self.statistics),
-            ..Findings::default()
+            ..VerdictInputs::default()
         })
     }
 }
@@ -291,9 +291,10 @@ pub fn analyse_watched(
     let model = understood.model;
     let params = request.params_for(&understood, reader.format());
     let params = params.map_err(problem)?;
-    let statistics = match request.staleness {
-        true => Collector::with_staleness(),
-        false => Collector::new(),
+    let statistics = if request.staleness {
+        Collector::with_staleness()
+    } else {
+        Collector::new()
     };
     let statistics = statistics.observing(model.functions);
     let words = understood.words;

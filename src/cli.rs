@@ -204,7 +204,7 @@ impl Failure {
     }
 }
 
-type Ended = Result<Exit, Failure>;
+type CommandResult = Result<Exit, Failure>;
 
 /// Prints `data` as one line of JSON.
 #[cfg(target_os = "linux")]

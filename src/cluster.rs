@@ -29,8 +29,8 @@ use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::node::NodeId;
 use crate::runner::client::{Client, System};
-use crate::targets::description::{ClientKind, Seating};
-use crate::targets::seat::{Network, Seat};
+use crate::targets::description::{ClientKind, ClientPlacement};
+use crate::targets::seat::{ClientLocation, Network};
 use crate::targets::{NodeStatus, Target};
 
 use clocks::Clocks;
@@ -77,7 +77,7 @@ impl Cluster {
         };
         Ok(Cluster {
             clients: network(target.description.clients),
-            watch: network(Seating::Outside),
+            watch: network(ClientPlacement::Outside),
             addresses: nodes.map(|node| fabric.address(node)).collect(),
             disks: Disks::new(&members, needs),
             clocks: Arc::new(Clocks::new(fabric.nodes(), needs.clocks)),
@@ -91,8 +91,8 @@ impl Cluster {
         NodeId::all(self.members.len())
     }
 
-    fn seat(&self, node: NodeId, network: &Arc<dyn Network>) -> Seat {
-        Seat {
+    fn seat(&self, node: NodeId, network: &Arc<dyn Network>) -> ClientLocation {
+        ClientLocation {
             node,
             addresses: Arc::clone(&self.addresses),
             network: Arc::clone(network),
@@ -191,7 +191,7 @@ impl Cluster {
             for (process, ended) in self.members[node.0].lock().ended() {
                 let logs = self.logs(node, process);
                 let name = self.name(node, process);
-                let (log, said) = (log::written(&logs).display(), log::telling(&logs));
+                let (log, said) = (log::written(&logs).display(), log::failure_excerpt(&logs));
                 let crash = format!("{name} exited unexpectedly: {ended}; see {log}{said}");
                 all.push((node, crash));
             }
@@ -230,7 +230,7 @@ impl System for Cluster {
     fn complaints(&self, node: NodeId) -> Option<String> {
         let log = self.members[node.0].dir().join(network::CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
-        is_program.then(|| log::telling(&[log]))
+        is_program.then(|| log::failure_excerpt(&[log]))
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {

@@ -76,9 +76,10 @@ impl Situation {
         let mut in_place = in_place.filter(|fault| fault.observed()).peekable();
         in_place.peek()?;
         let mut cut_off = in_place.flat_map(|fault| &fault.minority_side);
-        Some(match cut_off.any(|cut_off| cut_off.to_string() == node) {
-            true => Situation::Minority,
-            false => Situation::Majority,
+        Some(if cut_off.any(|cut_off| cut_off.to_string() == node) {
+            Situation::Minority
+        } else {
+            Situation::Majority
         })
     }
 }
@@ -101,9 +102,10 @@ impl Row {
             target: results.setting.target_name().to_owned(),
             nodes: results.setting.nodes,
             is_covered: verdict.coverage.ok(),
-            kept: match verdict.coverage.ok() {
-                true => names(&judged(Validity::Valid).strongest()),
-                false => Vec::new(),
+            kept: if verdict.coverage.ok() {
+                names(&judged(Validity::Valid).strongest())
+            } else {
+                Vec::new()
             },
             undecided: names(&judged(Validity::Unknown).iter().collect::<Vec<_>>()),
             stale: staleness.map(|staleness| staleness.overall.clone()),

@@ -13,16 +13,16 @@ use crate::analysis::Limits;
 use crate::cluster::Cluster;
 use crate::faults::Needs;
 use crate::faults::testbed::Testbed;
-use crate::host::fabric::{Choice, Fabric};
+use crate::host::fabric::{Fabric, FabricChoice};
 use crate::log::RunLog;
 use crate::node::NodeId;
-use crate::outcome::{self, Ran, Recording};
+use crate::outcome::{self, FinishedRun, Recording};
 use crate::plan::{Plan, Setting};
 use crate::report::html::survey::Survey;
 use crate::results::{Results, Times};
 use crate::runner::recorder::Recorder;
 use crate::runner::stop::{Stop, Stopper, stop_pair};
-use crate::runner::{self, Parts, Progress, RunFacts, Scene};
+use crate::runner::{self, Progress, RunContext, RunFacts, RunInputs};
 use crate::simulation::judged::Judged;
 use crate::store::RunDir;
 use crate::targets;
@@ -40,7 +40,7 @@ pub struct Options {
     /// Capture all packets.
     pub capture: bool,
     /// `None` picks the best fabric that the host supports.
-    pub fabric: Option<Choice>,
+    pub fabric: Option<FabricChoice>,
     pub log: RunLog,
     pub progress: ProgressOf,
     /// When faultbench was started.
@@ -99,7 +99,7 @@ fn network(setting: &Setting, dir: &RunDir, options: &Options) -> Result<Arc<Fab
     Ok(Arc::new(fabric))
 }
 
-fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<Ran, String> {
+fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, String> {
     let fabric = network(&plan.setting, dir, options)?;
     let network = fabric.backend().backend.to_string();
     let needs = Needs::of(plan.faults.iter().map(|planned| &planned.fault));
@@ -123,15 +123,16 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<Ran, String> {
         Some(Ok((_, Some(leader)))) => plan.led_by(leader),
         _ => plan,
     };
-    let parts = Parts {
+    let parts = RunInputs {
         system: Arc::clone(&cluster) as _,
         testbed: Some(Arc::clone(&cluster) as _),
         progress,
     };
-    let scene = Arc::new(Scene::new(plan, parts, recorder, stop).map_err(|e| e.to_string())?);
+    let context =
+        Arc::new(RunContext::new(plan, parts, recorder, stop).map_err(|e| e.to_string())?);
     let (facts, ready) = match ready {
         Some(Ok((took, _))) => {
-            let run = run_and_watch(Arc::clone(&scene), Arc::clone(&cluster));
+            let run = run_and_watch(Arc::clone(&context), Arc::clone(&cluster));
             let facts = runtime.block_on(runtime.spawn(run)).map_err(aborted)?;
             cluster.watch();
             (facts, Some(took))
@@ -149,11 +150,11 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<Ran, String> {
     cluster.stop();
     runtime.shutdown_background();
     let mut harness: Vec<String> = facts.heal_failure.clone().into_iter().collect();
-    if let Err(error) = scene.recorder.close() {
+    if let Err(error) = context.recorder.close() {
         harness.push(format!("the history is incomplete: {error}"));
     }
     let times = Times::of(&facts, ready, options.started);
-    Ok(Ran {
+    Ok(FinishedRun {
         facts,
         crashes,
         harness,
@@ -173,9 +174,10 @@ async fn bring_up(
 ) -> Option<Result<(Duration, Option<NodeId>), String>> {
     let serves = async {
         let took = cluster.bring_up(within).await?;
-        let leader = match ask_leader {
-            true => cluster.leader().await,
-            false => None,
+        let leader = if ask_leader {
+            cluster.leader().await
+        } else {
+            None
         };
         Ok((took, leader))
     };
@@ -186,14 +188,14 @@ async fn bring_up(
 }
 
 /// Runs the plan while watching for crashed nodes.
-async fn run_and_watch(scene: Arc<Scene>, cluster: Arc<Cluster>) -> RunFacts {
+async fn run_and_watch(context: Arc<RunContext>, cluster: Arc<Cluster>) -> RunFacts {
     let watch = tokio::spawn(async move {
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
             cluster.watch();
         }
     });
-    let facts = runner::run(&scene).await;
+    let facts = runner::run(&context).await;
     watch.abort();
     facts
 }

@@ -1,6 +1,6 @@
 //! Faults. Each family's module defines how its faults are generated, injected and observed.
 //!
-//! A fault is an [`Action`] plus the nodes or links it targets ([`Whom`]). It has the same syntax
+//! A fault is an [`Action`] plus the nodes or links it targets ([`NodeSelector`]). It has the same syntax
 //! in `--nemesis`, schedules and plans. Faults act on nodes and links only through a [`Testbed`],
 //! never directly on processes or packets.
 
@@ -44,7 +44,7 @@ pub use manners::{CONFIG_DRIFT, UPGRADE};
 use plain::Inject;
 pub use replace::FAMILY as REPLACE;
 use testbed::Testbed;
-use whom::{Struck, Whom};
+use whom::{NodeSelector, SelectedNodes};
 
 /// Every family of faults.
 pub const FAMILIES: &[&Family] = &[
@@ -81,7 +81,7 @@ pub const FAMILIES: &[&Family] = &[
 pub struct Family {
     pub name: &'static str,
     pub about: &'static str,
-    pub strikes: Strikes,
+    pub strikes: Scope,
     /// The variants, selected with `family:mode`. A family's only mode has an empty name.
     pub modes: &'static [Mode],
     /// Whether `--nemesis all` includes this family. Faults that a store cannot be expected to
@@ -92,7 +92,7 @@ pub struct Family {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Strikes {
+pub enum Scope {
     Nodes,
     /// The links between the selected nodes and the other nodes.
     Links,
@@ -162,7 +162,7 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String>;
 }
 
@@ -182,7 +182,7 @@ pub enum Outage {
 pub struct Fault {
     #[serde(rename = "fault", with = "request::action")]
     pub action: Arc<dyn Action>,
-    pub on: Whom,
+    pub on: NodeSelector,
 }
 
 impl PartialEq for Fault {
@@ -209,10 +209,10 @@ impl Fault {
     pub async fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-    ) -> Result<(Struck, Box<dyn Injected>), String> {
-        let struck = self.on.resolve(&**testbed).await?;
-        let injected = aside(|| self.action.inject(testbed, &struck))?;
-        Ok((struck, injected))
+    ) -> Result<(SelectedNodes, Box<dyn Injected>), String> {
+        let selected = self.on.resolve(&**testbed).await?;
+        let injected = aside(|| self.action.inject(testbed, &selected))?;
+        Ok((selected, injected))
     }
 }
 
@@ -250,8 +250,11 @@ impl Needs {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.action.family().strikes {
-            Strikes::Nodes => write!(f, "{} {}", self.action, self.on),
-            Strikes::Links => write!(f, "{} {}", self.action, self.on.as_links()),
+            Scope::Nodes => write!(f, "{} {}", self.action, self.on),
+            Scope::Links => write!(f, "{} {}", self.action, self.on.as_links()),
         }
     }
 }
+
+#[deprecated = "renamed to `Scope`"]
+pub type Strikes = Scope;

@@ -20,8 +20,8 @@ use crate::plan::Setting;
 use crate::report::text;
 use crate::shell::command;
 use crate::store::RunDir;
-use crate::verdict::{Findings, judge};
-use part::Parts;
+use crate::verdict::{VerdictInputs, judge};
+use part::SplitHistory;
 
 /// Time limit for shrinking. The smallest history found by then is kept.
 pub const SHRINK_FOR_MAX: Duration = Duration::from_secs(60);
@@ -86,7 +86,7 @@ pub fn make(
         })
     };
     let (tried, request) = (request(Examples::Unseen)?, request(Examples::Kept)?);
-    let parts = Parts::of(&ops).map_err(|error| error.to_string())?;
+    let parts = SplitHistory::of(&ops).map_err(|error| error.to_string())?;
     let check = |kept: &[u32], request: &Request| check(&parts.history(kept), path, request);
     let all = parts.all();
     let whole = check(&all, &request)?.report;
@@ -191,10 +191,10 @@ fn document(
     explained: &[Explanation],
     [left, calls]: [usize; 2],
 ) -> String {
-    let verdict = judge(&Findings {
+    let verdict = judge(&VerdictInputs {
         report: Some(&analysis.report),
         ok_ops: analysis.ok_ops,
-        ..Findings::default()
+        ..VerdictInputs::default()
     });
     let bug = setting
         .bug
@@ -205,17 +205,19 @@ fn document(
         .iter()
         .map(|kind| format!("`{kind}`"))
         .collect();
-    let faults = match faults.is_empty() {
-        true => "without faults".to_owned(),
-        false => format!("under {}", faults.join(", ")),
+    let faults = if faults.is_empty() {
+        "without faults".to_owned()
+    } else {
+        format!("under {}", faults.join(", "))
     };
-    let made = match setting.asked.is_empty() {
-        true => String::new(),
-        false => format!(
+    let made = if setting.asked.is_empty() {
+        String::new()
+    } else {
+        format!(
             "    {} --seed {}\n\n",
             command(&setting.asked),
             setting.seed
-        ),
+        )
     };
     let printed = text::checked(path, analysis, explained, &verdict, false);
     format!(

@@ -17,15 +17,15 @@ use crate::host::machine;
 use crate::plan::{Plan, Setting};
 use crate::report::html::lookup;
 use crate::report::html::survey::Survey;
-use crate::report::html::{self, Story};
+use crate::report::html::{self, PageContent};
 use crate::report::sentence;
 use crate::results::{RESULTS_VERSION, Results, Times};
 use crate::runner::RunFacts;
 use crate::store::RunDir;
-use crate::verdict::{self, Findings, clients, coverage, judge};
+use crate::verdict::{self, VerdictInputs, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
-pub struct Ran {
+pub struct FinishedRun {
     pub facts: RunFacts,
     /// Unexpected node exits.
     pub crashes: Vec<String>,
@@ -56,7 +56,7 @@ impl Times {
     }
 }
 
-impl Ran {
+impl FinishedRun {
     /// Checks the history and fills `survey` for the report page.
     pub fn judge(
         mut self,
@@ -78,7 +78,7 @@ impl Ran {
             self.harness.extend(silent);
         }
         self.times.analysis = millis(begun.elapsed());
-        let verdict = judge(&Findings {
+        let verdict = judge(&VerdictInputs {
             report: analysis.as_ref().map(|a| &a.report),
             ok_ops: analysis.as_ref().map_or(0, |a| a.ok_ops),
             facts: Some(&self.facts),
@@ -232,8 +232,8 @@ fn write_page(dir: &RunDir, results: &Results, survey: Survey) -> Result<(), Str
     let title = format!("{} {}", setting.target_name(), setting.workload);
     let page = dir.page();
     let details = lookup::details(survey, &dir.history(), results.report.as_ref());
-    let written =
-        details.and_then(|details| html::write(&page, &Story::of_run(&title, results), details));
+    let written = details
+        .and_then(|details| html::write(&page, &PageContent::of_run(&title, results), details));
     written.map_err(|error| format!("cannot write {}: {error}", page.display()))?;
     tracing::info!(took_ms = millis(begun.elapsed()), "page written");
     Ok(())
@@ -242,3 +242,6 @@ fn write_page(dir: &RunDir, results: &Results, survey: Survey) -> Result<(), Str
 fn millis(duration: Duration) -> u64 {
     duration.as_millis() as u64
 }
+
+#[deprecated = "renamed to `FinishedRun`"]
+pub type Ran = FinishedRun;

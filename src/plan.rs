@@ -25,8 +25,8 @@ use crate::link::conditions::Conditions;
 use crate::names;
 use crate::node::NodeId;
 use crate::seed::Seed;
-use origin::{Maker, Origin};
-use schedule::{PlannedFault, Rhythm};
+use origin::{AssignedClient, Origin};
+use schedule::{FaultTiming, PlannedFault};
 use script::Script;
 
 /// The version of the plan's file format.
@@ -152,7 +152,7 @@ pub struct PlannedOp {
     pub at_us: u64,
     /// The client that makes the call; `None` means any free client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<Maker>,
+    pub by: Option<AssignedClient>,
     #[serde(flatten)]
     pub call: Call,
 }
@@ -168,7 +168,7 @@ pub struct Plan {
 #[derive(Debug, Clone)]
 pub enum Timing {
     /// At random times, in this rhythm.
-    Drawn(Rhythm),
+    Drawn(FaultTiming),
     /// At the times given by `--schedule`.
     Written(Script),
 }

@@ -40,7 +40,7 @@ pub use worker::Unserved;
 use worker::Worker;
 
 /// State shared by all tasks of a run.
-pub struct Scene {
+pub struct RunContext {
     pub plan: Plan,
     pub workload: Box<dyn Workload>,
     pub system: Arc<dyn System>,
@@ -54,14 +54,14 @@ pub struct Scene {
     next_process: AtomicI64,
 }
 
-impl Scene {
+impl RunContext {
     pub fn new(
         plan: Plan,
-        parts: Parts,
+        parts: RunInputs,
         recorder: Recorder,
         stop: Stop,
-    ) -> Result<Scene, PlanError> {
-        Ok(Scene {
+    ) -> Result<RunContext, PlanError> {
+        Ok(RunContext {
             workload: plan.setting.workload()?,
             plan,
             answers: Answers::new(parts.system.nodes()),
@@ -88,7 +88,7 @@ impl Scene {
 }
 
 /// The components that a run is built from.
-pub struct Parts {
+pub struct RunInputs {
     pub system: Arc<dyn System>,
     /// Where faults are injected; `None` in benchmarks.
     pub testbed: Option<Arc<dyn Testbed>>,
@@ -155,101 +155,101 @@ const PROGRESS_EVERY: Duration = Duration::from_millis(200);
 
 /// Runs the plan until it ends or a stop is requested. Then heals the faults, waits for recovery,
 /// and makes the final reads. Aborts immediately if a client is broken.
-pub async fn run(scene: &Arc<Scene>) -> RunFacts {
+pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     let mut facts = RunFacts::default();
     let broken = tokio::select! {
         biased;
-        how = scene.trouble.until_broken() => Some(how),
-        () = go_through_phases(scene, &mut facts) => None,
+        how = context.trouble.until_broken() => Some(how),
+        () = go_through_phases(context, &mut facts) => None,
     };
     if broken.is_some() {
-        facts.heal_failure = scene.heal_all().err();
+        facts.heal_failure = context.heal_all().err();
     }
     facts.client_broken = broken;
-    facts.clients_ended = scene.trouble.all_ended(&*scene.system);
-    facts.clients_stuck = scene.trouble.all_stuck();
+    facts.clients_ended = context.trouble.all_ended(&*context.system);
+    facts.clients_stuck = context.trouble.all_stuck();
     facts
 }
 
-async fn go_through_phases(scene: &Arc<Scene>, facts: &mut RunFacts) {
-    enter(scene, Phase::Setup);
+async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
+    enter(context, Phase::Setup);
     facts.first_op = Some(std::time::Instant::now());
-    if let Err(failure) = set_up(scene).await {
+    if let Err(failure) = set_up(context).await {
         facts.setup_failed = Some(failure);
         return;
     }
-    let _watches = watch::begin(scene);
-    enter(scene, Phase::Load);
-    load(scene, facts).await;
-    enter(scene, Phase::Heal);
-    facts.heal_failure = scene.heal_all().err();
-    enter(scene, Phase::Recover);
-    let deadline = scene.plan.setting.recovery_deadline();
-    let (recovery, settled) = tokio::join!(recover(scene), scene.system.settle(deadline));
+    let _watches = watch::begin(context);
+    enter(context, Phase::Load);
+    load(context, facts).await;
+    enter(context, Phase::Heal);
+    facts.heal_failure = context.heal_all().err();
+    enter(context, Phase::Recover);
+    let deadline = context.plan.setting.recovery_deadline();
+    let (recovery, settled) = tokio::join!(recover(context), context.system.settle(deadline));
     facts.recovery = recovery;
     facts.unsettled = settled.err();
-    enter(scene, Phase::FinalReads);
-    let origin = scene.plan.setting.origin.as_ref();
+    enter(context, Phase::FinalReads);
+    let origin = context.plan.setting.origin.as_ref();
     let calls = origin.map_or(facts.issued as u64, |origin| origin.calls);
-    facts.final_reads_missing = final_reads(scene, calls).await;
+    facts.final_reads_missing = final_reads(context, calls).await;
 }
 
-fn enter(scene: &Scene, phase: Phase) {
+fn enter(context: &RunContext, phase: Phase) {
     tracing::info!(phase = phase.name(), "phase begins");
-    scene.progress.phase(phase);
+    context.progress.phase(phase);
     let value = Value::Map(vec![(Value::keyword("phase"), Value::str(phase.name()))]);
-    scene
+    context
         .recorder
         .event(Process::Named(HARNESS.into()), "phase", value);
 }
 
-async fn set_up(scene: &Arc<Scene>) -> Result<(), String> {
-    let mut worker = Worker::before_faults(NodeId(0), scene);
-    for call in scene.workload.setup() {
+async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
+    let mut worker = Worker::before_faults(NodeId(0), context);
+    for call in context.workload.setup() {
         let served = worker.call_until_ok(&call, Instant::now() + MUST_SUCCEED_WITHIN);
         served.await.map_err(|unserved| {
             let (f, why) = (call.f(), unserved.reason());
             format!("`{f}` did not succeed within {MUST_SUCCEED_WITHIN:?}: {why}")
         })?;
     }
-    warm_up_clients(scene).await;
+    warm_up_clients(context).await;
     Ok(())
 }
 
 /// Makes one call to every node through external client programs, before any fault. This
 /// distinguishes a broken client from an unavailable node.
-async fn warm_up_clients(scene: &Arc<Scene>) {
+async fn warm_up_clients(context: &Arc<RunContext>) {
     let mut clients = JoinSet::new();
-    for node in NodeId::all(scene.system.nodes()) {
-        if scene.system.complaints(node).is_none() {
+    for node in NodeId::all(context.system.nodes()) {
+        if context.system.complaints(node).is_none() {
             continue;
         }
-        let scene = Arc::clone(scene);
+        let context = Arc::clone(context);
         clients.spawn(async move {
-            let mut worker = Worker::before_faults(node, &scene);
+            let mut worker = Worker::before_faults(node, &context);
             let heard = |unserved: &Unserved| {
                 matches!(unserved, Unserved::Declined(_) | Unserved::Unavailable(_))
             };
             let deadline = Instant::now() + FIRST_RESPONSE_TIMEOUT;
-            let probe = scene.workload.probe();
+            let probe = context.workload.probe();
             worker.call_until(&probe, deadline, heard).await
         });
     }
     clients.join_all().await;
 }
 
-async fn load(scene: &Arc<Scene>, facts: &mut RunFacts) {
+async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let start = Instant::now();
-    let limit = scene.plan.setting.time_limit();
-    let queue = Arc::new(OpQueue::new(&scene.plan.ops, start, start + limit));
+    let limit = context.plan.setting.time_limit();
+    let queue = Arc::new(OpQueue::new(&context.plan.ops, start, start + limit));
     let mut workers = JoinSet::new();
-    let sharing = scene.plan.setting.concurrency;
-    for (lane, node) in queue.workers(sharing, scene.system.nodes()) {
-        let mut worker = Worker::new(node, scene);
+    let sharing = context.plan.setting.concurrency;
+    for (lane, node) in queue.workers(sharing, context.system.nodes()) {
+        let mut worker = Worker::new(node, context);
         let queue = Arc::clone(&queue);
         workers.spawn(async move { worker.work(&queue, lane).await });
     }
-    let for_faults = Arc::clone(scene);
+    let for_faults = Arc::clone(context);
     // A `JoinSet` aborts the task when dropped.
     let mut faults = JoinSet::new();
     faults.spawn(async move { faults::carry_out(&for_faults, start).await });
@@ -262,7 +262,7 @@ async fn load(scene: &Arc<Scene>, facts: &mut RunFacts) {
             due = ticks.tick() => {
                 // Time spent blocked on progress output is not a stall: the workers keep running.
                 facts.standstill = facts.standstill.max(due.max(reported).elapsed());
-                scene.progress.load(LoadSoFar {
+                context.progress.load(LoadSoFar {
                     elapsed: start.elapsed(),
                     limit,
                     issued: queue.issued(),
@@ -274,24 +274,24 @@ async fn load(scene: &Arc<Scene>, facts: &mut RunFacts) {
     }
     // Faults last as planned, even if the calls run out first.
     facts.faults = faults.join_all().await.concat();
-    facts.interrupted = scene.stop.is_requested();
+    facts.interrupted = context.stop.is_requested();
     facts.load = start.elapsed();
-    facts.planned = scene.plan.ops.len() - queue.left_out();
+    facts.planned = context.plan.ops.len() - queue.left_out();
     facts.issued = queue.issued();
 }
 
 /// Probes each node until it serves.
-async fn recover(scene: &Arc<Scene>) -> Vec<(NodeId, Result<Duration, Unserved>)> {
+async fn recover(context: &Arc<RunContext>) -> Vec<(NodeId, Result<Duration, Unserved>)> {
     let start = Instant::now();
-    let deadline = start + scene.plan.setting.recovery_deadline();
+    let deadline = start + context.plan.setting.recovery_deadline();
     let mut probes = JoinSet::new();
-    for node in NodeId::all(scene.system.nodes()) {
-        let scene = Arc::clone(scene);
+    for node in NodeId::all(context.system.nodes()) {
+        let context = Arc::clone(context);
         probes.spawn(async move {
-            let mut prober = Worker::new(node, &scene);
+            let mut prober = Worker::new(node, &context);
             // A declined call still shows that the node is serving.
             let declined = |unserved: &Unserved| matches!(unserved, Unserved::Declined(_));
-            let probe = scene.workload.probe();
+            let probe = context.workload.probe();
             let served = prober.call_until(&probe, deadline, declined).await;
             (node, served.map(|()| start.elapsed()))
         });
@@ -301,14 +301,14 @@ async fn recover(scene: &Arc<Scene>) -> Vec<(NodeId, Result<Duration, Unserved>)
     recovery
 }
 
-async fn final_reads(scene: &Arc<Scene>, issued: u64) -> Vec<(String, Unserved)> {
+async fn final_reads(context: &Arc<RunContext>, issued: u64) -> Vec<(String, Unserved)> {
     let mut readers = JoinSet::new();
-    for node in NodeId::all(scene.system.nodes()) {
-        let scene = Arc::clone(scene);
+    for node in NodeId::all(context.system.nodes()) {
+        let context = Arc::clone(context);
         readers.spawn(async move {
-            let mut reader = Worker::new(node, &scene);
+            let mut reader = Worker::new(node, &context);
             let mut missing = Vec::new();
-            for call in scene.workload.final_reads(issued) {
+            for call in context.workload.final_reads(issued) {
                 let deadline = Instant::now() + MUST_SUCCEED_WITHIN;
                 if let Err(unserved) = reader.call_until_ok(&call, deadline).await {
                     missing.push((format!("{} through {node}", call.f()), unserved));
@@ -322,3 +322,9 @@ async fn final_reads(scene: &Arc<Scene>, issued: u64) -> Vec<(String, Unserved)>
     missing.sort_by(|(one, _), (other, _)| one.cmp(other));
     missing
 }
+
+#[deprecated = "renamed to `RunContext`"]
+pub type Scene = RunContext;
+
+#[deprecated = "renamed to `RunInputs`"]
+pub type Parts = RunInputs;

@@ -145,9 +145,10 @@ impl Search<'_> {
         let (mut fine, mut fails) = (0, whole.ops.len());
         while fails - fine > 1 {
             let middle = fine + (fails - fine) / 2;
-            match self.adopt(smaller::beginning(&whole, middle))? {
-                true => fails = middle,
-                false => fine = middle,
+            if self.adopt(smaller::beginning(&whole, middle))? {
+                fails = middle;
+            } else {
+                fine = middle;
             }
         }
         Some(())

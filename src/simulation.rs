@@ -22,7 +22,7 @@ use crate::plan::Plan;
 use crate::report::progress::Silent;
 use crate::runner::recorder::Recorder;
 use crate::runner::stop::stop_pair;
-use crate::runner::{self, Parts, RunFacts, Scene};
+use crate::runner::{self, RunContext, RunFacts, RunInputs};
 use cluster::Cluster;
 
 /// Fault families that need real processes, files or programs, and so cannot be simulated.
@@ -96,9 +96,10 @@ async fn run(store: &StoreKind, plan: Plan) -> Result<Simulated, String> {
     let cluster = Arc::new(Cluster::new(store, &plan)?);
     let within = plan.setting.recovery_deadline();
     let ready = cluster.bring_up(within).await;
-    let leader = match plan.setting.origin.is_some() && ready.is_ok() {
-        true => cluster.leader().await,
-        false => None,
+    let leader = if plan.setting.origin.is_some() && ready.is_ok() {
+        cluster.leader().await
+    } else {
+        None
     };
     let plan = match leader {
         Some(leader) => plan.led_by(leader),
@@ -106,21 +107,21 @@ async fn run(store: &StoreKind, plan: Plan) -> Result<Simulated, String> {
     };
     // A simulation finishes too quickly to need interrupting.
     let (_stopper, stop) = stop_pair();
-    let parts = Parts {
+    let parts = RunInputs {
         system: Arc::clone(&cluster) as _,
         testbed: Some(Arc::clone(&cluster) as _),
         progress: Box::new(Silent),
     };
-    let scene = Scene::new(plan, parts, Recorder::in_memory(), stop);
-    let scene = Arc::new(scene.map_err(|error| error.to_string())?);
+    let context = RunContext::new(plan, parts, Recorder::in_memory(), stop);
+    let context = Arc::new(context.map_err(|error| error.to_string())?);
     let facts = match &ready {
-        Ok(_) => runner::run(&scene).await,
+        Ok(_) => runner::run(&context).await,
         Err(reason) => RunFacts {
             setup_failed: Some(reason.clone()),
             ..RunFacts::default()
         },
     };
-    let history = scene.recorder.take();
+    let history = context.recorder.take();
     Ok(Simulated {
         facts,
         crashes: cluster.crashes(),

@@ -46,9 +46,9 @@ use crate::names;
 use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
-use description::{ClientKind, Description, Seating};
+use description::{ClientKind, ClientPlacement, Description};
 use place::Place;
-use seat::Seat;
+use seat::ClientLocation;
 use sql::client::SqlClient;
 use sql::error::SqlError;
 pub use status::{NodeStatus, newest_leader, one_leads};
@@ -58,17 +58,17 @@ use template::Template;
 /// The client side of a built-in target.
 pub trait Driver: Send + Sync {
     /// Creates a client for the seat's node.
-    fn connect(&self, seat: Seat) -> Box<dyn Client>;
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client>;
 
     /// The status of the seat's node. `None` if the node does not answer or the target reports no
     /// status.
-    fn status<'a>(&'a self, _seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async { None })
     }
 
     /// Creates any missing objects that clients need, such as a queue. Fails if the store is not
     /// ready yet.
-    fn prepare<'a>(&'a self, _seat: &'a Seat) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -79,7 +79,7 @@ pub trait Driver: Send + Sync {
 
     /// Whether the seat's node believes that it has caught up with the others. Until then, reads
     /// from this node may not show the final state.
-    fn has_caught_up<'a>(&'a self, _seat: &'a Seat) -> BoxFuture<'a, bool> {
+    fn has_caught_up<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async { true })
     }
 
@@ -87,7 +87,7 @@ pub trait Driver: Send + Sync {
     /// member. Returns a description of the change.
     fn replace<'a>(
         &'a self,
-        _seat: &'a Seat,
+        _seat: &'a ClientLocation,
         _node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async { Err("the target cannot replace members".to_owned()) })
@@ -170,7 +170,7 @@ fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     let workload = setting.workload().map_err(|error| error.to_string())?;
     if workload.moves_sessions() {
-        description.clients = Seating::Moving;
+        description.clients = ClientPlacement::Moving;
     }
     Ok(description)
 }
@@ -222,9 +222,10 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     let (min, max) = (description.nodes.min, description.nodes.max);
     if !(min..=max).contains(&setting.nodes) {
         let nodes = setting.nodes;
-        return Err(match min == max {
-            true => format!("target {name} has {min} nodes, not {nodes}"),
-            false => format!("target {name} has {min} to {max} nodes, not {nodes}"),
+        return Err(if min == max {
+            format!("target {name} has {min} nodes, not {nodes}")
+        } else {
+            format!("target {name} has {min} to {max} nodes, not {nodes}")
         });
     }
     manners::check(&description, setting)?;
@@ -295,7 +296,7 @@ impl Target {
     }
 
     /// Creates a client for the seat's node.
-    pub fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    pub fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         let client_error = self.client_error.get().cloned();
         if let Some(problem) = client_error.or(sql::check_built(&self.description.client).err()) {
             return Box::new(NoClient(problem));
@@ -312,7 +313,7 @@ impl Target {
                 Err(problem) => Box::new(NoClient(problem)),
             },
             (ClientKind::Resp, _) => {
-                Box::new(redis::resp::OwnNode::new(seat, self.description.port))
+                Box::new(redis::resp::RespClient::new(seat, self.description.port))
             }
             (ClientKind::Http(base), _) => {
                 Box::new(http_kv::Documents::new(seat, &self.render(base, &place)))
@@ -323,7 +324,7 @@ impl Target {
     }
 
     /// Creates an SQL client, if the target uses one.
-    fn sql_client(&self, seat: &Seat) -> Option<SqlClient> {
+    fn sql_client(&self, seat: &ClientLocation) -> Option<SqlClient> {
         let (dialect, database) = sql::spoken(&self.description.client)?;
         let place = self.place(seat.node, &seat.addresses, Path::new("."));
         let render = |text: &Template| self.render(text, &place);
@@ -332,7 +333,7 @@ impl Target {
 
     /// Creates the objects that clients need, such as tables. Fails if they are not visible on the
     /// seat's node yet.
-    pub async fn prepare(&self, seat: &Seat) -> Result<(), String> {
+    pub async fn prepare(&self, seat: &ClientLocation) -> Result<(), String> {
         let Some(mut client) = self.sql_client(seat) else {
             return match &self.driver {
                 Some(driver) => driver.prepare(seat).await,
@@ -350,12 +351,12 @@ impl Target {
     }
 
     /// See [`Driver::status`].
-    pub async fn status(&self, seat: &Seat) -> Option<NodeStatus> {
+    pub async fn status(&self, seat: &ClientLocation) -> Option<NodeStatus> {
         self.driver.as_ref()?.status(seat).await
     }
 
     /// See [`Driver::has_caught_up`].
-    pub async fn has_caught_up(&self, seat: &Seat) -> bool {
+    pub async fn has_caught_up(&self, seat: &ClientLocation) -> bool {
         match (&self.driver, self.sql_client(seat)) {
             (_, Some(mut client)) => client.has_caught_up().await,
             (Some(driver), None) => driver.has_caught_up(seat).await,
@@ -364,7 +365,7 @@ impl Target {
     }
 
     /// See [`Driver::replace`].
-    pub async fn replace(&self, seat: &Seat, node: NodeId) -> Result<String, String> {
+    pub async fn replace(&self, seat: &ClientLocation, node: NodeId) -> Result<String, String> {
         match &self.driver {
             Some(driver) => driver.replace(seat, node).await,
             None => Err("the target file has no `replace`".to_owned()),

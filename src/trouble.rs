@@ -6,7 +6,7 @@ use crate::link::units::Share;
 
 /// A disk fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trouble {
+pub enum DiskFault {
     /// There is no space for new data or files.
     Full,
     /// All changes are rejected.
@@ -18,3 +18,6 @@ pub enum Trouble {
     /// Syncs report success but persist nothing.
     LyingSync,
 }
+
+#[deprecated = "renamed to `DiskFault`"]
+pub type Trouble = DiskFault;

@@ -136,7 +136,7 @@ pub struct Verdict {
 
 /// The inputs to a verdict.
 #[derive(Debug, Default)]
-pub struct Findings<'a> {
+pub struct VerdictInputs<'a> {
     /// `None` if there was nothing to check.
     pub report: Option<&'a Report>,
     pub ok_ops: u64,
@@ -150,7 +150,7 @@ pub struct Findings<'a> {
 }
 
 /// Computes the verdict.
-pub fn judge(findings: &Findings<'_>) -> Verdict {
+pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let safety = findings
         .report
         .map_or(Validity::Unknown, |report| safety(report, findings.setting));
@@ -206,14 +206,14 @@ fn part_exit(part: &Part, bad: Exit) -> Exit {
     if part.ok() { Exit::Valid } else { bad }
 }
 
-fn harness(findings: &Findings<'_>) -> Vec<String> {
+fn harness(findings: &VerdictInputs<'_>) -> Vec<String> {
     let broken = findings.facts.and_then(|facts| facts.client_broken.clone());
     let ended = unserved(findings).filter(|(by_client, _)| *by_client);
     let clients = broken.into_iter().chain(ended.map(|(_, problem)| problem));
     clients.chain(findings.harness.iter().cloned()).collect()
 }
 
-fn liveness(findings: &Findings<'_>) -> Vec<String> {
+fn liveness(findings: &VerdictInputs<'_>) -> Vec<String> {
     let setup = findings.facts.and_then(|facts| facts.setup_failed.clone());
     let by_store = unserved(findings).filter(|(by_client, _)| !by_client);
     let unsettled = findings.facts.and_then(|facts| facts.unsettled.clone());
@@ -226,7 +226,7 @@ fn liveness(findings: &Findings<'_>) -> Vec<String> {
 
 /// Failed recovery probes and final reads, each with whether the client is to blame. A client is to
 /// blame if it exited although there were no faults or crashes.
-fn unserved<'a>(findings: &Findings<'a>) -> impl Iterator<Item = (bool, String)> + use<'a> {
+fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, String)> + use<'a> {
     let facts = findings.facts.into_iter();
     let silent = facts.clone().flat_map(|facts| &facts.recovery);
     let silent = silent.filter_map(|(node, served)| {
@@ -251,6 +251,9 @@ pub fn recovery_time(facts: &RunFacts) -> Option<Duration> {
         .max()
         .copied()
 }
+
+#[deprecated = "renamed to `VerdictInputs`"]
+pub type Findings<'a> = VerdictInputs<'a>;
 
 #[cfg(test)]
 pub(crate) mod tests {
@@ -307,12 +310,12 @@ pub(crate) mod tests {
 
     fn exit_of(validity: Validity, ok_ops: u64, facts: &RunFacts, harness: &[String]) -> Exit {
         let report = report(validity);
-        judge(&Findings {
+        judge(&VerdictInputs {
             report: Some(&report),
             ok_ops,
             facts: Some(facts),
             harness,
-            ..Findings::default()
+            ..VerdictInputs::default()
         })
         .exit()
     }
@@ -354,9 +357,9 @@ pub(crate) mod tests {
             interrupted: true,
             ..RunFacts::default()
         };
-        let verdict = judge(&Findings {
+        let verdict = judge(&VerdictInputs {
             facts: Some(&facts),
-            ..Findings::default()
+            ..VerdictInputs::default()
         });
         assert_eq!(verdict.exit(), Exit::Coverage);
         assert!(verdict.coverage.problems[0].contains("interrupted"));
@@ -409,7 +412,7 @@ pub(crate) mod tests {
                 faults,
                 ..good_facts()
             };
-            let verdict = judge(&Findings {
+            let verdict = judge(&VerdictInputs {
                 report: Some(&report),
                 ok_ops: 1,
                 facts: Some(&facts),
@@ -417,7 +420,7 @@ pub(crate) mod tests {
                     mixed: true,
                     ..setting()
                 }),
-                ..Findings::default()
+                ..VerdictInputs::default()
             });
             verdict.coverage.ok()
         };

@@ -26,7 +26,7 @@ use crate::statistics::observations::Observer;
 use crate::{Op, OpType, Value};
 use budget::Budget;
 use keys::Separator;
-use report::{NOTHING_ASKED, NOTHING_SHOWN, NOTHING_TESTED, Report, Validity};
+use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 
 /// A check of one history, fed an event at a time in the order it was recorded.
 pub struct Check {
@@ -160,13 +160,13 @@ impl Check {
         report.shows_nothing = !self.has_observation && report.validity != Validity::Invalid;
         if report.shows_nothing && report.validity == Validity::Valid && is_unasked {
             report.shows_nothing = false;
-            report.warnings.push(NOTHING_ASKED.to_owned());
+            report.warnings.push(NO_READS.to_owned());
         } else if report.shows_nothing
             && (self.succeeded == 0 || report.validity == Validity::Valid)
         {
             report.withdraw(match self.succeeded {
                 0 => NOTHING_TESTED,
-                _ => NOTHING_SHOWN,
+                _ => NO_SUCCESSFUL_READS,
             });
         }
         if self.left_out > 0 {

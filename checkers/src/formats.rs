@@ -65,7 +65,7 @@ pub use scan::{DEPTH_MAX, OP_VALUES_MAX};
 pub use window::OP_BYTES_MAX;
 pub use write::{OpWriter, Unwritable};
 
-use error::{Fault, Parsed};
+use error::{ParseError, Parsed};
 use fields::Context;
 
 use crate::history::Op;
@@ -163,6 +163,6 @@ fn first_line(text: &str, context: Context) -> Parsed<(&str, bool)> {
     match memchr::memchr(b'\n', text.as_bytes()) {
         Some(length) => Ok((&text[..length], true)),
         None if context.at_end => Ok((text, false)),
-        None => Err(Fault::cut(text.len(), "the end of the line")),
+        None => Err(ParseError::cut(text.len(), "the end of the line")),
     }
 }

@@ -91,9 +91,10 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
     fn finish(mut self: Box<Self>, budget: &Budget) -> Report {
         let follows = self.follows.take();
         let object = V::OBJECT;
-        let mut report = match self.sequential {
-            false => Report::new("linearizable", format!("a linearizable {object}")),
-            true => Report::new("sequential", format!("a sequentially consistent {object}")),
+        let mut report = if self.sequential {
+            Report::new("sequential", format!("a sequentially consistent {object}"))
+        } else {
+            Report::new("linearizable", format!("a linearizable {object}"))
         };
         report.figure("calls", self.calls.calls.len());
         report.figure("ok", self.calls.succeeded);
@@ -105,9 +106,10 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
         };
         let outcomes = judge.decide();
         report.figure("keys", outcomes.len());
-        match self.sequential {
-            false => judge.conclude(&outcomes, &mut report),
-            true => sequential::conclude(&judge, &outcomes, follows, &mut report),
+        if self.sequential {
+            sequential::conclude(&judge, &outcomes, follows, &mut report)
+        } else {
+            judge.conclude(&outcomes, &mut report)
         }
         report
     }

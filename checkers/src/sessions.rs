@@ -126,9 +126,10 @@ fn united(claims: &[Model]) -> Vec<Model> {
         Pram => !united.contains(&WritesFollowReads),
         _ => false,
     };
-    match claims.iter().any(has_order) {
-        true => Vec::new(),
-        false => united,
+    if claims.iter().any(has_order) {
+        Vec::new()
+    } else {
+        united
     }
 }
 

@@ -213,9 +213,10 @@ impl Collector {
             self.spend(&call, time, served);
         }
         let seen = self.observer.seen(op);
-        self.observations += match self.has_update {
-            true => seen.observations,
-            false => 0,
+        self.observations += if self.has_update {
+            seen.observations
+        } else {
+            0
         };
         self.has_update |= seen.is_update;
         self.each(&call, |tally| {

@@ -44,7 +44,7 @@ use evidence::{Evidence, Searched};
 use history::{History, TxnId};
 use inference::{Inference, infer};
 use isolation::polygraph::Access;
-use part::Given;
+use part::ValueRef;
 
 pub(crate) use counter::Counter;
 pub(crate) use list::List;
@@ -95,12 +95,12 @@ pub(crate) trait Datatype: Default + 'static {
     }
 
     /// Whether the value is valid in a write. Never called with nil.
-    fn may_write(_value: Given) -> bool {
+    fn may_write(_value: ValueRef) -> bool {
         true
     }
 
     /// Whether the value is a valid read result. Never called with nil, which is always valid.
-    fn may_read(value: Given) -> bool;
+    fn may_read(value: ValueRef) -> bool;
 
     /// Marks the transactions known to have committed. `by_key` lists each key's micro-operations.
     fn committed(history: &History<Self>, _by_key: &Rows) -> Vec<bool> {
@@ -130,7 +130,7 @@ pub(crate) enum Shown {
 /// Deduplicated storage for the read results of one key.
 pub(crate) trait Results: Default + Send {
     /// Stores a result. Returns `None` if there are too many incompatible results.
-    fn store(&mut self, result: Given, codes: &mut codes::Codes) -> Option<branches::Stored>;
+    fn store(&mut self, result: ValueRef, codes: &mut codes::Codes) -> Option<branches::Stored>;
 
     /// The elements of a collection that was stored.
     fn elements(&self, stored: branches::BranchRef) -> &[Code];
@@ -174,9 +174,10 @@ impl<D: Datatype> Transactions<D> {
             ..params.clone()
         };
         if params.consistency.is_empty() {
-            params.consistency.push(match params.sessions_only {
-                true => Model::Serializable,
-                false => Model::StrictSerializable,
+            params.consistency.push(if params.sessions_only {
+                Model::Serializable
+            } else {
+                Model::StrictSerializable
             });
         }
         Transactions {

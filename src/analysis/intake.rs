@@ -87,12 +87,11 @@ impl<'a> Intake<'a> {
 
     fn take(&mut self, op: &Op, line: impl FnOnce() -> Option<u64>) -> Result<(), AnalysisError> {
         let said;
-        let op = match self.words.are_ours() {
-            true => op,
-            false => {
-                said = self.words.said(op);
-                &*said
-            }
+        let op = if self.words.are_ours() {
+            op
+        } else {
+            said = self.words.said(op);
+            &*said
         };
         let paired = match self.checker.push(op) {
             Ok(paired) => paired,

@@ -12,12 +12,12 @@ use faultbench_checkers::registry::{Asked, MODELS, ModelKind, TIME_UNITS, TimeUn
 use faultbench_checkers::{Op, Value};
 
 use super::input::{histories, open};
-use super::{Ended, Failure, folder, typed};
+use super::{CommandResult, Failure, folder, typed};
 use crate::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse_watched};
 use crate::explanation::{Context, Explanation};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
-use crate::report::html::{self, Story};
+use crate::report::html::{self, PageContent};
 use crate::report::layout::fitted;
 use crate::report::reading::Reading;
 use crate::report::{sentence, text};
@@ -141,7 +141,7 @@ pub struct CheckArgs {
     html: Option<PathBuf>,
 }
 
-pub fn main(args: &CheckArgs) -> Ended {
+pub fn main(args: &CheckArgs) -> CommandResult {
     let mut request = args.request()?;
     let histories: Vec<PathBuf> = args.files.iter().flat_map(|file| histories(file)).collect();
     let draws = args.html.is_some() || args.pictures.is_some();
@@ -274,9 +274,10 @@ impl CheckArgs {
             threads_max: usize::MAX,
             budget: Limits {
                 wall: self.budget,
-                examples: match self.json || self.html.is_some() || self.pictures.is_some() {
-                    true => Examples::Kept,
-                    false => Examples::Told,
+                examples: if self.json || self.html.is_some() || self.pictures.is_some() {
+                    Examples::Kept
+                } else {
+                    Examples::Told
                 },
                 ..Limits::default()
             },
@@ -302,7 +303,7 @@ fn draw(
     collector: Collector,
 ) -> Result<(), String> {
     let sentence = format!("{source}: {}", sentence::of_history(&analysis.report));
-    let story = Story {
+    let story = PageContent {
         title: source,
         sentence: &sentence,
         verdict: Some(&analysis.verdict()),

@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::options::{PlanOptions, fresh_seed};
 use super::run::{OutputOptions, check_installed};
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::compare::Row;
 use crate::execute::execute;
 use crate::plan::Plan;
@@ -52,7 +52,7 @@ pub struct CompareArgs {
     output: OutputOptions,
 }
 
-pub fn main(args: &CompareArgs) -> Ended {
+pub fn main(args: &CompareArgs) -> CommandResult {
     let started = Instant::now();
     let seed = args.seed.unwrap_or_else(fresh_seed);
     let cannot = args.options.cannot(args.output.fabric);
@@ -89,9 +89,10 @@ pub fn main(args: &CompareArgs) -> Ended {
 fn title(plan: &Plan, seed: u64) -> String {
     let setting = &plan.setting;
     let faults: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
-    let faults = match faults.is_empty() {
-        true => "no faults".to_owned(),
-        false => faults.join(", "),
+    let faults = if faults.is_empty() {
+        "no faults".to_owned()
+    } else {
+        faults.join(", ")
     };
     format!("Workload {} under {faults}, seed {seed}", setting.workload)
 }

@@ -3,7 +3,7 @@
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
 
-use super::{Cli, Ended};
+use super::{Cli, CommandResult};
 use crate::verdict::Exit;
 
 /// Print a completion script for a shell
@@ -16,7 +16,7 @@ pub struct CompletionsArgs {
     shell: Shell,
 }
 
-pub fn main(args: &CompletionsArgs) -> Ended {
+pub fn main(args: &CompletionsArgs) -> CommandResult {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "faultbench", &mut script);
     super::print(&script);

@@ -13,7 +13,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use super::input::open;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::verdict::Exit;
 
 /// Convert a history to another format
@@ -60,7 +60,7 @@ fn written() -> impl Iterator<Item = &'static Format> {
         .filter(|format| format.writer().is_some())
 }
 
-pub fn main(args: &ConvertArgs) -> Ended {
+pub fn main(args: &ConvertArgs) -> CommandResult {
     let format = args.target()?;
     let source = args.input.display().to_string();
     let input = open(&args.input, None).map_err(Failure::usage)?;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::Ended;
+use super::CommandResult;
 use crate::verdict::Exit;
 
 /// Check which features this machine supports, and suggest workarounds for missing ones
@@ -30,7 +30,7 @@ pub struct DoctorArgs {
 }
 
 #[cfg(target_os = "linux")]
-pub fn main(args: &DoctorArgs) -> Ended {
+pub fn main(args: &DoctorArgs) -> CommandResult {
     use super::Failure;
     use crate::host::abilities;
 

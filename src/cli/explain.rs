@@ -3,7 +3,7 @@
 use clap::Args;
 use faultbench_checkers::consistency::{Anomaly, MODELS, Model, ruled_out};
 
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::glossary::{self, Entry};
 use crate::names;
 use crate::report::layout::{field, fields, fitted};
@@ -22,7 +22,7 @@ pub struct ExplainArgs {
     name: Vec<String>,
 }
 
-pub fn main(args: &ExplainArgs) -> Ended {
+pub fn main(args: &ExplainArgs) -> CommandResult {
     let typed = args.name.join(" ");
     let is_typed = |name: &str| names::same(&typed, name);
     let model = MODELS

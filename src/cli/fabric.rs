@@ -7,7 +7,7 @@ pub use linux::{cannot, enter_sandbox};
 
 /// A value of `--fabric`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Wanted {
+pub enum FabricArg {
     /// A user-space switch between network namespaces; supports all faults
     User,
     /// Kernel networking between namespaces; lower latency and higher throughput
@@ -26,15 +26,15 @@ pub fn cannot(_: Option<Wanted>) -> Vec<&'static str> {
 mod linux {
     use std::path::Path;
 
-    use super::Wanted;
+    use super::FabricArg;
     use crate::cli::Failure;
     use crate::host::abilities;
-    use crate::host::fabric::{Backend, Choice};
-    use crate::host::sandbox::{self, KeptBy};
+    use crate::host::fabric::{Backend, FabricChoice};
+    use crate::host::sandbox::{self, ProcessTracking};
 
     /// Enters the sandbox and returns the fabric, or `None` for the host's default. Must be called
     /// while the process is still single-threaded.
-    pub fn enter_sandbox(wanted: Option<Wanted>) -> Result<Option<Choice>, Failure> {
+    pub fn enter_sandbox(wanted: Option<FabricArg>) -> Result<Option<FabricChoice>, Failure> {
         let (kept_by, fabric) = choose(wanted)?;
         let options = sandbox::Options {
             kept_by,
@@ -44,38 +44,40 @@ mod linux {
         Ok(fabric)
     }
 
-    fn choose(wanted: Option<Wanted>) -> Result<(KeptBy, Option<Choice>), Failure> {
-        let loopback = |choice| Ok((KeptBy::Mark, Some(choice)));
+    fn choose(
+        wanted: Option<FabricArg>,
+    ) -> Result<(ProcessTracking, Option<FabricChoice>), Failure> {
+        let loopback = |choice| Ok((ProcessTracking::Mark, Some(choice)));
         match wanted {
-            Some(Wanted::User) => Ok((KeptBy::Namespaces, None)),
-            Some(Wanted::Kernel) => {
-                let kernel = Choice::wanted(Backend::Kernel);
-                Ok((KeptBy::Namespaces, Some(kernel)))
+            Some(FabricArg::User) => Ok((ProcessTracking::Namespaces, None)),
+            Some(FabricArg::Kernel) => {
+                let kernel = FabricChoice::wanted(Backend::Kernel);
+                Ok((ProcessTracking::Namespaces, Some(kernel)))
             }
-            Some(Wanted::Loopback) => loopback(Choice::wanted(Backend::Loopback)),
+            Some(FabricArg::Loopback) => loopback(FabricChoice::wanted(Backend::Loopback)),
             // A failed attempt to enter the sandbox cannot be undone, so probe first.
             None => match abilities::missing_for_namespaces().map_err(Failure::harness)? {
-                None => Ok((KeptBy::Namespaces, None)),
+                None => Ok((ProcessTracking::Namespaces, None)),
                 Some(why) => {
                     errln!(
                         "using --fabric loopback, which supports fewer faults, because this host \
                          refuses namespaces: {why}"
                     );
                     let backend = Backend::Loopback;
-                    loopback(Choice { backend, why })
+                    loopback(FabricChoice { backend, why })
                 }
             },
         }
     }
 
     /// Returns the fault families that this host or the chosen fabric does not support.
-    pub fn cannot(wanted: Option<Wanted>) -> Vec<&'static str> {
+    pub fn cannot(wanted: Option<FabricArg>) -> Vec<&'static str> {
         let found = abilities::probe(Path::new("."));
         let has = |name| found.as_ref().is_ok_and(|found| found.has(name));
         let backend = match wanted {
-            Some(Wanted::User) => Backend::Tun,
-            Some(Wanted::Kernel) => Backend::Kernel,
-            Some(Wanted::Loopback) => Backend::Loopback,
+            Some(FabricArg::User) => Backend::Tun,
+            Some(FabricArg::Kernel) => Backend::Kernel,
+            Some(FabricArg::Loopback) => Backend::Loopback,
             None => found
                 .as_ref()
                 .map_or(Backend::Loopback, |found| found.fabric.backend),
@@ -108,9 +110,9 @@ mod tests {
             leaderless: false,
         };
         for (wanted, backend) in [
-            (Wanted::User, Backend::Tun),
-            (Wanted::Kernel, Backend::Kernel),
-            (Wanted::Loopback, Backend::Loopback),
+            (FabricArg::User, Backend::Tun),
+            (FabricArg::Kernel, Backend::Kernel),
+            (FabricArg::Loopback, Backend::Loopback),
         ] {
             let (cannot, mut of_links) = (cannot(Some(wanted)), 0);
             for seed in (0..100).map(Seed) {

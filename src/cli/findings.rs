@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::matrix::{MatrixOptions, Words};
-use super::{Ended, Failure};
+use super::matrix::{Formatters, MatrixOptions};
+use super::{CommandResult, Failure};
 use crate::gate::file::Case;
 use crate::gate::findings::measured::{Measured, Measurements};
 use crate::gate::findings::{self, Versions};
@@ -51,9 +51,9 @@ pub struct FindingsArgs {
     matrix: MatrixOptions,
 }
 
-pub fn main(args: &FindingsArgs) -> Ended {
+pub fn main(args: &FindingsArgs) -> CommandResult {
     let all = findings::all();
-    let words = Words {
+    let words = Formatters {
         ended: gate::ended,
         summary: text::summary,
     };
@@ -71,9 +71,12 @@ impl FindingsArgs {
     fn cases(&self, all: &[Case]) -> Result<Vec<Case>, Failure> {
         let only = self.only.as_deref().unwrap_or_default();
         let is_whole = all.iter().any(|case| case.name == only);
-        let is_asked = |case: &&Case| match is_whole {
-            true => case.name == only,
-            false => case.name.contains(only),
+        let is_asked = |case: &&Case| {
+            if is_whole {
+                case.name == only
+            } else {
+                case.name.contains(only)
+            }
         };
         let mut cases: Vec<Case> = all.iter().filter(is_asked).cloned().collect();
         if let Some(versions) = &self.versions {

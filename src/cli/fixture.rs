@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 
 use super::store_dir::StoreDir;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::fixture::{self, SHRINK_FOR_MAX};
 use crate::plan::Plan;
 use crate::report::reading::Shrinking;
@@ -56,13 +56,13 @@ pub struct AddArgs {
     store: StoreDir,
 }
 
-pub fn main(args: &FixtureArgs) -> Ended {
+pub fn main(args: &FixtureArgs) -> CommandResult {
     match &args.command {
         FixtureCommand::Add(args) => add(args),
     }
 }
 
-fn add(args: &AddArgs) -> Ended {
+fn add(args: &AddArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     let plan = Plan::load(&run.plan()).map_err(Failure::usage)?;
     let name = args.name.clone().unwrap_or_else(|| {

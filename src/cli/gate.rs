@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use super::matrix::{self, MatrixOptions, Words};
-use super::{Ended, Failure};
+use super::matrix::{self, Formatters, MatrixOptions};
+use super::{CommandResult, Failure};
 use crate::gate::file::{self, Gate};
 use crate::report::gate as text;
 
@@ -51,7 +51,7 @@ as for `run`. Code 4 can also mean that an expected anomaly did not occur or the
 )]
 pub struct GateArgs {
     #[command(subcommand)]
-    parts: Option<Parts>,
+    parts: Option<GateCommand>,
 
     /// The gate file
     #[arg(required = true)]
@@ -65,17 +65,17 @@ pub struct GateArgs {
 }
 
 #[derive(Subcommand)]
-enum Parts {
+enum GateCommand {
     Merge(merge::MergeArgs),
 }
 
-const WORDS: Words = Words {
+const WORDS: Formatters = Formatters {
     ended: text::ended,
     summary: text::summary,
 };
 
-pub fn main(args: &GateArgs) -> Ended {
-    if let Some(Parts::Merge(args)) = &args.parts {
+pub fn main(args: &GateArgs) -> CommandResult {
+    if let Some(GateCommand::Merge(args)) = &args.parts {
         return merge::main(args);
     }
     let file = args.file.as_deref().expect("it is required");

@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use clap::Args;
 
 use super::store_dir::StoreDir;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::report::index::{self, Place};
 use crate::store::listing;
 use crate::verdict::Exit;
@@ -25,7 +25,7 @@ pub struct IndexArgs {
     html: PathBuf,
 }
 
-pub fn main(args: &IndexArgs) -> Ended {
+pub fn main(args: &IndexArgs) -> CommandResult {
     let failed = |path: &Path, error: &dyn std::fmt::Display| {
         Failure::usage(format!("{}: {error}", path.display()))
     };

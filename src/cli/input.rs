@@ -54,9 +54,10 @@ pub fn histories(path: &Path) -> Vec<PathBuf> {
     if path.is_dir() && !is_run(path) {
         gather(path, DEPTH_MAX, &mut found);
     }
-    match found.is_empty() {
-        true => vec![path.to_owned()],
-        false => found,
+    if found.is_empty() {
+        vec![path.to_owned()]
+    } else {
+        found
     }
 }
 

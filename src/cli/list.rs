@@ -8,7 +8,7 @@ use faultbench_stores::store::BugKind;
 use faultbench_workloads::WORKLOADS;
 use serde::Serialize;
 
-use super::Ended;
+use super::CommandResult;
 use crate::faults::choice::CHOICES;
 use crate::faults::{FAMILIES, Family};
 use crate::gate::selftest;
@@ -180,7 +180,7 @@ fn consistency_row(kind: &consistency::models::ModelKind) -> Row {
     }
 }
 
-pub fn main(args: &ListArgs) -> Ended {
+pub fn main(args: &ListArgs) -> CommandResult {
     let kinds: Vec<Kind> = match args.kind {
         Some(kind) => vec![kind],
         None => Kind::value_variants().to_vec(),

@@ -8,10 +8,10 @@ use clap::Args;
 
 use super::options::PlanSource;
 use super::run::{OutputOptions, check_installed};
-use super::shrink::How;
-use super::{Ended, Failure, fabric};
+use super::shrink::ShrinkOptions;
+use super::{CommandResult, Failure, fabric};
 use crate::execute::{Options, execute};
-use crate::gate::conduct::{self, Conduct, Ran};
+use crate::gate::conduct::{self, GateRun, Ran};
 use crate::gate::file::Case;
 use crate::gate::journal::{Folder, Reader};
 use crate::gate::record::Record;
@@ -70,15 +70,15 @@ pub struct Files {
 }
 
 /// A command's formatters for progress and summary.
-pub struct Words {
+pub struct Formatters {
     /// Formats a finished run or case. `None` prints nothing.
-    pub ended: fn(&conduct::Ended<'_>) -> Option<String>,
+    pub ended: fn(&conduct::GateEvent<'_>) -> Option<String>,
     pub summary: fn(&Summary) -> String,
 }
 
 /// Prints progress to standard error.
-pub struct Teller<'a> {
-    words: &'a Words,
+pub struct ProgressPrinter<'a> {
+    words: &'a Formatters,
     /// The number of runs, or `None` if a case is open-ended.
     total: Option<usize>,
     number: usize,
@@ -123,7 +123,7 @@ fn list(cases: &[Case]) {
 
 impl MatrixOptions {
     /// Runs the selected cases. `name` identifies the journal.
-    pub fn carry_out(&self, name: &str, cases: &[Case], words: &Words) -> Ended {
+    pub fn carry_out(&self, name: &str, cases: &[Case], words: &Formatters) -> CommandResult {
         let summary = self.conduct(name, cases, words)?;
         Ok(summary.map_or(Exit::Valid, |summary| self.exit(&summary)))
     }
@@ -141,7 +141,7 @@ impl MatrixOptions {
         &self,
         name: &str,
         cases: &[Case],
-        words: &Words,
+        words: &Formatters,
     ) -> Result<Option<Summary>, Failure> {
         let started = Instant::now();
         let mine = match self.shard {
@@ -162,11 +162,11 @@ impl MatrixOptions {
         let journal =
             journal.and_then(|()| Ok((folder.journal(self.shard)?, Reader::all(&folder)?)));
         let (journal, records) = journal.map_err(|error| broken(&folder, error))?;
-        let mut teller = Teller::new(words, &mine, self.output.quiet);
-        let conduct = Conduct {
+        let mut printer = ProgressPrinter::new(words, &mine, self.output.quiet);
+        let conduct = GateRun {
             run: &mut |case, seed| run(case, seed, &cannot, &options),
             shrink: &mut |run, within| self.shrink(run, within),
-            watch: &mut |ended| teller.tell(&ended),
+            watch: &mut |ended| printer.tell(&ended),
             journal,
             records,
             until: self.time_limit.map(|limit| started + limit),
@@ -179,7 +179,7 @@ impl MatrixOptions {
     }
 
     fn shrink(&self, run: &Path, within: Duration) {
-        let how = How {
+        let how = ShrinkOptions {
             within,
             fabric: self.output.fabric,
             json: false,
@@ -204,7 +204,7 @@ impl MatrixOptions {
     }
 
     /// Writes the report files and prints the summary.
-    pub fn tell(&self, summary: &Summary, words: &Words) -> Result<(), Failure> {
+    pub fn tell(&self, summary: &Summary, words: &Formatters) -> Result<(), Failure> {
         self.files.write(summary)?;
         tell(summary, words, self.output.json);
         Ok(())
@@ -212,7 +212,7 @@ impl MatrixOptions {
 }
 
 /// Prints the summary.
-pub fn tell(summary: &Summary, words: &Words, json: bool) {
+pub fn tell(summary: &Summary, words: &Formatters, json: bool) {
     super::print_either(summary, json, words.summary);
 }
 
@@ -239,9 +239,9 @@ impl Files {
     }
 }
 
-impl<'a> Teller<'a> {
-    pub fn new(words: &'a Words, cases: &[Case], quiet: bool) -> Teller<'a> {
-        Teller {
+impl<'a> ProgressPrinter<'a> {
+    pub fn new(words: &'a Formatters, cases: &[Case], quiet: bool) -> ProgressPrinter<'a> {
+        ProgressPrinter {
             words,
             total: cases.iter().map(|case| case.seeds.count()).sum(),
             number: 0,
@@ -249,8 +249,8 @@ impl<'a> Teller<'a> {
         }
     }
 
-    pub fn tell(&mut self, ended: &conduct::Ended<'_>) {
-        self.number += usize::from(matches!(ended, conduct::Ended::Run { .. }));
+    pub fn tell(&mut self, ended: &conduct::GateEvent<'_>) {
+        self.number += usize::from(matches!(ended, conduct::GateEvent::Run { .. }));
         let line = (self.words.ended)(ended).filter(|_| !self.quiet);
         if let Some(line) = line {
             let of = self.total.map(|total| format!("/{total}"));

@@ -4,7 +4,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use faultbench_stores::{STORES, store_named};
 
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::verdict::Exit;
 
 /// Run one node of an embedded store in the foreground
@@ -22,7 +22,7 @@ pub struct NodeArgs {
     join: bool,
 }
 
-pub fn main(args: &NodeArgs) -> Ended {
+pub fn main(args: &NodeArgs) -> CommandResult {
     crate::log::init_node();
     let store = store_named(&args.store)
         .ok_or_else(|| Failure::usage(format!("there is no store {:?}", args.store)))?;

@@ -14,18 +14,18 @@ use clap::{Args, FromArgMatches};
 use faultbench_workloads::{WORKLOADS, workload_named};
 
 use super::Failure;
-use super::fabric::{self, Wanted};
+use super::fabric::{self, FabricArg};
 use super::typed;
 use crate::faults::request::Request;
 use crate::link::conditions::Conditions;
 use crate::names::same;
-use crate::plan::schedule::Rhythm;
+use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::swarm;
 use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing};
 use crate::seed::Seed;
 use crate::targets::{self, description::Description};
-use asked::Asked;
+use asked::GivenArgs;
 use timing::TimingOptions;
 
 /// What to run.
@@ -33,7 +33,7 @@ use timing::TimingOptions;
 pub struct PlanOptions {
     // Must stay first: the fields below remove their arguments from the matches.
     #[command(flatten)]
-    asked: Asked,
+    asked: GivenArgs,
 
     /// The operations that clients perform [default: bank; register for `compare`]
     #[arg(long, short,
@@ -201,9 +201,10 @@ impl FromStr for Nemesis {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Nemesis, String> {
-        match same(text, "all") {
-            true => Ok(Nemesis::All),
-            false => text.parse().map(Nemesis::Asked),
+        if same(text, "all") {
+            Ok(Nemesis::All)
+        } else {
+            text.parse().map(Nemesis::Asked)
         }
     }
 }
@@ -311,10 +312,11 @@ impl PlanOptions {
     }
 
     /// Fault families to exclude from a random mix because the host or fabric lacks them.
-    pub fn cannot(&self, on: Option<Wanted>) -> Vec<&'static str> {
-        match self.is_swarm() {
-            true => fabric::cannot(on),
-            false => Vec::new(),
+    pub fn cannot(&self, on: Option<FabricArg>) -> Vec<&'static str> {
+        if self.is_swarm() {
+            fabric::cannot(on)
+        } else {
+            Vec::new()
         }
     }
 
@@ -329,15 +331,16 @@ impl PlanOptions {
     /// Rejects a run with no consistency model to check, because it would always pass.
     fn check_promised(&self, setting: &Setting, description: &Description) -> Result<(), Failure> {
         let nothing = description.promised(self.workload()) == Some(&[]);
-        match nothing && setting.consistency.is_empty() {
-            true => Err(Failure::usage(format!(
+        if nothing && setting.consistency.is_empty() {
+            Err(Failure::usage(format!(
                 "target {} promises no consistency model for workload {}; choose a model to \
                  check, such as \
                  `--consistency read-your-writes`",
                 description.name,
                 self.workload()
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 
@@ -351,9 +354,10 @@ impl PlanOptions {
         let description = targets::describe(&self.target).map_err(Failure::usage)?;
         let workload = workload_named(self.workload()).map(|kind| (kind.build)());
         let suitable = workload.map_or(0, |workload| workload.rate_per_s());
-        let consistency = match self.consistency.is_empty() {
-            true => alone.consistency.clone(),
-            false => self.consistency.clone(),
+        let consistency = if self.consistency.is_empty() {
+            alone.consistency.clone()
+        } else {
+            self.consistency.clone()
         };
         let nemesis = match &self.schedule {
             Some(script) => script.requests(),
@@ -381,7 +385,7 @@ impl PlanOptions {
         self.check_promised(&setting, &description)?;
         let timing = match &self.schedule {
             Some(script) => Timing::Written(script.clone()),
-            None => Timing::Drawn(Rhythm {
+            None => Timing::Drawn(FaultTiming {
                 fault: times.fault,
                 calm: times.calm,
                 overlap,

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter};
 use clap::Args;
 
 use super::options::{PlanOptions, fresh_seed};
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::verdict::Exit;
 
 /// Print a run's plan as JSON: its operations and faults, with their times
@@ -25,7 +25,7 @@ pub struct PlanArgs {
     seed: Option<u64>,
 }
 
-pub fn main(args: &PlanArgs) -> Ended {
+pub fn main(args: &PlanArgs) -> CommandResult {
     let seed = args.seed.unwrap_or_else(fresh_seed);
     let plan = args.options.plan(seed, &args.options.cannot(None))?;
     match plan.write(BufWriter::new(io::stdout().lock())) {

@@ -8,7 +8,7 @@ use faultbench_workloads::WORKLOADS;
 
 use super::options::{TargetOptions, fresh_seed};
 use super::run::{OutputOptions, check_installed};
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::execute::execute;
 use crate::plan::Plan;
 use crate::probe;
@@ -46,7 +46,7 @@ pub struct ProbeArgs {
     output: OutputOptions,
 }
 
-pub fn main(args: &ProbeArgs) -> Ended {
+pub fn main(args: &ProbeArgs) -> CommandResult {
     let started = Instant::now();
     let plans = plans(args)?;
     check_installed(&plans)?;

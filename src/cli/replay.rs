@@ -6,7 +6,7 @@ use std::time::Instant;
 use clap::Args;
 
 use super::run::{OutputOptions, Series};
-use super::{Ended, Failure, sim};
+use super::{CommandResult, Failure, sim};
 use crate::plan::Plan;
 use crate::store::RunDir;
 
@@ -33,7 +33,7 @@ pub struct ReplayArgs {
     output: OutputOptions,
 }
 
-pub fn main(args: ReplayArgs) -> Ended {
+pub fn main(args: ReplayArgs) -> CommandResult {
     let started = Instant::now();
     let path = if args.run.is_dir() {
         RunDir::open(&args.run).plan()

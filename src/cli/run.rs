@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
 
-use super::fabric::{Wanted, enter_sandbox};
+use super::fabric::{FabricArg, enter_sandbox};
 use super::options::{PlanSource, fresh_seed};
-use super::shrink::How;
+use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::analysis::Limits;
 use crate::execute::{Options, ProgressOf, execute};
 use crate::gate::seeds::SeedList;
@@ -92,7 +92,7 @@ pub struct OutputOptions {
     /// How packets travel between nodes [default: user, or loopback if the host does not allow
     /// namespaces]
     #[arg(long, value_enum, value_name = "KIND")]
-    pub fabric: Option<Wanted>,
+    pub fabric: Option<FabricArg>,
 
     /// Print the results as JSON
     #[arg(long)]
@@ -107,7 +107,7 @@ pub struct OutputOptions {
     pub verbose: u8,
 }
 
-pub fn main(args: &RunArgs) -> Ended {
+pub fn main(args: &RunArgs) -> CommandResult {
     let started = Instant::now();
     let seeds = match &args.seeds {
         Some(SeedList(seeds)) => seeds.clone(),
@@ -181,7 +181,7 @@ impl Series {
     }
 
     /// With `--shrink`, minimizes the plan of the run in the directory `broken`.
-    pub fn shrink(&self, broken: Option<&str>, how: impl FnOnce(Duration) -> How) {
+    pub fn shrink(&self, broken: Option<&str>, how: impl FnOnce(Duration) -> ShrinkOptions) {
         let Some((within, run)) = self.shrink.zip(broken) else {
             return;
         };
@@ -197,7 +197,7 @@ impl Series {
         mut plans: impl ExactSizeIterator<Item = Result<Plan, Failure>>,
         output: &OutputOptions,
         started: Instant,
-    ) -> Ended {
+    ) -> CommandResult {
         let runs = plans.len();
         let first = plans.next().transpose()?;
         check_installed(first.as_slice())?;
@@ -229,7 +229,7 @@ impl Series {
         if runs > 1 && !output.json {
             outln!("{}", Exit::tally(&tally));
         }
-        self.shrink(broken.as_deref(), |within| How {
+        self.shrink(broken.as_deref(), |within| ShrinkOptions {
             within,
             fabric: output.fabric,
             json: output.json,

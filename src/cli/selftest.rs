@@ -4,8 +4,8 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use faultbench_stores::STORES;
 
-use super::matrix::{MatrixOptions, Words};
-use super::{Ended, Failure};
+use super::matrix::{Formatters, MatrixOptions};
+use super::{CommandResult, Failure};
 use crate::gate::file::Case;
 use crate::gate::seeds::SeedList;
 use crate::gate::selftest;
@@ -48,8 +48,8 @@ pub struct SelftestArgs {
     matrix: MatrixOptions,
 }
 
-pub fn main(args: &SelftestArgs) -> Ended {
-    let words = Words {
+pub fn main(args: &SelftestArgs) -> CommandResult {
+    let words = Formatters {
         ended: text::ended,
         summary: text::summary,
     };

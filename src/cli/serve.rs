@@ -6,7 +6,7 @@ use clap::Args;
 use tokio::net::TcpListener;
 
 use super::store_dir::StoreDir;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::serve::serve;
 use crate::verdict::Exit;
 
@@ -28,7 +28,7 @@ pub struct ServeArgs {
     listen: SocketAddr,
 }
 
-pub fn main(args: &ServeArgs) -> Ended {
+pub fn main(args: &ServeArgs) -> CommandResult {
     if !args.store.is_dir() {
         let store = args.store.display();
         return Err(Failure::usage(format!(

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::fabric::{Wanted, enter_sandbox};
+use super::fabric::{FabricArg, enter_sandbox};
 use super::store_dir::StoreDir;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::log;
 use crate::plan::Plan;
 use crate::report::html;
@@ -59,7 +59,7 @@ pub struct ShrinkArgs {
 
     /// The network fabric between nodes [default: same as for `faultbench run`]
     #[arg(long, value_enum, value_name = "KIND")]
-    fabric: Option<Wanted>,
+    fabric: Option<FabricArg>,
 
     /// Print the result as JSON
     #[arg(long)]
@@ -70,7 +70,7 @@ pub struct ShrinkArgs {
     quiet: bool,
 }
 
-pub fn main(args: &ShrinkArgs) -> Ended {
+pub fn main(args: &ShrinkArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     let is_simulated = Plan::load(&run.plan()).is_ok_and(|plan| plan.setting.simulated);
     if !is_simulated {
@@ -78,7 +78,7 @@ pub fn main(args: &ShrinkArgs) -> Ended {
         enter_sandbox(args.fabric)?;
         log::init(0);
     }
-    let how = How {
+    let how = ShrinkOptions {
         within: args.within,
         fabric: args.fabric,
         json: args.json,
@@ -88,23 +88,23 @@ pub fn main(args: &ShrinkArgs) -> Ended {
 }
 
 /// Search and output options.
-pub struct How {
+pub struct ShrinkOptions {
     pub within: Duration,
-    pub fabric: Option<Wanted>,
+    pub fabric: Option<FabricArg>,
     pub json: bool,
     pub quiet: bool,
 }
 
-impl How {
+impl ShrinkOptions {
     /// Shrinks a run's plan and prints the result. Unless the run was simulated, the calling
     /// process must be a sandbox controller.
-    pub fn shrink(&self, run: &Path) -> Ended {
+    pub fn shrink(&self, run: &Path) -> CommandResult {
         let shrunk = self.find(run)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&report::text(shrunk)));
         Ok(Exit::Valid)
     }
 
-    /// Like [`shrink`](How::shrink), but updates the report page without printing the result.
+    /// Like [`shrink`](ShrinkOptions::shrink), but updates the report page without printing the result.
     pub fn find(&self, run: &Path) -> Result<Shrunk, Failure> {
         let missing = |error| {
             let run = run.display();

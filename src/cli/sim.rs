@@ -9,9 +9,9 @@ use indicatif::ProgressBar;
 
 use super::options::{PlanSource, fresh_seed};
 use super::run::Series;
-use super::shrink::How;
+use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::analysis::Limits;
 use crate::gate::seeds::SeedList;
 use crate::plan::Plan;
@@ -72,7 +72,7 @@ pub struct SimArgs {
     json: bool,
 }
 
-pub fn main(args: &SimArgs) -> Ended {
+pub fn main(args: &SimArgs) -> CommandResult {
     let seeds = match &args.seeds {
         Some(SeedList(seeds)) => seeds.clone(),
         None => vec![args.seed.unwrap_or_else(fresh_seed)],
@@ -83,7 +83,7 @@ pub fn main(args: &SimArgs) -> Ended {
     };
     // Report invalid options before anything starts.
     simulation::check(&args.plan(*seeds.first().unwrap_or(&0))?).map_err(Failure::usage)?;
-    let mut seen = Seen {
+    let mut seen = SeriesResults {
         args,
         is_one: seeds.len() == 1,
         bar: progress::of_seeds(seeds.len()),
@@ -98,17 +98,18 @@ pub fn main(args: &SimArgs) -> Ended {
     if seeds.len() > 1 && !args.json {
         outln!("{}", Exit::tally(&tally));
     }
-    args.until.shrink(seen.broken.as_deref(), |within| How {
-        within,
-        fabric: None,
-        json: args.json,
-        quiet: false,
-    });
+    args.until
+        .shrink(seen.broken.as_deref(), |within| ShrinkOptions {
+            within,
+            fabric: None,
+            json: args.json,
+            quiet: false,
+        });
     Ok(tally.into_iter().fold(Exit::Valid, Exit::worse))
 }
 
 /// Simulates a plan again.
-pub fn replay(plan: &Plan, store: &Path, json: bool, verbose: bool) -> Ended {
+pub fn replay(plan: &Plan, store: &Path, json: bool, verbose: bool) -> CommandResult {
     let summary = if verbose {
         text::summary_in_full
     } else {
@@ -147,7 +148,7 @@ impl SimArgs {
 }
 
 /// Results of the series so far.
-struct Seen<'a> {
+struct SeriesResults<'a> {
     args: &'a SimArgs,
     is_one: bool,
     bar: ProgressBar,
@@ -157,16 +158,17 @@ struct Seen<'a> {
     ended: Result<Vec<Exit>, Failure>,
 }
 
-impl Seen<'_> {
+impl SeriesResults<'_> {
     /// Counts a run, saves and prints it if needed, and decides whether to continue.
     fn take(&mut self, judged: Result<Judged, Failure>) -> ControlFlow<()> {
         self.bar.inc(1);
         match (judged.and_then(|judged| self.tell(judged)), &mut self.ended) {
             (Ok(exit), Ok(tally)) => {
                 tally.push(exit);
-                match self.args.until.ends_with(exit) {
-                    true => ControlFlow::Break(()),
-                    false => ControlFlow::Continue(()),
+                if self.args.until.ends_with(exit) {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
                 }
             }
             (Err(failure), ended) => {
@@ -256,7 +258,7 @@ mod tests {
         let smallest = |bug| {
             let case = selftest::bug("raft", bug).unwrap();
             let run = simulated(&case, 1).keep(store.path()).unwrap();
-            let how = How {
+            let how = ShrinkOptions {
                 within: Duration::from_secs(60),
                 fabric: None,
                 json: false,

@@ -70,9 +70,10 @@ fn value(arg: &Arg, typed: &str) -> String {
         return meant(typed).to_owned();
     }
     let list: Vec<&str> = names::list(typed).map(meant).collect();
-    match list.is_empty() {
-        true => typed.to_owned(),
-        false => list.join(","),
+    if list.is_empty() {
+        typed.to_owned()
+    } else {
+        list.join(",")
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
 
-use super::command::NotYet;
+use super::command::NotReady;
 use super::{Cluster, STATUS_WITHIN, log};
 use crate::node::NodeId;
 use crate::targets::description::Start;
@@ -26,8 +26,8 @@ struct Deadline {
 impl Deadline {
     /// Sleeps until the next poll. Fails with the reason in `not_yet` if the deadline has passed or
     /// the failure is permanent.
-    async fn wait(self, what: &str, not_yet: NotYet) -> Result<(), String> {
-        let NotYet { why, hopeless } = not_yet;
+    async fn wait(self, what: &str, not_yet: NotReady) -> Result<(), String> {
+        let NotReady { why, hopeless } = not_yet;
         if hopeless {
             return Err(format!("{what}: {why}"));
         }
@@ -114,9 +114,10 @@ impl Cluster {
             let deadline = Deadline { start, within };
             self.until_serves(node, process, deadline).await?;
         }
-        match self.target.says_leader() {
-            true => self.until_one_leads(within).await,
-            false => Ok(()),
+        if self.target.says_leader() {
+            self.until_one_leads(within).await
+        } else {
+            Ok(())
         }
     }
 
@@ -130,7 +131,7 @@ impl Cluster {
             self.check_no_exits()?;
             let what = format!("{} did not become ready", self.name(node, process));
             let waited = deadline.wait(&what, not_yet).await;
-            waited.map_err(|why| why + &log::telling(&self.logs(node, process)))?;
+            waited.map_err(|why| why + &log::failure_excerpt(&self.logs(node, process)))?;
         }
         Ok(())
     }

@@ -39,9 +39,10 @@ impl Clocks {
     /// Sets the node's clock to the host's time plus `skew`. Fails if the node has no fake clock.
     pub fn set(&self, node: NodeId, skew: Skew) -> Result<(), String> {
         let clocks = self.0.as_ref().map_err(String::clone)?;
-        match skew == Skew::NONE {
-            true => clocks[node.0].reset(),
-            false => clocks[node.0].set(skew),
+        if skew == Skew::NONE {
+            clocks[node.0].reset()
+        } else {
+            clocks[node.0].set(skew)
         }
         Ok(())
     }
@@ -75,7 +76,7 @@ impl Cluster {
     /// against the shared monotonic clock, so response latency does not affect the result.
     fn measure_clock_offset(&self, node: NodeId) -> Result<i64, String> {
         let argv = ["{faultbench}", "time"].map(Template::of);
-        let (mut process, output) = self.task(node, &argv)?.start_told()?;
+        let (mut process, output) = self.task(node, &argv)?.start_with_stdout()?;
         let mut line = String::new();
         let read = BufReader::new(File::from(output)).read_line(&mut line);
         read.map_err(|error| error.to_string())?;

@@ -22,15 +22,15 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 
 /// The reason a command or readiness probe failed.
 #[derive(Debug)]
-pub struct NotYet {
+pub struct NotReady {
     pub why: String,
     /// The failure is permanent, so retrying is pointless.
     pub hopeless: bool,
 }
 
-impl From<String> for NotYet {
-    fn from(why: String) -> NotYet {
-        NotYet {
+impl From<String> for NotReady {
+    fn from(why: String) -> NotReady {
+        NotReady {
             why,
             hopeless: false,
         }
@@ -58,7 +58,7 @@ impl NodeTask {
     }
 
     /// Runs the command to completion. On failure or timeout, the error quotes its output.
-    pub fn run(&self) -> Result<(), NotYet> {
+    pub fn run(&self) -> Result<(), NotReady> {
         let mut process = self
             .spawn()
             .start()
@@ -84,7 +84,7 @@ impl NodeTask {
     }
 
     /// Starts the command and returns a pipe from its stdout.
-    pub fn start_told(&self) -> Result<(Process, OwnedFd), String> {
+    pub fn start_with_stdout(&self) -> Result<(Process, OwnedFd), String> {
         let started = self.spawn().start_piped();
         let (process, _input, output) = started.map_err(|error| error.to_string())?;
         Ok((process, output))
@@ -105,17 +105,17 @@ impl NodeTask {
         }
     }
 
-    fn failed(&self, hopeless: bool, how: &str) -> NotYet {
+    fn failed(&self, hopeless: bool, how: &str) -> NotReady {
         let program = self.command.program.display();
-        let wrote = log::telling(slice::from_ref(&self.log));
-        NotYet {
+        let wrote = log::failure_excerpt(slice::from_ref(&self.log));
+        NotReady {
             why: format!("{program} failed on {}: {how}{wrote}", self.node),
             hopeless,
         }
     }
 
     /// Calls [`Self::run`] on a blocking thread.
-    pub async fn run_aside(self) -> Result<(), NotYet> {
+    pub async fn run_aside(self) -> Result<(), NotReady> {
         let ended = tokio::task::spawn_blocking(move || self.run()).await;
         ended.unwrap_or_else(|error| Err(error.to_string().into()))
     }

@@ -10,7 +10,7 @@ use crate::faults::Needs;
 use crate::faults::testbed::{Contents, PowerCut};
 use crate::host::disk::{Disk, Forgotten};
 use crate::node::NodeId;
-use crate::trouble::Trouble;
+use crate::trouble::DiskFault;
 
 /// A virtual disk per node, or the reason they are unavailable.
 pub struct Disks(Result<Vec<Disk>, String>);
@@ -56,7 +56,7 @@ impl Disks {
 
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Fails if the node has no virtual disk.
-    pub fn trouble(&self, node: NodeId, trouble: Option<Trouble>) -> Result<u64, String> {
+    pub fn trouble(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
         let disks = self.0.as_ref().map_err(String::clone)?;
         let health = disks[node.0].health();
         health.set(trouble);

@@ -20,7 +20,7 @@ impl Cluster {
         &self,
         moment: Moment,
         family: &str,
-        struck: &[NodeId],
+        selected: &[NodeId],
     ) -> Result<(), String> {
         for hook in &self.target.description.hook {
             let of_all = hook.fault.is_none();
@@ -30,7 +30,7 @@ impl Cluster {
             for node in self.all().filter(|node| hook.on.includes(node.0)) {
                 let mut task = self.task(node, &hook.command)?;
                 task.tell(FAULT, family);
-                task.tell(STRUCK, &names(struck));
+                task.tell(STRUCK, &names(selected));
                 task.run_aside().await.map_err(|failed| failed.why)?;
             }
         }

@@ -15,7 +15,7 @@ const ERROR_WORDS: &[&str] = &["error", "fatal", "panic", "panicked", "critical"
 
 /// Formats a log excerpt to append to an error message: the error lines if there are any, otherwise
 /// the last lines. Returns an empty string for empty logs.
-pub fn telling(logs: &[PathBuf]) -> String {
+pub fn failure_excerpt(logs: &[PathBuf]) -> String {
     let texts: Vec<String> = logs.iter().map(|log| end_of(log, SHOWN_BYTES)).collect();
     let lines = || texts.iter().flat_map(|text| text.lines());
     let mut excerpt: Vec<&str> = lines().filter(|line| is_error(line)).collect();
@@ -72,7 +72,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("stderr.log");
         std::fs::write(&log, text).unwrap();
-        telling(&[log, dir.path().join("missing")])
+        failure_excerpt(&[log, dir.path().join("missing")])
     }
 
     #[test]

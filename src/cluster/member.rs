@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::faults::testbed::{Manner, Pause};
+use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
 use crate::node::NodeId;
@@ -31,7 +31,7 @@ pub struct State {
     pub starved: bool,
     /// Processes whose `init` has run on the current disk.
     pub initialised: BTreeSet<usize>,
-    pub manner: Manner,
+    pub manner: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
     /// A description of each unexpected exit.
@@ -77,9 +77,10 @@ impl Member {
             thread::sleep(EXIT_POLL);
         }
         let mut state = self.lock();
-        match state.ending {
-            true => state.kill(node),
-            false => Ok(None),
+        if state.ending {
+            state.kill(node)
+        } else {
+            Ok(None)
         }
     }
 }
@@ -205,9 +206,10 @@ impl State {
         if self.paused {
             return Ok(());
         }
-        let stopped: Result<Vec<_>, _> = match back {
-            true => self.running().map(Process::pause).collect(),
-            false => Ok(Vec::new()),
+        let stopped: Result<Vec<_>, _> = if back {
+            self.running().map(Process::pause).collect()
+        } else {
+            Ok(Vec::new())
         };
         if !back || stopped.is_err() {
             // Do not leave the node partly stopped.

@@ -13,7 +13,7 @@ use crate::host::fabric::Fabric;
 use crate::host::process::Spawn;
 use crate::node::NodeId;
 use crate::targets::NodeCommand;
-use crate::targets::description::Seating;
+use crate::targets::description::ClientPlacement;
 use crate::targets::seat::{Network, Pipes};
 
 /// The file in a node's directory that receives the stderr of its client programs.
@@ -22,7 +22,7 @@ pub const CLIENT_LOG: &str = "client.log";
 /// Connects a cluster's clients through its fabric.
 pub struct Clients {
     pub fabric: Arc<Fabric>,
-    pub seating: Seating,
+    pub seating: ClientPlacement,
     /// Parent of the per-node log directories.
     pub logs: PathBuf,
 }
@@ -32,8 +32,8 @@ impl Network for Clients {
         Box::pin(async move {
             match self.seating {
                 // The runtime's threads are in the clients' namespace.
-                Seating::Outside | Seating::Moving => TcpStream::connect(to).await,
-                Seating::Beside => {
+                ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
+                ClientPlacement::Beside => {
                     let to = self.fabric.route(node, to)?;
                     let socket = self.fabric.tcp_socket(node)?;
                     TcpSocket::from_std_stream(socket).connect(to).await
@@ -44,8 +44,10 @@ impl Network for Clients {
 
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String> {
         let (namespace, diversion) = match self.seating {
-            Seating::Outside | Seating::Moving => (self.fabric.hub_namespace(), None),
-            Seating::Beside => (self.fabric.namespace(node), self.fabric.diversion(node)),
+            ClientPlacement::Outside | ClientPlacement::Moving => {
+                (self.fabric.hub_namespace(), None)
+            }
+            ClientPlacement::Beside => (self.fabric.namespace(node), self.fabric.diversion(node)),
         };
         let spawn = Spawn {
             program: command.program,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hyper::{Method, Uri};
 
-use super::command::NotYet;
+use super::command::NotReady;
 use super::{Cluster, log};
 use crate::node::NodeId;
 use crate::targets::description::Probe;
@@ -16,7 +16,7 @@ const LOG_BYTES: u64 = 1 << 20;
 
 impl Cluster {
     /// Runs the process's readiness probe once.
-    pub(super) async fn serves(&self, node: NodeId, process: usize) -> Result<(), NotYet> {
+    pub(super) async fn serves(&self, node: NodeId, process: usize) -> Result<(), NotReady> {
         let Some(probe) = &self.target.description.process[process].ready else {
             return Ok(());
         };
@@ -27,7 +27,7 @@ impl Cluster {
         }
     }
 
-    async fn look(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotYet> {
+    async fn look(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
         let data = self.members[node.0].data();
         let place = self.target.place(node, &self.addresses, &data);
         match probe {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::{Cluster, disks};
-use crate::faults::testbed::{ClockSeen, Contents, Manner, Moment, Pause, PowerCut, Testbed};
+use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
@@ -15,7 +15,7 @@ use crate::link::impositions::Imposed;
 use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::targets::newest_leader;
-use crate::trouble::Trouble;
+use crate::trouble::DiskFault;
 
 /// Grace period between SIGTERM and SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,9 +61,9 @@ impl Testbed for Cluster {
         &'a self,
         moment: Moment,
         family: &'a str,
-        struck: &'a [NodeId],
+        selected: &'a [NodeId],
     ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(self.run_hooks(moment, family, struck))
+        Box::pin(self.run_hooks(moment, family, selected))
     }
 
     fn clients_keep_to_their_node(&self) -> bool {
@@ -80,7 +80,7 @@ impl Testbed for Cluster {
         self.power_off(node, tear)
     }
 
-    fn trouble_disk(&self, node: NodeId, trouble: Option<Trouble>) -> Result<u64, String> {
+    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
         // Attribute exits so far to the previous disk state.
         self.watch();
         self.disks.trouble(node, trouble)
@@ -116,7 +116,7 @@ impl Testbed for Cluster {
             .try_for_each(|process| self.start_process(node, process))
     }
 
-    fn start_as(&self, node: NodeId, manner: Manner) -> Result<(), String> {
+    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String> {
         self.members[node.0].lock().manner = manner;
         self.start(node)
     }
@@ -199,9 +199,10 @@ impl Testbed for Cluster {
             let healed = [refused, resumed, self.start(node)];
             failures.extend(healed.into_iter().filter_map(Result::err));
         }
-        match failures.is_empty() {
-            true => Ok(()),
-            false => Err(failures.join("; ")),
+        if failures.is_empty() {
+            Ok(())
+        } else {
+            Err(failures.join("; "))
         }
     }
 }

@@ -4,15 +4,15 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::Strikes;
+use super::Scope;
 use super::in_place::InPlace;
-use super::whom::Whom;
+use super::whom::NodeSelector;
 use crate::names::same;
 use crate::node::NodeId;
 
 /// A named choice of nodes or links, such as `minority`.
 #[derive(Debug)]
-pub struct Choice {
+pub struct NodeChoice {
     pub name: &'static str,
     pub about: &'static str,
     /// The minimum cluster size for this choice.
@@ -25,68 +25,68 @@ enum Victims {
     /// Random nodes. The function maps the cluster size to their number.
     Some(fn(usize) -> usize),
     /// The nodes that have a role when the fault starts.
-    Role(Whom),
+    Role(NodeSelector),
     /// Random links in a certain shape.
-    Shape(fn(&[NodeId], &mut ChaCha8Rng) -> Whom),
+    Shape(fn(&[NodeId], &mut ChaCha8Rng) -> NodeSelector),
 }
 
 /// All choices. A link fault targets the links between the chosen nodes and the other nodes.
-pub const CHOICES: &[Choice] = &[
-    Choice {
+pub const CHOICES: &[NodeChoice] = &[
+    NodeChoice {
         name: "one",
         about: "one random node",
         nodes_min: 1,
         victims: Victims::Some(|_| 1),
     },
-    Choice {
+    NodeChoice {
         name: "minority",
         about: "the largest minority of nodes, chosen at random",
         nodes_min: 3,
         victims: Victims::Some(|nodes| (nodes - 1) / 2),
     },
-    Choice {
+    NodeChoice {
         name: "halves",
         about: "half of the nodes, rounded down",
         nodes_min: 2,
         victims: Victims::Some(|nodes| nodes / 2),
     },
-    Choice {
+    NodeChoice {
         name: "majority",
         about: "the smallest majority of nodes, chosen at random",
         nodes_min: 2,
         victims: Victims::Some(|nodes| nodes / 2 + 1),
     },
-    Choice {
+    NodeChoice {
         name: "all",
         about: "every node",
         nodes_min: 1,
         victims: Victims::Some(|nodes| nodes),
     },
-    Choice {
+    NodeChoice {
         name: "leader",
         about: "the current leader",
         nodes_min: 1,
-        victims: Victims::Role(Whom::Leader),
+        victims: Victims::Role(NodeSelector::Leader),
     },
-    Choice {
+    NodeChoice {
         name: "followers",
         about: "all nodes except the current leader",
         nodes_min: 2,
-        victims: Victims::Role(Whom::Followers),
+        victims: Victims::Role(NodeSelector::Followers),
     },
-    Choice {
+    NodeChoice {
         name: MAJORITY_SIDE,
         about: "the larger side of a partition, once it has a leader; use with --overlap",
         nodes_min: 3,
-        victims: Victims::Role(Whom::MajoritySide),
+        victims: Victims::Role(NodeSelector::MajoritySide),
     },
-    Choice {
+    NodeChoice {
         name: "majority-ring",
         about: "links chosen so that each node reaches a different majority",
         nodes_min: 4,
-        victims: Victims::Shape(|nodes, rng| Whom::MajorityRing(shuffled(nodes, rng))),
+        victims: Victims::Shape(|nodes, rng| NodeSelector::MajorityRing(shuffled(nodes, rng))),
     },
-    Choice {
+    NodeChoice {
         name: "bridge",
         about: "links between two sides; one bridge node still reaches both",
         nodes_min: 3,
@@ -95,10 +95,10 @@ pub const CHOICES: &[Choice] = &[
             let bridge = left.remove(0);
             let right = sorted(left.split_off(left.len() / 2));
             let sides = [sorted(left), right];
-            Whom::Bridge { bridge, sides }
+            NodeSelector::Bridge { bridge, sides }
         }),
     },
-    Choice {
+    NodeChoice {
         name: "one-way",
         about: "links from one side to the other, but not back",
         nodes_min: 2,
@@ -106,29 +106,29 @@ pub const CHOICES: &[Choice] = &[
             let mut from = shuffled(nodes, rng);
             let to = from.split_off(rng.random_range(1..nodes.len()));
             let (from, to) = (sorted(from), sorted(to));
-            Whom::OneWay { from, to }
+            NodeSelector::OneWay { from, to }
         }),
     },
 ];
 
 const MAJORITY_SIDE: &str = "majority-side";
 
-pub fn choice_named(name: &str) -> Option<&'static Choice> {
+pub fn choice_named(name: &str) -> Option<&'static NodeChoice> {
     CHOICES.iter().find(|choice| same(name, choice.name))
 }
 
-impl Choice {
+impl NodeChoice {
     /// Whether this choice applies to that kind of fault. Shapes apply only to link faults.
-    pub fn suits(&self, strikes: Strikes) -> bool {
-        strikes == Strikes::Links || !matches!(self.victims, Victims::Shape(_))
+    pub fn suits(&self, strikes: Scope) -> bool {
+        strikes == Scope::Links || !matches!(self.victims, Victims::Shape(_))
     }
 
     /// The minimum cluster size for this choice and kind of fault.
-    pub fn nodes_min(&self, strikes: Strikes) -> usize {
+    pub fn nodes_min(&self, strikes: Scope) -> usize {
         match strikes {
-            Strikes::Nodes => self.nodes_min,
+            Scope::Nodes => self.nodes_min,
             // A single node has no links.
-            Strikes::Links => self.nodes_min.max(2),
+            Scope::Links => self.nodes_min.max(2),
         }
     }
 
@@ -143,7 +143,12 @@ impl Choice {
     }
 
     /// Chooses nodes or links that are compatible with the active faults, if there are any.
-    pub fn draw(&self, strikes: Strikes, in_place: &InPlace, rng: &mut ChaCha8Rng) -> Option<Whom> {
+    pub fn draw(
+        &self,
+        strikes: Scope,
+        in_place: &InPlace,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<NodeSelector> {
         let all = in_place.all();
         match (&self.victims, strikes) {
             (Victims::Shape(draw), _) => Some(draw(&all, rng)),
@@ -152,8 +157,8 @@ impl Choice {
                     in_place.has_quorum() && (!self.needs_partition() || in_place.is_divided());
                 there.then(|| role.clone())
             }
-            (Victims::Some(count), Strikes::Links) => some(all.clone(), count(all.len()), rng),
-            (Victims::Some(count), Strikes::Nodes) => {
+            (Victims::Some(count), Scope::Links) => some(all.clone(), count(all.len()), rng),
+            (Victims::Some(count), Scope::Nodes) => {
                 let count = count(all.len());
                 // The plan cannot know which nodes were stopped by role. Choose enough nodes that
                 // at least one of them is running.
@@ -166,10 +171,10 @@ impl Choice {
     }
 }
 
-fn some(mut nodes: Vec<NodeId>, count: usize, rng: &mut ChaCha8Rng) -> Option<Whom> {
+fn some(mut nodes: Vec<NodeId>, count: usize, rng: &mut ChaCha8Rng) -> Option<NodeSelector> {
     nodes.shuffle(rng);
     nodes.truncate(count);
-    (nodes.len() == count).then(|| Whom::Nodes(sorted(nodes)))
+    (nodes.len() == count).then(|| NodeSelector::Nodes(sorted(nodes)))
 }
 
 fn shuffled(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> Vec<NodeId> {
@@ -182,3 +187,6 @@ fn sorted(mut nodes: Vec<NodeId>) -> Vec<NodeId> {
     nodes.sort();
     nodes
 }
+
+#[deprecated = "renamed to `NodeChoice`"]
+pub type Choice = NodeChoice;

@@ -13,10 +13,10 @@ use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injected};
-use super::meanwhile::Meanwhile;
+use super::meanwhile::FaultTask;
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Action, Family, Mode, Strength, Strikes};
+use super::whom::SelectedNodes;
+use super::{Action, Family, Mode, Scope, Strength};
 use crate::duration;
 use crate::node::NodeId;
 use crate::skew::{RATE_MAX, Skew};
@@ -24,7 +24,7 @@ use crate::skew::{RATE_MAX, Skew};
 pub const FAMILY: Family = Family {
     name: "clock",
     about: "skew wall clocks, then reset them",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[
         Mode {
             name: "jump",
@@ -151,18 +151,18 @@ impl Action for ClockFault {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
-        for &node in &struck.nodes {
+        for &node in &selected.nodes {
             testbed.set_clock(node, self.skew())?;
         }
         let strobe = matches!(self, ClockFault::Strobe(_))
-            .then(|| strobe(testbed, &struck.nodes, self.skew()));
+            .then(|| strobe(testbed, &selected.nodes, self.skew()));
         Ok(Box::new(ActiveFault {
-            what: format!("{self} {}", struck.nodes_in_words),
+            what: format!("{self} {}", selected.nodes_in_words),
             clocks: SkewedClocks {
                 testbed: Arc::clone(testbed),
-                nodes: struck.nodes.clone(),
+                nodes: selected.nodes.clone(),
                 wrong: *self,
                 begun: Instant::now(),
             },
@@ -175,7 +175,7 @@ struct ActiveFault {
     what: String,
     clocks: SkewedClocks,
     /// The strobe task, which returns the number of clock changes.
-    strobe: Option<Meanwhile<u64>>,
+    strobe: Option<FaultTask<u64>>,
 }
 
 struct SkewedClocks {
@@ -215,12 +215,12 @@ impl SkewedClocks {
                 }
                 Ok(seen) => {
                     let offset = format!("{node} {}", duration::signed_ms(seen.offset_ns));
-                    match is_nearer(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
-                        true => read.push(offset),
+                    if is_nearer(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
+                        read.push(offset)
+                    } else {
                         // Healing an overlapping clock fault may have reset this clock.
-                        false => {
-                            unseen.push(format!("{offset} (less than half of the injected skew)"))
-                        }
+
+                        unseen.push(format!("{offset} (less than half of the injected skew)"))
                     }
                     processes += seen.processes;
                 }
@@ -253,7 +253,7 @@ fn is_nearer(read_ns: i64, wrong_ns: i64) -> bool {
 }
 
 /// Toggles the clocks between skewed and correct. Leaves them skewed when the fault ends.
-fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> Meanwhile<u64> {
+fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> FaultTask<u64> {
     let (testbed, nodes) = (Arc::clone(testbed), nodes.to_vec());
     let set_all = move |skew| {
         for &node in &nodes {
@@ -261,7 +261,7 @@ fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> Meanwhil
             let _ = testbed.set_clock(node, skew);
         }
     };
-    Meanwhile::begin(async move |mut fault| {
+    FaultTask::begin(async move |mut fault| {
         let mut changes = 0;
         while fault.sleep(STROBE_EVERY).await {
             changes += 1;

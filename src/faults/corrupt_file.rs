@@ -15,14 +15,14 @@ use rand_chacha::ChaCha8Rng;
 use super::evidence::{Evidence, Injected};
 use super::kill::Down;
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Action, Family, Mode, Outage, Strength, Strikes};
+use super::whom::SelectedNodes;
+use super::{Action, Family, Mode, Outage, Scope, Strength};
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "corrupt-file",
     about: "kill nodes, flip random bits in their files, then restart them",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::unnamed(Strength::Drawn {
         example: "7 (a seed that selects the bits)",
         draw: |rng| Arc::new(CorruptFile(rng.random_range(0..1000))),
@@ -60,10 +60,10 @@ impl Action for CorruptFile {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
         let kill = |node| testbed.kill(node);
-        let down = Down::bring(&self.to_string(), testbed, struck, kill)?;
+        let down = Down::bring(&self.to_string(), testbed, selected, kill)?;
         let mut rng = ChaCha8Rng::seed_from_u64(self.0);
         let mut flipped = Vec::new();
         for node in down.silenced() {
@@ -130,13 +130,14 @@ impl Injected for Corrupted {
         Box::pin(async move {
             // Report the flipped bits as evidence instead of the kill.
             let _ = Box::new(self.down).heal().await;
-            match self.flipped.is_empty() {
-                true => Evidence::Indeterminate {
+            if self.flipped.is_empty() {
+                Evidence::Indeterminate {
                     reason: "there were no non-empty files to corrupt".to_owned(),
-                },
-                false => Evidence::Installed {
+                }
+            } else {
+                Evidence::Installed {
                     observed: format!("flipped a bit in {}", self.flipped.join(", ")),
-                },
+                }
             }
         })
     }

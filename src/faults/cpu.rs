@@ -12,17 +12,17 @@ use rand::Rng;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injected};
-use super::meanwhile::{Lasting, Meanwhile};
+use super::meanwhile::{FaultEnd, FaultTask};
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Action, Family, Mode, Strength, Strikes, aside};
+use super::whom::SelectedNodes;
+use super::{Action, Family, Mode, Scope, Strength, aside};
 use crate::link::units::Share;
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "cpu",
     about: "throttle nodes to a share of one CPU",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::unnamed(Strength::Drawn {
         example: "10%",
         draw: |rng| {
@@ -58,19 +58,19 @@ impl Action for Quota {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
         let quota = PERIOD.mul_f64(self.0.fraction());
         let hold = |&node: &NodeId| {
             // Fail early if the node's CPU usage cannot be read.
             testbed.cpu_time(node)?;
             let testbed = Arc::clone(testbed);
-            let held = Meanwhile::begin(|fault| Throttled::hold(testbed, node, quota, fault));
+            let held = FaultTask::begin(|fault| Throttled::hold(testbed, node, quota, fault));
             Ok((node, held))
         };
         Ok(Box::new(ActiveFault {
-            what: format!("{self} {}", struck.nodes_in_words),
-            nodes: struck
+            what: format!("{self} {}", selected.nodes_in_words),
+            nodes: selected
                 .nodes
                 .iter()
                 .map(hold)
@@ -81,7 +81,7 @@ impl Action for Quota {
 
 struct ActiveFault {
     what: String,
-    nodes: Vec<(NodeId, Meanwhile<Result<Throttled, String>>)>,
+    nodes: Vec<(NodeId, FaultTask<Result<Throttled, String>>)>,
 }
 
 impl Injected for ActiveFault {
@@ -100,13 +100,14 @@ impl Injected for ActiveFault {
                     None => not.push(format!("the task throttling {node} panicked")),
                 }
             }
-            match held_back.is_empty() {
-                true => Evidence::Indeterminate {
+            if held_back.is_empty() {
+                Evidence::Indeterminate {
                     reason: not.join("; "),
-                },
-                false => Evidence::Installed {
+                }
+            } else {
+                Evidence::Installed {
                     observed: [held_back, not].concat().join("; "),
-                },
+                }
             }
         })
     }
@@ -128,7 +129,7 @@ impl Throttled {
         testbed: Arc<dyn Testbed>,
         node: NodeId,
         quota: Duration,
-        mut fault: Lasting,
+        mut fault: FaultEnd,
     ) -> Result<Throttled, String> {
         let mut held = Throttled::default();
         let begun = Instant::now();

@@ -12,27 +12,27 @@ use rand::Rng;
 
 use super::evidence::{Evidence, Injected};
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Action, Family, Mode, Strength, Strikes};
+use super::whom::SelectedNodes;
+use super::{Action, Family, Mode, Scope, Strength};
 use crate::duration;
 use crate::link::units::Share;
 use crate::node::NodeId;
-use crate::trouble::Trouble;
+use crate::trouble::DiskFault;
 
 pub const FAMILY: Family = Family {
     name: "disk",
     about: "make disks fail or slow down, then restore them",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[
         Mode {
             name: "full",
             about: "the disk has no space for new data or files",
-            strength: Strength::Only(|| Arc::new(DiskAction(Trouble::Full))),
+            strength: Strength::Only(|| Arc::new(DiskAction(DiskFault::Full))),
         },
         Mode {
             name: "read-only",
             about: "the disk rejects all changes",
-            strength: Strength::Only(|| Arc::new(DiskAction(Trouble::ReadOnly))),
+            strength: Strength::Only(|| Arc::new(DiskAction(DiskFault::ReadOnly))),
         },
         Mode {
             name: "slow",
@@ -41,9 +41,13 @@ pub const FAMILY: Family = Family {
                 example: "20ms",
                 draw: |rng| {
                     let ms = rng.random_range(2..100);
-                    Arc::new(DiskAction(Trouble::Slow(Duration::from_millis(ms))))
+                    Arc::new(DiskAction(DiskFault::Slow(Duration::from_millis(ms))))
                 },
-                parse: |text| Ok(Arc::new(DiskAction(Trouble::Slow(duration::parse(text)?)))),
+                parse: |text| {
+                    Ok(Arc::new(DiskAction(DiskFault::Slow(duration::parse(
+                        text,
+                    )?))))
+                },
             },
         },
         Mode {
@@ -53,15 +57,15 @@ pub const FAMILY: Family = Family {
                 example: "5%",
                 draw: |rng| {
                     let ppm = rng.random_range(10_000..200_000);
-                    Arc::new(DiskAction(Trouble::Errors(Share { ppm })))
+                    Arc::new(DiskAction(DiskFault::Errors(Share { ppm })))
                 },
-                parse: |text| Ok(Arc::new(DiskAction(Trouble::Errors(text.parse()?)))),
+                parse: |text| Ok(Arc::new(DiskAction(DiskFault::Errors(text.parse()?)))),
             },
         },
         Mode {
             name: "lying-sync",
             about: "syncs succeed but persist nothing, so a power cut loses the data",
-            strength: Strength::Only(|| Arc::new(DiskAction(Trouble::LyingSync))),
+            strength: Strength::Only(|| Arc::new(DiskAction(DiskFault::LyingSync))),
         },
     ],
     bearable: false,
@@ -69,17 +73,17 @@ pub const FAMILY: Family = Family {
 };
 
 #[derive(Debug)]
-struct DiskAction(Trouble);
+struct DiskAction(DiskFault);
 
 impl fmt::Display for DiskAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = FAMILY.name;
         match self.0 {
-            Trouble::Full => write!(f, "{name}:full"),
-            Trouble::ReadOnly => write!(f, "{name}:read-only"),
-            Trouble::Slow(by) => write!(f, "{name}:slow={by:?}"),
-            Trouble::Errors(share) => write!(f, "{name}:errors={share}"),
-            Trouble::LyingSync => write!(f, "{name}:lying-sync"),
+            DiskFault::Full => write!(f, "{name}:full"),
+            DiskFault::ReadOnly => write!(f, "{name}:read-only"),
+            DiskFault::Slow(by) => write!(f, "{name}:slow={by:?}"),
+            DiskFault::Errors(share) => write!(f, "{name}:errors={share}"),
+            DiskFault::LyingSync => write!(f, "{name}:lying-sync"),
         }
     }
 }
@@ -92,15 +96,15 @@ impl Action for DiskAction {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
         let mut before = Vec::new();
-        for &node in &struck.nodes {
+        for &node in &selected.nodes {
             before.push((node, testbed.trouble_disk(node, Some(self.0))?));
         }
         Ok(Box::new(ActiveFault {
             testbed: Arc::clone(testbed),
-            what: format!("{self} {}", struck.nodes_in_words),
+            what: format!("{self} {}", selected.nodes_in_words),
             before,
         }))
     }

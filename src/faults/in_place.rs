@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::whom::Whom;
+use super::whom::NodeSelector;
 use super::{Fault, Outage};
 use crate::link::{Link, largest_side};
 use crate::node::NodeId;
@@ -46,7 +46,7 @@ impl InPlace {
     }
 
     /// The node selectors of the active faults that cause `outage`.
-    fn struck(&self, outage: Outage) -> impl Iterator<Item = &Whom> {
+    fn selected(&self, outage: Outage) -> impl Iterator<Item = &NodeSelector> {
         let faults = self.faults.iter().map(|(_, fault)| fault);
         faults
             .filter(move |fault| fault.action.outage() == outage)
@@ -55,7 +55,10 @@ impl InPlace {
 
     /// Nodes that no fault stops by name.
     pub fn running(&self) -> Vec<NodeId> {
-        let stopped: BTreeSet<NodeId> = self.struck(Outage::Nodes).flat_map(Whom::named).collect();
+        let stopped: BTreeSet<NodeId> = self
+            .selected(Outage::Nodes)
+            .flat_map(NodeSelector::named)
+            .collect();
         let mut running = self.all();
         running.retain(|node| !stopped.contains(node));
         running
@@ -63,7 +66,7 @@ impl InPlace {
 
     /// The number of additional nodes that are stopped by role, such as "leader".
     pub fn stopped_by_role(&self) -> usize {
-        let stopped = self.struck(Outage::Nodes);
+        let stopped = self.selected(Outage::Nodes);
         stopped.map(|whom| whom.by_role(self.nodes)).sum()
     }
 
@@ -85,7 +88,7 @@ impl InPlace {
     /// Returns a test for whether two nodes reach each other. Ignores partitions by role.
     fn connectivity(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
         let links = self
-            .struck(Outage::Links)
+            .selected(Outage::Links)
             .map(|whom| whom.links(self.nodes));
         let cut: BTreeSet<Link> = links.flatten().collect();
         let whole = move |from, to| !cut.contains(&Link { from, to });
@@ -94,7 +97,7 @@ impl InPlace {
 
     /// The number of partitions by role. Each counts as isolating one node, the leader.
     fn isolated_leaders(&self) -> usize {
-        self.struck(Outage::Links)
+        self.selected(Outage::Links)
             .filter(|whom| whom.is_role())
             .count()
     }
@@ -104,7 +107,7 @@ impl InPlace {
 mod tests {
     use super::*;
 
-    fn with(faults: &[(&str, Whom)]) -> InPlace {
+    fn with(faults: &[(&str, NodeSelector)]) -> InPlace {
         let mut in_place = InPlace::nothing(5);
         for (action, on) in faults {
             let fault = serde_json::json!({"fault": action, "on": on});
@@ -113,14 +116,14 @@ mod tests {
         in_place
     }
 
-    fn nodes(nodes: &[usize]) -> Whom {
-        Whom::Nodes(nodes.iter().map(|&node| NodeId(node)).collect())
+    fn nodes(nodes: &[usize]) -> NodeSelector {
+        NodeSelector::Nodes(nodes.iter().map(|&node| NodeId(node)).collect())
     }
 
     #[test]
     fn quorum_needs_a_running_connected_majority() {
         let half = ("partition", nodes(&[0, 1]));
-        let leader = ("kill", Whom::Leader);
+        let leader = ("kill", NodeSelector::Leader);
         let pause = |stopped| ("pause", nodes(stopped));
         assert!(with(&[]).has_quorum());
         assert!(with(&[pause(&[0, 1]), half.clone()]).has_quorum());

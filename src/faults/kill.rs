@@ -6,23 +6,26 @@ use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected};
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope};
 use crate::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "kill",
     about: "kill nodes with SIGKILL, then restart them on the same disk",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nodes, inject)],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
 /// Kills the selected nodes. Fails if all are already down.
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
     let kill = |node| testbed.kill(node);
-    Ok(Box::new(Down::bring(FAMILY.name, testbed, struck, kill)?))
+    Ok(Box::new(Down::bring(FAMILY.name, testbed, selected, kill)?))
 }
 
 /// Nodes that were brought down, to be started when the fault ends.
@@ -39,7 +42,7 @@ impl Down {
     pub fn bring(
         family: &str,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
         end: impl Fn(NodeId) -> Result<Option<String>, String>,
     ) -> Result<Down, String> {
         let mut down = Down {
@@ -48,14 +51,14 @@ impl Down {
             nodes: Vec::new(),
             observed: Vec::new(),
         };
-        for &node in &struck.nodes {
+        for &node in &selected.nodes {
             if let Some(observed) = end(node)? {
                 down.nodes.push(node);
                 down.observed.push(observed);
             }
         }
         if down.nodes.is_empty() {
-            return Err(format!("{} already down", struck.nodes_in_words));
+            return Err(format!("{} already down", selected.nodes_in_words));
         }
         down.what = format!("{family} {}", names(&down.nodes));
         Ok(down)

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::evidence::{Evidence, Injected};
 use super::testbed::Testbed;
-use super::whom::Struck;
+use super::whom::SelectedNodes;
 use super::{Action, Family, Outage};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
@@ -84,9 +84,10 @@ impl Action for LinkFault {
     }
 
     fn outage(&self) -> Outage {
-        match self.conditions.cut || self.conditions.hold {
-            true => Outage::Links,
-            false => Outage::Nothing,
+        if self.conditions.cut || self.conditions.hold {
+            Outage::Links
+        } else {
+            Outage::Nothing
         }
     }
 
@@ -104,15 +105,15 @@ impl Action for LinkFault {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
-        let mut links = struck.links.clone();
+        let mut links = selected.links.clone();
         links.sort();
         links.dedup();
         if links.is_empty() {
             return Err(format!(
                 "{} has no links to other nodes",
-                struck.nodes_in_words
+                selected.nodes_in_words
             ));
         }
         let before = links.iter().map(|link| testbed.counters(*link)).collect();
@@ -120,7 +121,7 @@ impl Action for LinkFault {
         Ok(Box::new(ActiveFault {
             testbed: Arc::clone(testbed),
             imposed,
-            what: format!("{self} {}", struck.links_in_words),
+            what: format!("{self} {}", selected.links_in_words),
             effect: self.effect,
             links,
             before,
@@ -153,9 +154,10 @@ impl Injected for ActiveFault {
             let node_traffic: LinkCounters = self.counted().into_iter().sum();
             // Send probes if the nodes did not use these links. That happens, for example, when the
             // leader is the bridge between two sides.
-            let probed = match met(&node_traffic) == 0 && *spares_none {
-                true => self.probe().await,
-                false => Ok(()),
+            let probed = if met(&node_traffic) == 0 && *spares_none {
+                self.probe().await
+            } else {
+                Ok(())
             };
             let counted = self.counted();
             self.testbed.lift(self.imposed);
@@ -164,9 +166,10 @@ impl Injected for ActiveFault {
             let sum: LinkCounters = counted.into_iter().sum();
             let (packets, how) = (met(&sum), told(&sum));
             if met(&node_traffic) > 0 {
-                let of_all = match spares_none {
-                    true => String::new(),
-                    false => format!("of {} ", sum.packets),
+                let of_all = if *spares_none {
+                    String::new()
+                } else {
+                    format!("of {} ", sum.packets)
                 };
                 let observed =
                     format!("{packets} {of_all}packets {how}, on {links} of {all} links");

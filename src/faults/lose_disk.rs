@@ -10,26 +10,29 @@ use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected};
 use super::testbed::{Contents, Testbed};
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope};
 use crate::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "lose-disk",
     about: "kill nodes and restart them immediately with an empty disk",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,
     usual: &["one", "leader"],
 };
 
 /// Wipes the selected nodes that are up. Fails if all are down.
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
     let mut lost = Lost {
         nodes: Vec::new(),
         contents: Contents::default(),
     };
-    for &node in &struck.nodes {
+    for &node in &selected.nodes {
         if testbed.kill(node)?.is_none() {
             continue;
         }
@@ -37,9 +40,10 @@ fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injecte
         testbed.start(node)?;
         lost.nodes.push(node);
     }
-    match lost.nodes.is_empty() {
-        true => Err(format!("{} already down", struck.nodes_in_words)),
-        false => Ok(Box::new(lost)),
+    if lost.nodes.is_empty() {
+        Err(format!("{} already down", selected.nodes_in_words))
+    } else {
+        Ok(Box::new(lost))
     }
 }
 

@@ -6,17 +6,17 @@ use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected};
 use super::rolling_restart::Rolling;
-use super::testbed::{Manner, Testbed};
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes};
+use super::testbed::{StartMode, Testbed};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope};
 use crate::node::NodeId;
 
 pub const UPGRADE: Family = Family {
     name: "upgrade",
     about: "do a rolling upgrade to the --upgrade-to binaries, then roll back",
-    strikes: Strikes::Nodes,
-    modes: &[Mode::plain(Outage::Nothing, |testbed, struck| {
-        inject(&UPGRADE, Manner::Upgraded, testbed, struck)
+    strikes: Scope::Nodes,
+    modes: &[Mode::plain(Outage::Nothing, |testbed, selected| {
+        inject(&UPGRADE, StartMode::Upgraded, testbed, selected)
     })],
     bearable: false,
     usual: &["all"],
@@ -25,9 +25,9 @@ pub const UPGRADE: Family = Family {
 pub const CONFIG_DRIFT: Family = Family {
     name: "config-drift",
     about: "restart nodes with settings that differ from the rest, then revert them",
-    strikes: Strikes::Nodes,
-    modes: &[Mode::plain(Outage::Nothing, |testbed, struck| {
-        inject(&CONFIG_DRIFT, Manner::Drifted, testbed, struck)
+    strikes: Scope::Nodes,
+    modes: &[Mode::plain(Outage::Nothing, |testbed, selected| {
+        inject(&CONFIG_DRIFT, StartMode::Drifted, testbed, selected)
     })],
     bearable: false,
     usual: &["one", "leader"],
@@ -35,26 +35,26 @@ pub const CONFIG_DRIFT: Family = Family {
 
 fn inject(
     family: &Family,
-    manner: Manner,
+    manner: StartMode,
     testbed: &Arc<dyn Testbed>,
-    struck: &Struck,
+    selected: &SelectedNodes,
 ) -> Result<Box<dyn Injected>, String> {
-    Ok(Box::new(Otherwise {
+    Ok(Box::new(RestartedWith {
         testbed: Arc::clone(testbed),
-        nodes: struck.nodes.clone(),
-        what: format!("{} {}", family.name, struck.nodes_in_words),
-        rollout: Rolling::begin(testbed, &struck.nodes, manner),
+        nodes: selected.nodes.clone(),
+        what: format!("{} {}", family.name, selected.nodes_in_words),
+        rollout: Rolling::begin(testbed, &selected.nodes, manner),
     }))
 }
 
-struct Otherwise {
+struct RestartedWith {
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
     what: String,
     rollout: Rolling,
 }
 
-impl Injected for Otherwise {
+impl Injected for RestartedWith {
     fn what(&self) -> String {
         self.what.clone()
     }
@@ -64,7 +64,7 @@ impl Injected for Otherwise {
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
             let rollout = self.rollout.end().await;
-            let back = Rolling::begin(&self.testbed, &self.nodes, Manner::Usual)
+            let back = Rolling::begin(&self.testbed, &self.nodes, StartMode::Usual)
                 .end()
                 .await;
             match rollout.and_then(|observed| back.map(|_| observed)) {

@@ -7,20 +7,20 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 /// A task that runs until the fault ends.
-pub struct Meanwhile<T> {
+pub struct FaultTask<T> {
     /// Dropping this stops the task.
     lasts: oneshot::Sender<()>,
     task: JoinHandle<T>,
 }
 
-impl<T: Send + 'static> Meanwhile<T> {
-    pub fn begin<F>(work: impl FnOnce(Lasting) -> F) -> Meanwhile<T>
+impl<T: Send + 'static> FaultTask<T> {
+    pub fn begin<F>(work: impl FnOnce(FaultEnd) -> F) -> FaultTask<T>
     where
         F: Future<Output = T> + Send + 'static,
     {
         let (lasts, ended) = oneshot::channel();
-        let task = tokio::spawn(work(Lasting(ended)));
-        Meanwhile { lasts, task }
+        let task = tokio::spawn(work(FaultEnd(ended)));
+        FaultTask { lasts, task }
     }
 
     /// Stops the task and returns its result; `None` if it panicked.
@@ -31,9 +31,9 @@ impl<T: Send + 'static> Meanwhile<T> {
 }
 
 /// Signals the end of the fault to the task.
-pub struct Lasting(oneshot::Receiver<()>);
+pub struct FaultEnd(oneshot::Receiver<()>);
 
-impl Lasting {
+impl FaultEnd {
     /// Sleeps for `time` or until the fault ends. Returns whether the fault is still active. Must
     /// not be called again after it returns `false`.
     pub async fn sleep(&mut self, time: Duration) -> bool {

@@ -9,14 +9,14 @@ use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected};
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope};
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "memory",
     about: "cap memory at current usage, then restart any process that exited",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,
     usual: &["one", "minority", "leader"],
@@ -24,17 +24,20 @@ pub const FAMILY: Family = Family {
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
     let mut limits = Vec::new();
-    for &node in &struck.nodes {
+    for &node in &selected.nodes {
         limits.push((node, testbed.refuse_memory(node, true)?));
     }
     if limits.iter().all(|(_, bytes)| *bytes == 0) {
-        return Err(format!("{} already down", struck.nodes_in_words));
+        return Err(format!("{} already down", selected.nodes_in_words));
     }
     Ok(Box::new(MemoryLimited {
         testbed: Arc::clone(testbed),
-        what: format!("{} {}", FAMILY.name, struck.nodes_in_words),
+        what: format!("{} {}", FAMILY.name, selected.nodes_in_words),
         limits,
     }))
 }

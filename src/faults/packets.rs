@@ -7,7 +7,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
 use super::link_fault::{Effect, LinkFault};
-use super::{Family, Mode, Strength, Strikes};
+use super::{Family, Mode, Scope, Strength};
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 
@@ -17,7 +17,7 @@ const USUAL: &[&str] = &["all", "one", "halves", "leader", "one-way"];
 pub const DELAY: Family = Family {
     name: "delay",
     about: "delay packets, with optional jitter",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| {
             let ms = log_uniform(rng, 2..500);
@@ -39,7 +39,7 @@ pub const DELAY: Family = Family {
 pub const LOSS: Family = Family {
     name: "loss",
     about: "drop random packets, singly or in bursts",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| match rng.random_range(1..=5) {
             1 => percent(rng, 5..30),
@@ -58,7 +58,7 @@ pub const LOSS: Family = Family {
 pub const DUPLICATE: Family = Family {
     name: "duplicate",
     about: "deliver some packets twice",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
@@ -74,7 +74,7 @@ pub const DUPLICATE: Family = Family {
 pub const REORDER: Family = Family {
     name: "reorder",
     about: "deliver some packets after the packet that follows them",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
@@ -90,7 +90,7 @@ pub const REORDER: Family = Family {
 pub const CORRUPT: Family = Family {
     name: "corrupt",
     about: "flip a bit in some packets; the receiver's checksum detects it",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..20),
         effect: Effect {
@@ -106,7 +106,7 @@ pub const CORRUPT: Family = Family {
 pub const TAMPER: Family = Family {
     name: "tamper",
     about: "flip a bit in some packets and fix the checksum, so the target gets bad data",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
         effect: Effect {
@@ -122,7 +122,7 @@ pub const TAMPER: Family = Family {
 pub const RATE: Family = Family {
     name: "rate",
     about: "limit bandwidth and queue the excess packets",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| format!("{}kbit", log_uniform(rng, 64..10_000)),
         effect: Effect {
@@ -141,7 +141,7 @@ pub const RATE: Family = Family {
 pub const MTU: Family = Family {
     name: "mtu",
     about: "silently drop packets above a given size",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| rng.random_range(200..1400).to_string(),
         effect: Effect {
@@ -157,7 +157,7 @@ pub const MTU: Family = Family {
 pub const RESET: Family = Family {
     name: "reset",
     about: "replace some packets with TCP resets",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
         effect: Effect {
@@ -173,7 +173,7 @@ pub const RESET: Family = Family {
 pub const HOLD: Family = Family {
     name: "hold",
     about: "hold all packets, then deliver them when the fault ends",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::Only(|| {
         let conditions = Conditions {
             hold: true,

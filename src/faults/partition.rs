@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use super::link_fault::{Effect, LinkFault};
-use super::{Family, Mode, Strength, Strikes};
+use super::{Family, Mode, Scope, Strength};
 use crate::link::conditions::Conditions;
 
 pub const FAMILY: Family = Family {
     name: "partition",
     about: "drop all packets between some nodes; clients still reach every node",
-    strikes: Strikes::Links,
+    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::Only(|| {
         Arc::new(LinkFault::new(&FAMILY, "", Conditions::cut(), &CUT))
     }))],

@@ -6,32 +6,38 @@ use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected};
 use super::testbed::{Pause as Stopped, Testbed};
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope};
 use crate::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "pause",
     about: "pause nodes with SIGSTOP, then resume them with SIGCONT",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nodes, inject)],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
 /// Pauses the selected nodes. Fails if none is running.
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
     let mut paused = Paused {
         testbed: Arc::clone(testbed),
         nodes: Vec::new(),
     };
-    for &node in &struck.nodes {
+    for &node in &selected.nodes {
         if let Some(pause) = testbed.pause(node)? {
             paused.nodes.push((node, pause));
         }
     }
     if paused.nodes.is_empty() {
-        return Err(format!("{} already down or paused", struck.nodes_in_words));
+        return Err(format!(
+            "{} already down or paused",
+            selected.nodes_in_words
+        ));
     }
     Ok(Box::new(paused))
 }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::evidence::Injected;
 use super::testbed::Testbed;
-use super::whom::Struck;
+use super::whom::SelectedNodes;
 use super::{Action, Family, Outage};
 
 /// The signature of [`Action::inject`].
-pub type Inject = fn(&Arc<dyn Testbed>, &Struck) -> Result<Box<dyn Injected>, String>;
+pub type Inject = fn(&Arc<dyn Testbed>, &SelectedNodes) -> Result<Box<dyn Injected>, String>;
 
 /// An action without parameters. Displays as its family's name.
 #[derive(Debug)]
@@ -47,8 +47,8 @@ impl Action for Plain {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
-        (self.inject)(testbed, struck)
+        (self.inject)(testbed, selected)
     }
 }

@@ -11,14 +11,14 @@ use rand::Rng;
 use super::evidence::{Evidence, Injected};
 use super::kill::Down;
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Action, Family, Mode, Outage, Strength, Strikes};
+use super::whom::SelectedNodes;
+use super::{Action, Family, Mode, Outage, Scope, Strength};
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "power",
     about: "kill nodes and discard their unsynced writes, then restart them",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[
         Mode {
             name: "clean",
@@ -49,7 +49,7 @@ pub const FAMILY: Family = Family {
 pub const STRICT: Family = Family {
     name: "strict-power",
     about: "like power, but a directory entry survives only if the directory was synced",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::unnamed(Strength::Only(|| cut(&STRICT, "", None)))],
     bearable: false,
     usual: &["one", "minority", "majority", "all", "leader"],
@@ -91,7 +91,7 @@ impl Action for Cut {
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
-        struck: &Struck,
+        selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
         let forgot = AtomicBool::new(false);
         let cut = |node| {
@@ -104,12 +104,12 @@ impl Action for Cut {
         let mut stopped = Vec::new();
         let mut cut_all = || {
             // Pause all nodes first. A node that saw a peer die might otherwise sync its data.
-            if struck.nodes.len() > 1 {
-                for &node in &struck.nodes {
+            if selected.nodes.len() > 1 {
+                for &node in &selected.nodes {
                     stopped.extend(testbed.pause(node)?.map(|pause| (node, pause)));
                 }
             }
-            Down::bring(&self.to_string(), testbed, struck, cut)
+            Down::bring(&self.to_string(), testbed, selected, cut)
         };
         let down = cut_all();
         if down.is_err() {

@@ -12,15 +12,15 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injected};
-use super::testbed::{Manner, Testbed};
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes, aside};
+use super::testbed::{StartMode, Testbed};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope, aside};
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "replace",
     about: "kill a node and replace it with a new member that has an empty disk",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,
     usual: &["one", "leader"],
@@ -28,10 +28,13 @@ pub const FAMILY: Family = Family {
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
-    let replacing = replace(Arc::clone(testbed), struck.nodes.clone());
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
+    let replacing = replace(Arc::clone(testbed), selected.nodes.clone());
     Ok(Box::new(Replacing {
-        what: format!("{} {}", FAMILY.name, struck.nodes_in_words),
+        what: format!("{} {}", FAMILY.name, selected.nodes_in_words),
         task: tokio::spawn(replacing),
     }))
 }
@@ -54,13 +57,14 @@ async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>) -> Result<String
             }
         };
         // Join even if the membership change failed: a normal start would bootstrap a new cluster.
-        testbed.start_as(node, Manner::Joining)?;
+        testbed.start_as(node, StartMode::Joining)?;
         observed.push(format!("{killed} with {lost} lost, then {}", agreed?));
         testbed.until_serves(node).await?;
     }
-    match observed.is_empty() {
-        true => Err("all selected nodes were already down".to_owned()),
-        false => Ok(observed.join(", ")),
+    if observed.is_empty() {
+        Err("all selected nodes were already down".to_owned())
+    } else {
+        Ok(observed.join(", "))
     }
 }
 

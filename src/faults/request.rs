@@ -14,12 +14,12 @@ use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::choice::{CHOICES, Choice, choice_named};
+use super::choice::{CHOICES, NodeChoice, choice_named};
 use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::plain::Plain;
-use super::whom::Whom;
-use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Strength, Strikes};
+use super::whom::NodeSelector;
+use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength};
 use crate::link::Link;
 use crate::names::{self, same};
 
@@ -38,8 +38,8 @@ pub struct Request {
 
 #[derive(Debug, Clone)]
 enum Asked {
-    Choice(&'static Choice),
-    Named(Whom),
+    Choice(&'static NodeChoice),
+    Named(NodeSelector),
 }
 
 /// A mode combined with a choice of nodes.
@@ -120,7 +120,7 @@ impl Request {
     /// The node choices that are possible in this cluster.
     fn victims(&self, members: Members) -> Result<Vec<Asked>, String> {
         let Members { nodes, leaderless } = members;
-        let mut choices: Vec<&'static Choice> = match &self.on {
+        let mut choices: Vec<&'static NodeChoice> = match &self.on {
             Some(Asked::Choice(choice)) => vec![choice],
             Some(Asked::Named(whom)) => {
                 let there = whom.named().into_iter().find(|node| node.0 >= nodes);
@@ -207,7 +207,7 @@ impl fmt::Display for Request {
         match &self.on {
             None => Ok(()),
             Some(Asked::Choice(choice)) => write!(f, ":{}", choice.name),
-            Some(Asked::Named(Whom::Links(links))) => write!(f, ":{}", joined(links)),
+            Some(Asked::Named(NodeSelector::Links(links))) => write!(f, ":{}", joined(links)),
             Some(Asked::Named(whom)) => write!(f, ":{}", joined(&whom.named())),
         }
     }
@@ -290,14 +290,14 @@ impl Request {
         if let Some(choice) = choice_named(whom).filter(|choice| choice.suits(strikes)) {
             return Ok(Asked::Choice(choice));
         }
-        if strikes == Strikes::Links && whom.contains('>') {
+        if strikes == Scope::Links && whom.contains('>') {
             let links = whom.split('+').map(|link| link.trim().parse::<Link>());
             let links = links.collect::<Result<_, _>>()?;
-            return Ok(Asked::Named(Whom::Links(links)));
+            return Ok(Asked::Named(NodeSelector::Links(links)));
         }
         let nodes: Result<Vec<_>, _> = whom.split('+').map(|node| node.trim().parse()).collect();
         nodes
-            .map(|nodes| Asked::Named(Whom::Nodes(nodes)))
+            .map(|nodes| Asked::Named(NodeSelector::Nodes(nodes)))
             .map_err(|_| {
                 let family = self.family.name;
                 let modes = self.family.modes.iter().map(|mode| mode.name);

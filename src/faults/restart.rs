@@ -5,20 +5,23 @@ use std::sync::Arc;
 use super::evidence::Injected;
 use super::kill::Down;
 use super::testbed::Testbed;
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope};
 
 pub const FAMILY: Family = Family {
     name: "restart",
     about: "stop nodes with SIGTERM, then restart them on the same disk",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nodes, inject)],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
 /// Stops the selected nodes. Fails if all are already down.
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
     let stop = |node| testbed.stop(node);
-    Ok(Box::new(Down::bring(FAMILY.name, testbed, struck, stop)?))
+    Ok(Box::new(Down::bring(FAMILY.name, testbed, selected, stop)?))
 }

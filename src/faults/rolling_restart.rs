@@ -6,24 +6,27 @@ use futures_util::future::BoxFuture;
 use tokio::task::JoinHandle;
 
 use super::evidence::{Evidence, Injected};
-use super::testbed::{Manner, Testbed};
-use super::whom::Struck;
-use super::{Family, Mode, Outage, Strikes, aside};
+use super::testbed::{StartMode, Testbed};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Outage, Scope, aside};
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "rolling-restart",
     about: "restart nodes one at a time with SIGTERM, waiting until each is ready",
-    strikes: Strikes::Nodes,
+    strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: true,
     usual: &["all"],
 };
 
-fn inject(testbed: &Arc<dyn Testbed>, struck: &Struck) -> Result<Box<dyn Injected>, String> {
+fn inject(
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+) -> Result<Box<dyn Injected>, String> {
     Ok(Box::new(Restarting {
-        what: format!("{} {}", FAMILY.name, struck.nodes_in_words),
-        rolling: Rolling::begin(testbed, &struck.nodes, Manner::Usual),
+        what: format!("{} {}", FAMILY.name, selected.nodes_in_words),
+        rolling: Rolling::begin(testbed, &selected.nodes, StartMode::Usual),
     }))
 }
 
@@ -51,7 +54,7 @@ impl Injected for Restarting {
 pub struct Rolling(JoinHandle<Result<String, String>>);
 
 impl Rolling {
-    pub fn begin(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], manner: Manner) -> Rolling {
+    pub fn begin(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], manner: StartMode) -> Rolling {
         let rolling = roll(Arc::clone(testbed), nodes.to_vec(), manner);
         Rolling(tokio::spawn(rolling))
     }
@@ -68,7 +71,7 @@ impl Rolling {
 async fn roll(
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
-    manner: Manner,
+    manner: StartMode,
 ) -> Result<String, String> {
     let mut observed = Vec::new();
     for node in nodes {
@@ -80,14 +83,15 @@ async fn roll(
         testbed.until_serves(node).await?;
         let now = testbed.commands(node)?;
         observed.push(match (changed(&before, &now), manner) {
-            ([], Manner::Usual) => ended,
+            ([], StartMode::Usual) => ended,
             ([], _) => return Err(format!("the command line of {node} did not change")),
             (new, _) => format!("{ended}, then restarted with {}", new.join(" ")),
         });
     }
-    match observed.is_empty() {
-        true => Err("all selected nodes were already down".to_owned()),
-        false => Ok(observed.join(", ")),
+    if observed.is_empty() {
+        Err("all selected nodes were already down".to_owned())
+    } else {
+        Ok(observed.join(", "))
     }
 }
 

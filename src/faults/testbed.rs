@@ -15,7 +15,7 @@ use crate::link::counters::LinkCounters;
 use crate::link::impositions::Imposed;
 use crate::node::NodeId;
 use crate::skew::Skew;
-use crate::trouble::Trouble;
+use crate::trouble::DiskFault;
 
 /// A real or simulated cluster that faults can be injected into.
 pub trait Testbed: Send + Sync {
@@ -35,7 +35,7 @@ pub trait Testbed: Send + Sync {
         &'a self,
         moment: Moment,
         family: &'a str,
-        struck: &'a [NodeId],
+        selected: &'a [NodeId],
     ) -> BoxFuture<'a, Result<(), String>>;
 
     /// Whether each client talks only to its own node, and so gets no response while it is stopped.
@@ -66,13 +66,13 @@ pub trait Testbed: Send + Sync {
 
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Requires a virtual disk.
-    fn trouble_disk(&self, node: NodeId, trouble: Option<Trouble>) -> Result<u64, String>;
+    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;
 
     /// Starts any of the node's processes that are not running, on the existing disk.
     fn start(&self, node: NodeId) -> Result<(), String>;
 
     /// Like [`Self::start`], but uses `manner` for this and all later starts.
-    fn start_as(&self, node: NodeId, manner: Manner) -> Result<(), String>;
+    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String>;
 
     /// Asks the other nodes to remove a stopped node and re-add it as an empty member. Returns
     /// their response. Fails if they refuse or the target does not support replacement.
@@ -129,7 +129,7 @@ pub trait Testbed: Send + Sync {
 
 /// How a node is started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Manner {
+pub enum StartMode {
     /// With the target's normal command.
     #[default]
     Usual,
@@ -194,3 +194,6 @@ pub struct Pause {
     pub processes: usize,
     pub threads: usize,
 }
+
+#[deprecated = "renamed to `StartMode`"]
+pub type Manner = StartMode;

@@ -12,7 +12,7 @@ use crate::node::{NodeId, names};
 /// Selects nodes or links. Given nodes, a link fault targets their links to the other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Whom {
+pub enum NodeSelector {
     Nodes(Vec<NodeId>),
     /// The leader at the time the fault starts.
     Leader,
@@ -38,7 +38,7 @@ pub enum Whom {
 
 /// The nodes and links selected when a fault starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Struck {
+pub struct SelectedNodes {
     pub nodes: Vec<NodeId>,
     pub links: Vec<Link>,
     /// The selection as shown in messages.
@@ -46,24 +46,26 @@ pub struct Struck {
     pub links_in_words: String,
 }
 
-impl Whom {
+impl NodeSelector {
     /// The explicitly named nodes; empty for roles.
     pub fn named(&self) -> Vec<NodeId> {
         match self {
-            Whom::Nodes(nodes) | Whom::MajorityRing(nodes) => nodes.clone(),
-            Whom::Leader | Whom::Followers | Whom::MajoritySide => Vec::new(),
-            Whom::Bridge {
+            NodeSelector::Nodes(nodes) | NodeSelector::MajorityRing(nodes) => nodes.clone(),
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
+                Vec::new()
+            }
+            NodeSelector::Bridge {
                 bridge,
                 sides: [a, b],
             } => [&a[..], b, &[*bridge]].concat(),
-            Whom::OneWay { from, to } => [&from[..], to].concat(),
-            Whom::Links(links) => links.iter().flat_map(|l| [l.from, l.to]).collect(),
+            NodeSelector::OneWay { from, to } => [&from[..], to].concat(),
+            NodeSelector::Links(links) => links.iter().flat_map(|l| [l.from, l.to]).collect(),
         }
     }
 
     /// Renames the nodes, dropping any that `name` maps to `None`. Returns `None` if the result
     /// would select nothing.
-    pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<Whom> {
+    pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<NodeSelector> {
         let some = |nodes: &[NodeId]| {
             let nodes: Vec<NodeId> = nodes.iter().filter_map(|node| name(*node)).collect();
             (!nodes.is_empty()).then_some(nodes)
@@ -75,38 +77,43 @@ impl Whom {
             })
         };
         Some(match self {
-            Whom::Nodes(nodes) => Whom::Nodes(some(nodes)?),
-            Whom::Leader | Whom::Followers | Whom::MajoritySide => self.clone(),
-            Whom::MajorityRing(ring) => Whom::MajorityRing(some(ring)?),
-            Whom::Bridge {
+            NodeSelector::Nodes(nodes) => NodeSelector::Nodes(some(nodes)?),
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
+                self.clone()
+            }
+            NodeSelector::MajorityRing(ring) => NodeSelector::MajorityRing(some(ring)?),
+            NodeSelector::Bridge {
                 bridge,
                 sides: [a, b],
-            } => Whom::Bridge {
+            } => NodeSelector::Bridge {
                 bridge: name(*bridge)?,
                 sides: [some(a)?, some(b)?],
             },
-            Whom::OneWay { from, to } => Whom::OneWay {
+            NodeSelector::OneWay { from, to } => NodeSelector::OneWay {
                 from: some(from)?,
                 to: some(to)?,
             },
-            Whom::Links(links) => {
+            NodeSelector::Links(links) => {
                 let links: Vec<Link> = links.iter().filter_map(link).collect();
-                Whom::Links((!links.is_empty()).then_some(links)?)
+                NodeSelector::Links((!links.is_empty()).then_some(links)?)
             }
         })
     }
 
     /// Whether this selects by role, which can only be resolved at run time.
     pub fn is_role(&self) -> bool {
-        matches!(self, Whom::Leader | Whom::Followers | Whom::MajoritySide)
+        matches!(
+            self,
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide
+        )
     }
 
     /// The number of nodes a role selects in a cluster of `nodes`; zero if this is not a role.
     pub fn by_role(&self, nodes: usize) -> usize {
         match self {
-            Whom::Leader => 1,
-            Whom::Followers => nodes - 1,
-            Whom::MajoritySide => nodes / 2 + 1,
+            NodeSelector::Leader => 1,
+            NodeSelector::Followers => nodes - 1,
+            NodeSelector::MajoritySide => nodes / 2 + 1,
             _ => 0,
         }
     }
@@ -114,33 +121,36 @@ impl Whom {
     /// The targeted links in a cluster of `nodes`; empty for roles.
     pub fn links(&self, nodes: usize) -> Vec<Link> {
         match self {
-            Whom::Nodes(struck) => border(struck, nodes),
-            Whom::Leader | Whom::Followers | Whom::MajoritySide => Vec::new(),
-            Whom::MajorityRing(ring) => beyond_neighbours(ring),
-            Whom::Bridge { sides: [a, b], .. } => between(a, b),
-            Whom::OneWay { from, to } => one_way(from, to).collect(),
-            Whom::Links(links) => links.clone(),
+            NodeSelector::Nodes(selected) => border(selected, nodes),
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
+                Vec::new()
+            }
+            NodeSelector::MajorityRing(ring) => beyond_neighbours(ring),
+            NodeSelector::Bridge { sides: [a, b], .. } => between(a, b),
+            NodeSelector::OneWay { from, to } => one_way(from, to).collect(),
+            NodeSelector::Links(links) => links.clone(),
         }
     }
 
     /// Resolves the selection against the running cluster. Fails if no node has the role.
-    pub async fn resolve(&self, testbed: &dyn Testbed) -> Result<Struck, String> {
+    pub async fn resolve(&self, testbed: &dyn Testbed) -> Result<SelectedNodes, String> {
         let all = testbed.nodes();
         let who = match self {
-            Whom::Leader => vec![leader(testbed).await?],
-            Whom::Followers => {
+            NodeSelector::Leader => vec![leader(testbed).await?],
+            NodeSelector::Followers => {
                 let leader = leader(testbed).await?;
                 NodeId::all(all).filter(|node| *node != leader).collect()
             }
-            Whom::MajoritySide => majority_side(testbed).await?,
+            NodeSelector::MajoritySide => majority_side(testbed).await?,
             named => {
                 let nodes = named.named();
-                let is_all = matches!(named, Whom::Nodes(_)) && nodes.len() == all;
-                return Ok(Struck {
+                let is_all = matches!(named, NodeSelector::Nodes(_)) && nodes.len() == all;
+                return Ok(SelectedNodes {
                     nodes_in_words: names(&nodes),
-                    links_in_words: match is_all {
-                        true => "on every link".to_owned(),
-                        false => named.as_links(),
+                    links_in_words: if is_all {
+                        "on every link".to_owned()
+                    } else {
+                        named.as_links()
                     },
                     nodes,
                     links: named.links(all),
@@ -148,7 +158,7 @@ impl Whom {
             }
         };
         let named = names(&who);
-        Ok(Struck {
+        Ok(SelectedNodes {
             links_in_words: format!("{} ({named})", self.as_links()),
             nodes_in_words: named,
             links: border(&who, all),
@@ -159,7 +169,10 @@ impl Whom {
     /// Describes the targeted links.
     pub fn as_links(&self) -> String {
         match self {
-            Whom::Nodes(_) | Whom::Leader | Whom::Followers | Whom::MajoritySide => {
+            NodeSelector::Nodes(_)
+            | NodeSelector::Leader
+            | NodeSelector::Followers
+            | NodeSelector::MajoritySide => {
                 format!("{self} | the rest")
             }
             _ => self.to_string(),
@@ -176,9 +189,12 @@ async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
     let nodes = testbed.nodes();
     let majority = largest_side(nodes, |a, b| connected(testbed, a, b));
-    let majority = majority.map(|side| match side.len() > nodes / 2 {
-        true => side,
-        false => Vec::new(),
+    let majority = majority.map(|side| {
+        if side.len() > nodes / 2 {
+            side
+        } else {
+            Vec::new()
+        }
     });
     let Some(majority) = majority else {
         return Vec::new();
@@ -207,20 +223,22 @@ async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
     Ok(side)
 }
 
-impl fmt::Display for Whom {
+impl fmt::Display for NodeSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Whom::Nodes(nodes) => f.write_str(&names(nodes)),
-            Whom::Leader => f.write_str("the leader"),
-            Whom::Followers => f.write_str("the followers"),
-            Whom::MajoritySide => f.write_str("the larger side of a partition"),
-            Whom::MajorityRing(ring) => write!(f, "as a majority ring {}", names(ring)),
-            Whom::Bridge {
+            NodeSelector::Nodes(nodes) => f.write_str(&names(nodes)),
+            NodeSelector::Leader => f.write_str("the leader"),
+            NodeSelector::Followers => f.write_str("the followers"),
+            NodeSelector::MajoritySide => f.write_str("the larger side of a partition"),
+            NodeSelector::MajorityRing(ring) => write!(f, "as a majority ring {}", names(ring)),
+            NodeSelector::Bridge {
                 bridge,
                 sides: [a, b],
             } => write!(f, "{} | {} bridged by {bridge}", names(a), names(b)),
-            Whom::OneWay { from, to } => write!(f, "one way {} ⇥ {}", names(from), names(to)),
-            Whom::Links(links) => {
+            NodeSelector::OneWay { from, to } => {
+                write!(f, "one way {} ⇥ {}", names(from), names(to))
+            }
+            NodeSelector::Links(links) => {
                 let links: Vec<_> = links.iter().map(Link::to_string).collect();
                 f.write_str(&links.join(" "))
             }
@@ -228,10 +246,10 @@ impl fmt::Display for Whom {
     }
 }
 
-/// The links between `struck` and the other nodes, or all links if there are no other nodes.
-fn border(struck: &[NodeId], nodes: usize) -> Vec<Link> {
+/// The links between `selected` and the other nodes, or all links if there are no other nodes.
+fn border(selected: &[NodeId], nodes: usize) -> Vec<Link> {
     let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
-        NodeId::all(nodes).partition(|node| struck.contains(node));
+        NodeId::all(nodes).partition(|node| selected.contains(node));
     if outside.is_empty() {
         return one_way(&inside, &inside).collect();
     }
@@ -252,6 +270,12 @@ fn beyond_neighbours(ring: &[NodeId]) -> Vec<Link> {
     };
     one_way(ring, ring).filter(far).collect()
 }
+
+#[deprecated = "renamed to `NodeSelector`"]
+pub type Whom = NodeSelector;
+
+#[deprecated = "renamed to `SelectedNodes`"]
+pub type Struck = SelectedNodes;
 
 #[cfg(test)]
 mod tests {
@@ -275,16 +299,16 @@ mod tests {
 
     #[test]
     fn selecting_nodes_targets_their_links_to_the_rest() {
-        let links = Whom::Nodes(nodes(&[0, 2])).links(5);
+        let links = NodeSelector::Nodes(nodes(&[0, 2])).links(5);
         assert_eq!(links.len(), 12);
         assert_eq!(reaches(&links, 5, 0), [2]);
         assert_eq!(reaches(&links, 5, 4), [1, 3]);
-        assert_eq!(Whom::Nodes(nodes(&[0, 1, 2])).links(3).len(), 6);
+        assert_eq!(NodeSelector::Nodes(nodes(&[0, 1, 2])).links(3).len(), 6);
     }
 
     #[test]
     fn a_bridge_reaches_both_sides() {
-        let links = Whom::Bridge {
+        let links = NodeSelector::Bridge {
             bridge: NodeId(2),
             sides: [nodes(&[0, 1]), nodes(&[3, 4])],
         }
@@ -295,7 +319,7 @@ mod tests {
 
     #[test]
     fn one_way_keeps_the_reverse_direction() {
-        let links = Whom::OneWay {
+        let links = NodeSelector::OneWay {
             from: nodes(&[0]),
             to: nodes(&[1, 2]),
         }
@@ -307,7 +331,7 @@ mod tests {
     #[test]
     fn ring_members_reach_different_majorities() {
         for n in 4..=9 {
-            let links = Whom::MajorityRing(NodeId::all(n).collect()).links(n);
+            let links = NodeSelector::MajorityRing(NodeId::all(n).collect()).links(n);
             let heard: BTreeSet<Vec<usize>> = (0..n)
                 .map(|i| {
                     let mut heard = reaches(&links, n, i);

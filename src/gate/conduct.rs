@@ -27,7 +27,7 @@ pub struct Ran {
 }
 
 /// A progress event.
-pub enum Ended<'a> {
+pub enum GateEvent<'a> {
     /// A run finished. `again` means that its record came from a journal.
     Run { run: &'a RunOutcome, again: bool },
     /// All runs of a case finished.
@@ -35,13 +35,13 @@ pub enum Ended<'a> {
 }
 
 /// One execution of a gate.
-pub struct Conduct<'a> {
+pub struct GateRun<'a> {
     /// Runs a case with one seed.
     pub run: &'a mut dyn FnMut(&Case, u64) -> Ran,
     /// Minimizes a run's plan within the given time.
     pub shrink: &'a mut dyn FnMut(&Path, Duration),
     /// Receives progress events.
-    pub watch: &'a mut dyn FnMut(Ended<'_>),
+    pub watch: &'a mut dyn FnMut(GateEvent<'_>),
     pub journal: Journal,
     /// Records of the runs that have already finished.
     pub records: Records,
@@ -55,21 +55,21 @@ pub struct Conduct<'a> {
 
 /// The unexpected results so far.
 #[derive(Default)]
-struct Met {
+struct UnexpectedResults {
     /// Number of runs per (case, kind of result).
     kinds: HashMap<(String, String), usize>,
     /// Directories of runs with a new kind of violation, waiting to be shrunk.
     new: Vec<String>,
 }
 
-impl Conduct<'_> {
+impl GateRun<'_> {
     /// Runs `cases` until all are done, time runs out, or the user interrupts.
     ///
     /// Cases with a finite seed list run first. If there is a deadline and time remains, the first
     /// run with each new violation is then shrunk. Finally, open-ended cases take turns, one seed
     /// each.
     pub fn carry_out(mut self, cases: &[Case]) -> Result<Summary, String> {
-        let mut met = Met::default();
+        let mut met = UnexpectedResults::default();
         if self.limited(cases, &mut met)? {
             self.shrink_new(&mut met);
             self.endless(cases, &mut met)?;
@@ -78,7 +78,7 @@ impl Conduct<'_> {
     }
 
     /// Runs the cases with a finite seed list. Returns whether to continue.
-    fn limited(&mut self, cases: &[Case], met: &mut Met) -> Result<bool, String> {
+    fn limited(&mut self, cases: &[Case], met: &mut UnexpectedResults) -> Result<bool, String> {
         for case in cases.iter().filter(|case| case.seeds.count().is_some()) {
             let mut goes_on = true;
             for seed in case.seeds.iter() {
@@ -94,12 +94,12 @@ impl Conduct<'_> {
             if !goes_on {
                 return Ok(false);
             }
-            (self.watch)(Ended::Case(&outcome));
+            (self.watch)(GateEvent::Case(&outcome));
         }
         Ok(true)
     }
 
-    fn endless(&mut self, cases: &[Case], met: &mut Met) -> Result<(), String> {
+    fn endless(&mut self, cases: &[Case], met: &mut UnexpectedResults) -> Result<(), String> {
         let endless = cases.iter().filter(|case| case.seeds.count().is_none());
         let mut endless: Vec<_> = endless.map(|case| (case, case.seeds.iter())).collect();
         while !endless.is_empty() {
@@ -122,7 +122,12 @@ impl Conduct<'_> {
 
     /// Runs one seed, or reuses its outcome from the journal. `None` if time ran out or the user
     /// stopped the gate.
-    fn run(&mut self, case: &Case, seed: u64, met: &mut Met) -> Result<Option<RunOutcome>, String> {
+    fn run(
+        &mut self,
+        case: &Case,
+        seed: u64,
+        met: &mut UnexpectedResults,
+    ) -> Result<Option<RunOutcome>, String> {
         let earlier = self.records.get(case, seed);
         let earlier = earlier.filter(|record| record.harness.is_empty());
         let outcome = earlier.map(|record| RunOutcome::of(case, record));
@@ -152,7 +157,7 @@ impl Conduct<'_> {
             met.new
                 .extend(run.record.dir.clone().filter(|_| *count == 1 && broke));
         }
-        (self.watch)(Ended::Run { run: &run, again });
+        (self.watch)(GateEvent::Run { run: &run, again });
         Ok(Some(run))
     }
 
@@ -160,7 +165,7 @@ impl Conduct<'_> {
         self.until.is_some_and(|until| Instant::now() >= until)
     }
 
-    fn shrink_new(&mut self, met: &mut Met) {
+    fn shrink_new(&mut self, met: &mut UnexpectedResults) {
         let Some(until) = self.until else { return };
         for dir in met.new.drain(..) {
             let left = until.saturating_duration_since(Instant::now());
@@ -189,6 +194,12 @@ impl Conduct<'_> {
         removed.map_err(|error| format!("cannot remove {dir}: {error}"))
     }
 }
+
+#[deprecated = "renamed to `GateEvent`"]
+pub type Ended<'a> = GateEvent<'a>;
+
+#[deprecated = "renamed to `GateRun`"]
+pub type Conduct<'a> = GateRun<'a>;
 
 #[cfg(test)]
 mod tests;

@@ -149,7 +149,7 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
         }
         let points = points(&options).into_iter().map(|point| Case {
             name: name(raw.name.as_deref(), &options, &point),
-            args: point.iter().flat_map(Choice::args).collect(),
+            args: point.iter().flat_map(OptionValue::args).collect(),
             seeds: raw.seeds.clone(),
             expectation: expectation.clone(),
             is_part: false,
@@ -221,12 +221,12 @@ enum Setting {
 
 /// An option with one of its values.
 #[derive(Debug, Clone)]
-struct Choice<'a> {
+struct OptionValue<'a> {
     option: &'a str,
     setting: &'a Setting,
 }
 
-impl Choice<'_> {
+impl OptionValue<'_> {
     fn args(&self) -> Vec<String> {
         let flag = format!("--{}", self.option);
         // Use `--flag=value`, because a value may start with a dash.
@@ -250,9 +250,10 @@ impl Choice<'_> {
 /// Merges a case's options over the common ones, with `NAMING_OPTIONS` first.
 fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
     // A plan file fixes all settings, so the common options do not apply.
-    let mut all = match own.contains_key("plan") {
-        true => Table::new(),
-        false => common.clone(),
+    let mut all = if own.contains_key("plan") {
+        Table::new()
+    } else {
+        common.clone()
     };
     all.extend(own.clone());
     let mut axes = Vec::new();
@@ -313,15 +314,15 @@ fn count(axes: &[Axis]) -> u64 {
 }
 
 /// Every combination; the last option changes fastest.
-fn points(axes: &[Axis]) -> Vec<Vec<Choice<'_>>> {
+fn points(axes: &[Axis]) -> Vec<Vec<OptionValue<'_>>> {
     let mut points = vec![Vec::new()];
     for (option, values) in axes {
         points = points
             .iter()
-            .flat_map(|point: &Vec<Choice<'_>>| {
+            .flat_map(|point: &Vec<OptionValue<'_>>| {
                 values.iter().map(move |setting| {
                     let mut longer = point.clone();
-                    longer.push(Choice { option, setting });
+                    longer.push(OptionValue { option, setting });
                     longer
                 })
             })
@@ -331,7 +332,7 @@ fn points(axes: &[Axis]) -> Vec<Vec<Choice<'_>>> {
 }
 
 /// Names a case: its given name (or else its `NAMING_OPTIONS`), plus the options that vary.
-fn name(given: Option<&str>, axes: &[Axis], point: &[Choice<'_>]) -> String {
+fn name(given: Option<&str>, axes: &[Axis], point: &[OptionValue<'_>]) -> String {
     let differs = |option: &str| {
         let mut axes = axes.iter();
         axes.any(|(name, values)| name == option && values.len() > 1)
@@ -339,7 +340,7 @@ fn name(given: Option<&str>, axes: &[Axis], point: &[Choice<'_>]) -> String {
     let is_shown =
         |option: &str| given.is_none() && NAMING_OPTIONS.contains(&option) || differs(option);
     let label = point.iter().filter(|choice| is_shown(choice.option));
-    let label = label.map(Choice::label);
+    let label = label.map(OptionValue::label);
     let parts: Vec<String> = given.map(str::to_owned).into_iter().chain(label).collect();
     if parts.is_empty() {
         return "defaults".to_owned();

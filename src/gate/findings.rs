@@ -35,12 +35,13 @@ impl FromStr for Versions {
         let wrong = || format!("{text:?} is not PROGRAM=PATH,PATH,…");
         let (program, paths) = text.split_once('=').ok_or_else(wrong)?;
         let paths: Vec<String> = paths.split(',').map(str::to_owned).collect();
-        match program.is_empty() || paths.iter().any(String::is_empty) {
-            true => Err(wrong()),
-            false => Ok(Versions {
+        if program.is_empty() || paths.iter().any(String::is_empty) {
+            Err(wrong())
+        } else {
+            Ok(Versions {
                 program: program.to_owned(),
                 paths,
-            }),
+            })
         }
     }
 }

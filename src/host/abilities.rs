@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::fabric::{Backend, Choice};
+use crate::host::fabric::{Backend, FabricChoice};
 use crate::host::sandbox::{SandboxError, require_single_thread};
 
 /// A feature that a host may support.
@@ -59,7 +59,7 @@ pub struct Abilities {
     /// In display order, with required features first.
     pub abilities: Vec<Ability>,
     /// The fabric's backend a run would use, and why.
-    pub fabric: Choice,
+    pub fabric: FabricChoice,
 }
 
 impl Abilities {
@@ -95,10 +95,10 @@ pub fn probe(store: &Path) -> Result<Abilities, SandboxError> {
     abilities.extend(read::all(store));
     let mut found = Abilities {
         abilities,
-        fabric: Choice::of_host(),
+        fabric: FabricChoice::of_host(),
     };
     if !found.has_namespaces() {
-        found.fabric = Choice {
+        found.fabric = FabricChoice {
             backend: Backend::Loopback,
             why: "this host does not allow namespaces".to_owned(),
         };

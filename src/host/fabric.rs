@@ -35,7 +35,7 @@ use std::thread::JoinHandle;
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 
-pub use backend::{Backend, Choice, Lacks};
+pub use backend::{Backend, FabricChoice, Lacks};
 pub use capture::CAPTURE_BYTES_MAX;
 pub use link::{Port, StrayCounters};
 pub use loopback::Diversion;
@@ -45,7 +45,7 @@ use crate::host::refused::Refused;
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
-use crate::link::impositions::{Imposed, Impositions};
+use crate::link::impositions::{ActiveConditions, Imposed};
 use crate::node::NodeId;
 use capture::Capture;
 use control::Control;
@@ -82,7 +82,7 @@ pub struct Fabric {
     carrier: Carrier,
     links: Arc<Links>,
     control: Arc<Control>,
-    choice: Choice,
+    choice: FabricChoice,
 }
 
 /// The state of the backend in use.
@@ -103,19 +103,19 @@ impl Fabric {
     /// Fails if `nodes` is out of range or the host denies a step, as it typically does for an
     /// unprivileged caller outside the sandbox.
     pub fn build(nodes: usize, seed: u64) -> Result<Fabric, FabricError> {
-        let choice = Choice::of_host();
+        let choice = FabricChoice::of_host();
         match Fabric::build_on(nodes, seed, choice.clone()) {
             Err(FabricError::Refused(refused)) if choice.backend == Backend::Tun => {
                 let backend = Backend::PacketSocket;
                 let why = format!("TUN is unavailable: {refused}");
-                Fabric::build_on(nodes, seed, Choice { backend, why })
+                Fabric::build_on(nodes, seed, FabricChoice { backend, why })
             }
             built => built,
         }
     }
 
     /// Like [`Fabric::build`], but with the given backend.
-    pub fn build_on(nodes: usize, seed: u64, choice: Choice) -> Result<Fabric, FabricError> {
+    pub fn build_on(nodes: usize, seed: u64, choice: FabricChoice) -> Result<Fabric, FabricError> {
         if nodes == 0 || nodes > FABRIC_NODES_MAX {
             return Err(FabricError::Nodes { nodes });
         }
@@ -146,7 +146,7 @@ impl Fabric {
     }
 
     /// The backend in use and the reason it was chosen.
-    pub fn backend(&self) -> &Choice {
+    pub fn backend(&self) -> &FabricChoice {
         &self.choice
     }
 
@@ -194,7 +194,7 @@ impl Fabric {
 
     /// Removes all imposed conditions.
     pub fn heal_all(&self) -> Result<(), String> {
-        self.control.change(Impositions::lift_all);
+        self.control.change(ActiveConditions::lift_all);
         self.apply()
     }
 
@@ -387,3 +387,6 @@ fn wire_in_thread<T: Send>(wire: impl FnOnce() -> Result<T, Refused> + Send) -> 
         }
     })
 }
+
+#[deprecated = "renamed to `FabricChoice`"]
+pub type Choice = FabricChoice;

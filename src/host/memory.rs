@@ -40,10 +40,7 @@ unsafe impl GlobalAlloc for Memory {
 
 #[inline]
 fn exit_if_null(memory: *mut u8) -> *mut u8 {
-    match memory.is_null() {
-        true => give_up(),
-        false => memory,
-    }
+    if memory.is_null() { give_up() } else { memory }
 }
 
 /// Must not allocate.

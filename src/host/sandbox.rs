@@ -35,12 +35,12 @@ use signals::Signals;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Options {
     pub user_namespace: UserNamespace,
-    pub kept_by: KeptBy,
+    pub kept_by: ProcessTracking,
 }
 
 /// How the processes of a run are tracked for cleanup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum KeptBy {
+pub enum ProcessTracking {
     /// A PID namespace, which the kernel cleans up.
     #[default]
     Namespaces,
@@ -86,8 +86,8 @@ pub enum SandboxError {
 pub fn enter(options: Options) -> Result<Entered, SandboxError> {
     require_single_thread()?;
     let mark = match options.kept_by {
-        KeptBy::Namespaces => None,
-        KeptBy::Mark => Some(Mark::new(mark::RUN)),
+        ProcessTracking::Namespaces => None,
+        ProcessTracking::Mark => Some(Mark::new(mark::RUN)),
     };
     let rootless =
         mark.is_none() && (options.user_namespace == UserNamespace::Always || !user::privileged());
@@ -159,3 +159,6 @@ pub(crate) fn require_single_thread() -> Result<(), SandboxError> {
         threads => Err(SandboxError::Threads { threads }),
     }
 }
+
+#[deprecated = "renamed to `ProcessTracking`"]
+pub type KeptBy = ProcessTracking;

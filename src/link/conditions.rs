@@ -87,12 +87,13 @@ impl Conditions {
             reorder: self.reorder.map(Share::half),
             corrupt: self.corrupt.map(Share::half),
             tamper: self.tamper.map(Share::half),
-            rate_bits_per_s: self
-                .rate_bits_per_s
-                .map(|rate| match rate < FAST_BITS_PER_S {
-                    true => rate * 2,
-                    false => rate,
-                }),
+            rate_bits_per_s: self.rate_bits_per_s.map(|rate| {
+                if rate < FAST_BITS_PER_S {
+                    rate * 2
+                } else {
+                    rate
+                }
+            }),
             reset: self.reset.map(Share::half),
             ..*self
         }
@@ -128,13 +129,14 @@ fn both<T>(a: Option<T>, b: Option<T>, merge: impl FnOnce(T, T) -> T) -> Option<
 impl Delay {
     /// Halves the delay, but never below 1 ms, which would have no visible effect.
     fn half(self) -> Delay {
-        match self.mean_us < 2000 {
-            true => self,
-            false => Delay {
+        if self.mean_us < 2000 {
+            self
+        } else {
+            Delay {
                 mean_us: self.mean_us / 2,
                 jitter_us: self.jitter_us / 2,
                 ..self
-            },
+            }
         }
     }
 

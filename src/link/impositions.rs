@@ -12,7 +12,7 @@ pub struct Imposed(u64);
 
 /// The active conditions on a cluster's links. Overlapping conditions on a link are merged.
 #[derive(Debug)]
-pub struct Impositions {
+pub struct ActiveConditions {
     nodes: usize,
     always: Conditions,
     /// In the order they were imposed.
@@ -22,9 +22,9 @@ pub struct Impositions {
     merged: Vec<Conditions>,
 }
 
-impl Impositions {
-    pub fn new(nodes: usize) -> Impositions {
-        Impositions {
+impl ActiveConditions {
+    pub fn new(nodes: usize) -> ActiveConditions {
+        ActiveConditions {
             nodes,
             always: Conditions::default(),
             imposed: BTreeMap::new(),
@@ -102,6 +102,9 @@ impl Impositions {
     }
 }
 
+#[deprecated = "renamed to `ActiveConditions`"]
+pub type Impositions = ActiveConditions;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -115,10 +118,10 @@ mod tests {
 
     #[test]
     fn a_link_is_cut_until_the_last_cut_is_lifted() {
-        let mut links = Impositions::new(3);
+        let mut links = ActiveConditions::new(3);
         let one = links.impose(&[link(0, 1), link(0, 2)], &Conditions::cut());
         let two = links.impose(&[link(0, 1), link(0, 1)], &Conditions::cut());
-        let cut = |links: &Impositions| -> Vec<Link> {
+        let cut = |links: &ActiveConditions| -> Vec<Link> {
             let cut = links.all().filter(|(_, conditions)| conditions.cut);
             cut.map(|(link, _)| link).collect()
         };
@@ -132,7 +135,7 @@ mod tests {
 
     #[test]
     fn baseline_survives_healing() {
-        let mut links = Impositions::new(2);
+        let mut links = ActiveConditions::new(2);
         let wan: Conditions = "delay=20ms".parse().unwrap();
         links.always(&wan);
         let slow = links.impose(&[link(1, 0)], &"delay=5ms".parse().unwrap());

@@ -26,9 +26,10 @@ impl Share {
     /// Halves a share above 1%. With a smaller share, most faults would hit no packets.
     #[must_use]
     pub fn half(self) -> Share {
-        match self.ppm <= MILLION / 100 {
-            true => self,
-            false => Share { ppm: self.ppm / 2 },
+        if self.ppm <= MILLION / 100 {
+            self
+        } else {
+            Share { ppm: self.ppm / 2 }
         }
     }
 

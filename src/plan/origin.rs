@@ -22,7 +22,7 @@ pub struct Origin {
 /// A client that makes only the calls assigned to it, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Maker {
+pub struct AssignedClient {
     pub client: u64,
     pub node: NodeId,
 }
@@ -52,6 +52,9 @@ impl Plan {
     }
 }
 
+#[deprecated = "renamed to `AssignedClient`"]
+pub type Maker = AssignedClient;
+
 #[cfg(test)]
 mod tests {
     use crate::plan::tests::{draw, setting};
@@ -77,7 +80,7 @@ mod tests {
         .unwrap();
         for (op, node) in plan.ops.iter_mut().zip([0, 1, 3]) {
             let node = NodeId(node);
-            op.by = Some(Maker { client: 0, node });
+            op.by = Some(AssignedClient { client: 0, node });
         }
         let moved = plan.clone().led_by(NodeId(3));
         let nodes = moved.ops.iter().filter_map(|op| op.by.map(|by| by.node));

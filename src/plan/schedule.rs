@@ -27,7 +27,7 @@ pub struct PlannedFault {
 
 /// Timing parameters of a generated schedule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rhythm {
+pub struct FaultTiming {
     /// Mean duration of a fault. Actual durations vary by up to 40%.
     pub fault: Duration,
     /// Mean gap between two faults on one timeline.
@@ -54,7 +54,7 @@ pub fn draw(
     requests: &[Request],
     members: Members,
     load: Duration,
-    rhythm: Rhythm,
+    rhythm: FaultTiming,
     seed: Seed,
 ) -> Result<Vec<PlannedFault>, String> {
     let has_partitions = rhythm.overlap && requests.iter().any(Request::is_partition);
@@ -87,9 +87,10 @@ pub fn draw(
     let Some(request) = left_out.filter(|_| !rhythm.mixed || faults.is_empty()) else {
         return Ok(faults);
     };
-    let overlap = match timelines.len() < requests.len() {
-        true => ", or pass --overlap",
-        false => "",
+    let overlap = if timelines.len() < requests.len() {
+        ", or pass --overlap"
+    } else {
+        ""
     };
     Err(format!(
         "a run of {load:?} has no time for {request}, with faults of {:?} and gaps of {:?}; raise \
@@ -101,7 +102,7 @@ pub fn draw(
 /// A sequence of non-overlapping faults, taken from several requests in turn.
 struct Timeline<'a, Source> {
     sources: Vec<(&'a Request, Source)>,
-    rhythm: Rhythm,
+    rhythm: FaultTiming,
     rng: ChaCha8Rng,
     /// Faults so far.
     count: usize,
@@ -112,7 +113,7 @@ struct Timeline<'a, Source> {
 impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
     fn new(
         sources: Vec<(&'a Request, Source)>,
-        rhythm: Rhythm,
+        rhythm: FaultTiming,
         mut rng: ChaCha8Rng,
     ) -> Timeline<'a, Source> {
         Timeline {
@@ -176,13 +177,16 @@ fn spread(mean: Duration, rng: &mut ChaCha8Rng) -> u64 {
     rng.random_range(mean_ms - reach..=mean_ms + reach)
 }
 
+#[deprecated = "renamed to `FaultTiming`"]
+pub type Rhythm = FaultTiming;
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::whom::Whom;
+    use crate::faults::whom::NodeSelector;
     use crate::node::NodeId;
 
-    const RHYTHM: Rhythm = Rhythm {
+    const RHYTHM: FaultTiming = FaultTiming {
         fault: Duration::from_secs(3),
         calm: Duration::from_millis(1500),
         overlap: false,
@@ -194,7 +198,11 @@ mod tests {
         leaderless: false,
     };
 
-    fn drawn(requests: &[&str], load_s: u64, rhythm: Rhythm) -> Result<Vec<PlannedFault>, String> {
+    fn drawn(
+        requests: &[&str],
+        load_s: u64,
+        rhythm: FaultTiming,
+    ) -> Result<Vec<PlannedFault>, String> {
         let requests: Vec<Request> = requests.iter().map(|text| text.parse().unwrap()).collect();
         let load = Duration::from_secs(load_s);
         draw(&requests, MEMBERS, load, rhythm, Seed(3))
@@ -223,7 +231,7 @@ mod tests {
 
     #[test]
     fn overlapping_timelines_overlap() {
-        let rhythm = Rhythm {
+        let rhythm = FaultTiming {
             overlap: true,
             ..RHYTHM
         };
@@ -235,7 +243,7 @@ mod tests {
     /// Overlapping faults must not stop a node twice, or target a leader when there is no quorum.
     #[test]
     fn overlapping_faults_can_all_happen() {
-        let rhythm = Rhythm {
+        let rhythm = FaultTiming {
             overlap: true,
             ..RHYTHM
         };
@@ -281,7 +289,7 @@ mod tests {
             )
         };
         let faults = drawn("partition").unwrap();
-        assert!(faults.len() > 30 && faults.iter().all(|f| f.fault.on != Whom::Leader));
+        assert!(faults.len() > 30 && faults.iter().all(|f| f.fault.on != NodeSelector::Leader));
         for request in ["partition:leader", "kill:leader", "pause:majority-side"] {
             assert!(drawn(request).unwrap_err().contains(request));
         }
@@ -301,7 +309,7 @@ mod tests {
             );
         }
         assert_eq!(drawn(&[], 1, RHYTHM).unwrap(), []);
-        let rhythm = Rhythm {
+        let rhythm = FaultTiming {
             mixed: true,
             ..RHYTHM
         };
@@ -312,7 +320,7 @@ mod tests {
 
     #[test]
     fn majority_side_requires_an_overlapping_partition() {
-        let rhythm = Rhythm {
+        let rhythm = FaultTiming {
             overlap: true,
             ..RHYTHM
         };

@@ -109,9 +109,10 @@ impl FromStr for Script {
         let entries = text.split(';').map(str::trim);
         let entries = entries.filter(|entry| !entry.is_empty());
         let entries: Vec<Entry> = entries.map(str::parse).collect::<Result<_, _>>()?;
-        match entries.is_empty() {
-            true => Err("expected at least one fault, such as `kill:one at 5s for 3s`".into()),
-            false => Ok(Script { entries }),
+        if entries.is_empty() {
+            Err("expected at least one fault, such as `kill:one at 5s for 3s`".into())
+        } else {
+            Ok(Script { entries })
         }
     }
 }

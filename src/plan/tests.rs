@@ -34,7 +34,7 @@ pub(crate) fn setting() -> Setting {
 }
 
 pub(crate) fn draw(setting: Setting) -> Result<Plan, PlanError> {
-    let rhythm = Rhythm {
+    let rhythm = FaultTiming {
         fault: Duration::from_secs(2),
         calm: Duration::from_secs(1),
         overlap: false,

@@ -6,14 +6,14 @@ use super::layout::field;
 use super::style::{BAD, DIM, GOOD};
 use super::text::word;
 use crate::gate::class::classes;
-use crate::gate::conduct::Ended;
+use crate::gate::conduct::GateEvent;
 use crate::gate::service::Service;
 use crate::gate::summary::{CaseOutcome, Summary};
 use crate::verdict::Exit;
 
 /// The progress line for a finished run.
-pub fn ended(ended: &Ended<'_>) -> Option<String> {
-    let Ended::Run { run, again } = ended else {
+pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
+    let GateEvent::Run { run, again } = ended else {
         return None;
     };
     let record = &run.record;

@@ -59,7 +59,7 @@ const SCRIPTS: [&str; 9] = [
 ];
 
 /// The text content of a page.
-pub struct Story<'a> {
+pub struct PageContent<'a> {
     pub title: &'a str,
     /// The verdict in one sentence.
     pub sentence: &'a str,
@@ -76,10 +76,10 @@ pub struct Story<'a> {
     pub run: Option<&'a Results>,
 }
 
-impl<'a> Story<'a> {
-    pub fn of_run(title: &'a str, results: &'a Results) -> Story<'a> {
+impl<'a> PageContent<'a> {
+    pub fn of_run(title: &'a str, results: &'a Results) -> PageContent<'a> {
         let report = results.report.as_ref();
-        Story {
+        PageContent {
             title,
             sentence: sentence::headline(results),
             explanations: &results.explanations,
@@ -93,8 +93,8 @@ impl<'a> Story<'a> {
     }
 
     /// The content for a run in progress.
-    pub fn going_on(title: &'a str, sentence: &'a str, setting: &'a Setting) -> Story<'a> {
-        Story {
+    pub fn going_on(title: &'a str, sentence: &'a str, setting: &'a Setting) -> PageContent<'a> {
+        PageContent {
             title,
             sentence,
             verdict: None,
@@ -116,7 +116,7 @@ impl<'a> Story<'a> {
     }
 }
 
-pub fn write(path: &Path, story: &Story<'_>, collector: Collector) -> io::Result<()> {
+pub fn write(path: &Path, story: &PageContent<'_>, collector: Collector) -> io::Result<()> {
     std::fs::write(path, page(story, collector))
 }
 
@@ -133,7 +133,7 @@ pub fn add_smallest(path: &Path, section: &str) -> io::Result<()> {
 }
 
 /// Renders a page of at most [`PAGE_BYTES_MAX`] bytes.
-pub fn page(story: &Story<'_>, collector: Collector) -> String {
+pub fn page(story: &PageContent<'_>, collector: Collector) -> String {
     let mut picture = collector.finish(story.report);
     picture.annotate_faults(story);
     sized(story, &picture, PAGE_CALLS_MAX, PAGE_BYTES_MAX)
@@ -141,7 +141,7 @@ pub fn page(story: &Story<'_>, collector: Collector) -> String {
 
 impl Picture {
     /// Adds outages and evidence to the faults.
-    fn annotate_faults(&mut self, story: &Story<'_>) {
+    fn annotate_faults(&mut self, story: &PageContent<'_>) {
         let outages = story
             .statistics
             .map_or(&[][..], |statistics| &statistics.outages);
@@ -161,10 +161,10 @@ impl Picture {
 }
 
 /// Halves the number of calls until the page fits both limits.
-fn sized(story: &Story<'_>, picture: &Picture, calls_max: usize, bytes_max: usize) -> String {
+fn sized(story: &PageContent<'_>, picture: &Picture, calls_max: usize, bytes_max: usize) -> String {
     let mut calls_max = calls_max.min(picture.ops.len());
     loop {
-        let window = Window::around_telling(picture, calls_max);
+        let window = Window::around_notable(picture, calls_max);
         let page = compose(story, picture, &window);
         if page.len() <= bytes_max || calls_max == 0 {
             return page;
@@ -173,7 +173,7 @@ fn sized(story: &Story<'_>, picture: &Picture, calls_max: usize, bytes_max: usiz
     }
 }
 
-fn compose(story: &Story<'_>, picture: &Picture, window: &Window) -> String {
+fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> String {
     let title = texts::clipped(&story.title, SOURCE_CHARS_MAX);
     let sentence = texts::clipped(&story.sentence, STORY_CHARS_MAX);
     let (word, class) = story.word();
@@ -211,7 +211,7 @@ pub(super) fn class(exit: Exit) -> &'static str {
 }
 
 /// Liveness, harness and coverage problems, followed by warnings.
-fn problems(story: &Story<'_>) -> Vec<String> {
+fn problems(story: &PageContent<'_>) -> Vec<String> {
     let verdict = story.verdict.into_iter();
     let parts =
         verdict.flat_map(|verdict| [&verdict.liveness, &verdict.harness, &verdict.coverage]);
@@ -237,6 +237,9 @@ fn left_out(picture: &Picture, window: &Window) -> Vec<String> {
         picture.calls
     )]
 }
+
+#[deprecated = "renamed to `PageContent`"]
+pub type Story<'a> = PageContent<'a>;
 
 #[cfg(test)]
 mod tests;

@@ -21,12 +21,11 @@ pub fn longest(outages: &Outages) -> String {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    match worse.is_empty() {
-        true => all.text(),
-        false => {
-            let told = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
-            format!("{} (clients of {told}{more})", all.text())
-        }
+    if worse.is_empty() {
+        all.text()
+    } else {
+        let told = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
+        format!("{} (clients of {told}{more})", all.text())
     }
 }
 

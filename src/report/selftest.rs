@@ -6,7 +6,7 @@ use std::fmt::Write;
 use super::gate::surprises;
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::text::word;
-use crate::gate::conduct::Ended;
+use crate::gate::conduct::GateEvent;
 use crate::gate::expect::VALID;
 use crate::gate::summary::{CaseOutcome, Summary};
 use crate::verdict::Exit;
@@ -54,8 +54,8 @@ impl Outcome {
 }
 
 /// Of each case that ended: what became of it, with which seeds, in how many seconds.
-pub fn ended(ended: &Ended<'_>) -> Option<String> {
-    let Ended::Case(case) = ended else {
+pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
+    let GateEvent::Case(case) = ended else {
         return None;
     };
     let expected = match case.expected.as_str() {
@@ -130,7 +130,7 @@ mod tests {
         let counts = "bugs: 0 caught, 1 missed; right stores: 0 passed, 1 accused; 0 undecided";
         assert!(text.contains(counts), "{text}");
         assert!(text.contains("again         faultbench run "), "{text}");
-        let line = ended(&Ended::Case(&gate.cases[1])).unwrap();
+        let line = ended(&GateEvent::Case(&gate.cases[1])).unwrap();
         let line = anstream::adapter::strip_str(&line).to_string();
         assert_eq!(line, "MISSED raft bank: wrong-total  seed 1, 2 s");
     }

@@ -77,9 +77,10 @@ fn summarize(results: &Results, in_full: bool) -> String {
 
 /// The command that repeats a run.
 pub(super) fn again(setting: &Setting, dir: &str) -> String {
-    match setting.asked.is_empty() || setting.simulated {
-        true => format!("faultbench replay {}", quote(dir)),
-        false => format!("{} --seed {}", command(&setting.asked), setting.seed),
+    if setting.asked.is_empty() || setting.simulated {
+        format!("faultbench replay {}", quote(dir))
+    } else {
+        format!("{} --seed {}", command(&setting.asked), setting.seed)
     }
 }
 
@@ -226,9 +227,10 @@ fn figures(out: &mut String, report: &Report, in_full: bool) {
 }
 
 fn measures(out: &mut String, statistics: &Statistics, in_full: bool) {
-    let lines = match in_full {
-        true => statistics.lines(),
-        false => service::lines(statistics),
+    let lines = if in_full {
+        statistics.lines()
+    } else {
+        service::lines(statistics)
     };
     for (n, line) in lines.iter().enumerate() {
         field(out, if n == 0 { "clients" } else { "" }, line);

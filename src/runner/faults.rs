@@ -11,10 +11,10 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::Scene;
+use super::RunContext;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::testbed::{Moment, Testbed};
-use crate::faults::whom::{Struck, minority_side};
+use crate::faults::whom::{SelectedNodes, minority_side};
 use crate::node::{NodeId, names};
 use crate::plan::schedule::PlannedFault;
 
@@ -51,11 +51,12 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Runs the fault schedule until the last fault is healed or a stop is requested. Faults that were
 /// not yet due get no record.
-pub async fn carry_out(scene: &Arc<Scene>, load_start: Instant) -> Vec<FaultRecord> {
+pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
     let mut running = JoinSet::new();
-    for n in 0..scene.plan.faults.len() {
-        let scene = Arc::clone(scene);
-        running.spawn(async move { run_fault(&scene, &scene.plan.faults[n], load_start).await });
+    for n in 0..context.plan.faults.len() {
+        let context = Arc::clone(context);
+        running
+            .spawn(async move { run_fault(&context, &context.plan.faults[n], load_start).await });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
     records.sort_by_key(|record| record.id);
@@ -63,14 +64,14 @@ pub async fn carry_out(scene: &Arc<Scene>, load_start: Instant) -> Vec<FaultReco
 }
 
 async fn run_fault(
-    scene: &Scene,
+    context: &RunContext,
     planned: &PlannedFault,
     load_start: Instant,
 ) -> Option<FaultRecord> {
-    let testbed = scene.testbed.as_ref()?;
+    let testbed = context.testbed.as_ref()?;
     let start = load_start + Duration::from_millis(planned.start_ms);
     let end = load_start + Duration::from_millis(planned.end_ms);
-    if !scene.stop.sleep_until(start).await {
+    if !context.stop.sleep_until(start).await {
         return None;
     }
     let mut record = FaultRecord {
@@ -90,21 +91,22 @@ async fn run_fault(
             reason: String::new(),
         },
     };
-    match inject_by(scene, testbed, planned, end).await {
-        Ok((struck, injected)) => {
+    match inject_by(context, testbed, planned, end).await {
+        Ok((selected, injected)) => {
             record.what = injected.what();
             record.minority_side = minority_side(testbed.as_ref());
             record.stopped = injected.silenced();
-            let begin = note(scene, &record, "begin");
+            let begin = note(context, &record, "begin");
             record.begin_ns = Some(begin);
-            let hooks = |moment| testbed.hooks(moment, record.family, &struck.nodes);
+            let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
             let began = hooks(Moment::Begin).await;
-            scene.stop.sleep_until(end).await;
-            let mut silenced = match testbed.clients_keep_to_their_node() {
-                true => record.stopped.clone(),
-                false => Vec::new(),
+            context.stop.sleep_until(end).await;
+            let mut silenced = if testbed.clients_keep_to_their_node() {
+                record.stopped.clone()
+            } else {
+                Vec::new()
             };
-            silenced.retain(|node| scene.answers.any_since(*node, begin));
+            silenced.retain(|node| context.answers.any_since(*node, begin));
             record.evidence = injected.heal().await;
             if !silenced.is_empty() {
                 record.evidence = contradicted(&silenced, &record.evidence);
@@ -112,11 +114,11 @@ async fn run_fault(
             if let Err(problem) = began.and(hooks(Moment::End).await) {
                 record.evidence = Evidence::Indeterminate { reason: problem };
             }
-            record.end_ns = Some(note(scene, &record, "end"));
+            record.end_ns = Some(note(context, &record, "end"));
         }
         Err(reason) => {
             record.evidence = Evidence::Skipped { reason };
-            note(scene, &record, "skipped");
+            note(context, &record, "skipped");
         }
     }
     Some(record)
@@ -135,17 +137,17 @@ fn contradicted(answered: &[NodeId], evidence: &Evidence) -> Evidence {
 }
 
 async fn inject_by(
-    scene: &Scene,
+    context: &RunContext,
     testbed: &Arc<dyn Testbed>,
     planned: &PlannedFault,
     end: Instant,
-) -> Result<(Struck, Box<dyn Injected>), String> {
+) -> Result<(SelectedNodes, Box<dyn Injected>), String> {
     loop {
         match planned.fault.inject(testbed).await {
             Ok(injected) => return Ok(injected),
             Err(reason) => {
                 let next = Instant::now() + RETRY_PAUSE;
-                if next >= end || !scene.stop.sleep_until(next).await {
+                if next >= end || !context.stop.sleep_until(next).await {
                     return Err(reason);
                 }
             }
@@ -154,14 +156,16 @@ async fn inject_by(
 }
 
 /// Writes a fault's event to the history, the log and the progress; returns its time.
-fn note(scene: &Scene, record: &FaultRecord, event: &'static str) -> i64 {
+fn note(context: &RunContext, record: &FaultRecord, event: &'static str) -> i64 {
     let evidence = serde_json::to_string(&record.evidence).unwrap_or_default();
     tracing::info!(fault = record.id, event, what = record.what, evidence);
-    scene.progress.fault(&format!("{event}: {}", record.what));
+    context.progress.fault(&format!("{event}: {}", record.what));
     let value = Value::Map(vec![
         (Value::keyword("fault"), Value::Int(i64::from(record.id))),
         (Value::keyword("event"), Value::str(event)),
         (Value::keyword("what"), Value::str(&record.what)),
     ]);
-    scene.recorder.event(Process::NEMESIS, record.family, value)
+    context
+        .recorder
+        .event(Process::NEMESIS, record.family, value)
 }

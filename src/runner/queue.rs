@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::node::NodeId;
 use crate::plan::PlannedOp;
-use crate::plan::origin::Maker;
+use crate::plan::origin::AssignedClient;
 
 /// The planned calls, split into lanes in plan order. Each client named in the plan has its own
 /// lane. Unassigned calls share one lane, from which any free worker takes the next call.
@@ -22,7 +22,7 @@ pub struct OpQueue {
 }
 
 struct Lane {
-    by: Option<Maker>,
+    by: Option<AssignedClient>,
     /// Indices into the plan's operations.
     calls: Vec<u32>,
     next: AtomicUsize,
@@ -30,7 +30,7 @@ struct Lane {
 
 impl OpQueue {
     pub fn new(ops: &[PlannedOp], start: Instant, end: Instant) -> OpQueue {
-        let mut lanes: BTreeMap<Option<Maker>, Vec<u32>> = BTreeMap::new();
+        let mut lanes: BTreeMap<Option<AssignedClient>, Vec<u32>> = BTreeMap::new();
         for (n, op) in (0..).zip(ops) {
             lanes.entry(op.by).or_default().push(n);
         }
@@ -111,7 +111,7 @@ mod tests {
     fn a_client_that_is_named_makes_its_own_calls() {
         let by = |client, node| {
             let node = NodeId(node);
-            Some(Maker { client, node })
+            Some(AssignedClient { client, node })
         };
         let makers = [None, by(7, 2), None, by(3, 1), by(7, 2)];
         let op = |by| PlannedOp {

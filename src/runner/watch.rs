@@ -7,7 +7,7 @@ use faultbench_checkers::history::events::{CLOCK, HARNESS, LEADER};
 use faultbench_checkers::{Process, Value};
 use tokio::task::JoinSet;
 
-use super::Scene;
+use super::RunContext;
 use crate::faults::testbed::Testbed;
 use crate::node::NodeId;
 
@@ -16,25 +16,25 @@ const CLOCKS_EVERY: Duration = Duration::from_millis(100);
 const CLOCK_CHANGE_NS: u64 = 1_000_000;
 
 /// Starts polling. Dropping the returned set stops it.
-pub fn begin(scene: &Arc<Scene>) -> JoinSet<()> {
+pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
     let mut watches = JoinSet::new();
-    let Some(testbed) = &scene.testbed else {
+    let Some(testbed) = &context.testbed else {
         return watches;
     };
     if let Some(every) = testbed.tells_leaders_every() {
         for node in NodeId::all(testbed.nodes()) {
-            let (scene, testbed) = (Arc::clone(scene), Arc::clone(testbed));
-            watches.spawn(async move { leadership(&scene, &*testbed, node, every).await });
+            let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
+            watches.spawn(async move { leadership(&context, &*testbed, node, every).await });
         }
     }
     if !testbed.clocks_ahead().is_empty() {
-        let (scene, testbed) = (Arc::clone(scene), Arc::clone(testbed));
-        watches.spawn(async move { clocks(&scene, &*testbed).await });
+        let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
+        watches.spawn(async move { clocks(&context, &*testbed).await });
     }
     watches
 }
 
-async fn leadership(scene: &Scene, testbed: &dyn Testbed, node: NodeId, every: Duration) {
+async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, every: Duration) {
     let mut led = false;
     loop {
         let leads = testbed.leads(node).await;
@@ -43,14 +43,14 @@ async fn leadership(scene: &Scene, testbed: &dyn Testbed, node: NodeId, every: D
                 (Value::keyword("node"), Value::str(&node.to_string())),
                 (Value::keyword("leads"), Value::Bool(leads)),
             ]);
-            note(scene, LEADER, value);
+            note(context, LEADER, value);
             led = leads;
         }
         tokio::time::sleep(every).await;
     }
 }
 
-async fn clocks(scene: &Scene, testbed: &dyn Testbed) {
+async fn clocks(context: &RunContext, testbed: &dyn Testbed) {
     let mut noted = vec![0; testbed.nodes()];
     loop {
         let ahead = testbed.clocks_ahead();
@@ -58,14 +58,14 @@ async fn clocks(scene: &Scene, testbed: &dyn Testbed) {
         if ahead.iter().zip(&noted).any(moved) {
             let nodes = NodeId::all(ahead.len()).zip(&ahead);
             let entry = |(node, ns): (NodeId, &i64)| (Value::str(&node.to_string()), (*ns).into());
-            note(scene, CLOCK, Value::Map(nodes.map(entry).collect()));
+            note(context, CLOCK, Value::Map(nodes.map(entry).collect()));
             noted = ahead;
         }
         tokio::time::sleep(CLOCKS_EVERY).await;
     }
 }
 
-fn note(scene: &Scene, f: &str, value: Value) {
+fn note(context: &RunContext, f: &str, value: Value) {
     let harness = Process::Named(HARNESS.into());
-    scene.recorder.event(harness, f, value);
+    context.recorder.event(harness, f, value);
 }

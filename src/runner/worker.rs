@@ -11,7 +11,7 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Failure, Outcome};
 use tokio::time::Instant;
 
-use super::Scene;
+use super::RunContext;
 use super::client::{Client, Silence};
 use super::queue::OpQueue;
 use super::recorder::Caller;
@@ -21,7 +21,7 @@ use doubt::Failing;
 /// A logical process on one node.
 pub struct Worker {
     caller: Caller,
-    scene: Arc<Scene>,
+    context: Arc<RunContext>,
     client: Box<dyn Client>,
     /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
@@ -59,14 +59,14 @@ impl Unserved {
 
 impl Worker {
     /// A worker that speaks to `node` only.
-    pub fn new(node: NodeId, scene: &Arc<Scene>) -> Worker {
+    pub fn new(node: NodeId, context: &Arc<RunContext>) -> Worker {
         Worker {
             caller: Caller {
-                process: scene.new_process(),
+                process: context.new_process(),
                 node,
             },
-            scene: Arc::clone(scene),
-            client: scene.system.connect(node),
+            context: Arc::clone(context),
+            client: context.system.connect(node),
             fresh: false,
             grace: Duration::ZERO,
             failing: None,
@@ -75,16 +75,16 @@ impl Worker {
     }
 
     /// Like [`Worker::new`], for use before the first fault, while every node is healthy.
-    pub fn before_faults(node: NodeId, scene: &Arc<Scene>) -> Worker {
+    pub fn before_faults(node: NodeId, context: &Arc<RunContext>) -> Worker {
         Worker {
             fresh: true,
-            ..Worker::new(node, scene)
+            ..Worker::new(node, context)
         }
     }
 
     /// Makes one call and records its invocation and completion.
     pub async fn call(&mut self, call: &Call) -> Result<(), Unserved> {
-        let made = self.scene.recorder.invoke(self.caller, call);
+        let made = self.context.recorder.invoke(self.caller, call);
         let answer = self.answer(call).await;
         let late = answer.is_err();
         let no_answer = |waited| Outcome::Info(format!("no answer within {waited:?}"));
@@ -94,16 +94,16 @@ impl Worker {
             served => served,
         };
         if served.is_ok() {
-            self.scene.answers.note(self.caller.node, made);
+            self.context.answers.note(self.caller.node, made);
         }
         let retire = !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_));
         self.holds = self.holds_after(call, &served);
         self.failing = Failing::after(self.failing, &served).filter(|_| !retire);
         let refused = matches!(outcome, Outcome::Fail(Failure::Unavailable(_)));
-        self.scene.recorder.complete(self.caller, call, outcome);
+        self.context.recorder.complete(self.caller, call, outcome);
         if retire {
-            self.caller.process = self.scene.new_process();
-            self.client = self.scene.system.connect(self.caller.node);
+            self.caller.process = self.context.new_process();
+            self.client = self.context.system.connect(self.caller.node);
             self.holds = None;
         }
         if refused {
@@ -128,13 +128,14 @@ impl Worker {
     async fn answer(&mut self, call: &Call) -> Result<Outcome, Duration> {
         let timeout = match call {
             // Abandoning a drain would lose the elements it has already dequeued.
-            Call::Drain => self.scene.plan.setting.op_timeout().max(DRAINED_WITHIN),
-            _ => self.scene.plan.setting.op_timeout(),
+            Call::Drain => self.context.plan.setting.op_timeout().max(DRAINED_WITHIN),
+            _ => self.context.plan.setting.op_timeout(),
         };
         let starts = !self.client.is_started();
-        let allowance = match starts {
-            true => self.scene.start_allowance.get(),
-            false => Duration::ZERO,
+        let allowance = if starts {
+            self.context.start_allowance.get()
+        } else {
+            Duration::ZERO
         };
         let within = timeout + allowance;
         let begun = Instant::now();
@@ -143,43 +144,45 @@ impl Worker {
             return answer.map_err(|_| within);
         }
         if let Ok(outcome) = answer {
-            self.scene.trouble.answered();
+            self.context.trouble.answered();
             if starts {
-                self.scene.start_allowance.learn(begun.elapsed());
+                self.context.start_allowance.learn(begun.elapsed());
             }
             return Ok(outcome);
         }
         match self.client.silence(self.grace).await {
-            Silence::HeldBack if !self.scene.trouble.any_answered() => {
+            Silence::HeldBack if !self.context.trouble.any_answered() => {
                 self.grace = 2 * within;
                 return Ok(Outcome::ClientEnded(HELD_BACK.to_owned()));
             }
-            Silence::Late => self.scene.trouble.answered(),
+            Silence::Late => self.context.trouble.answered(),
             Silence::HeldBack | Silence::Lasting => {}
         }
         if starts {
-            self.scene.start_allowance.raise();
+            self.context.start_allowance.raise();
         }
         Err(within)
     }
 
     fn is_over(&self, queue: &OpQueue) -> bool {
-        let scene = &self.scene;
-        Instant::now() >= queue.end() || scene.stop.is_requested() || scene.recorder.has_failed()
+        let context = &self.context;
+        Instant::now() >= queue.end()
+            || context.stop.is_requested()
+            || context.recorder.has_failed()
     }
 
     /// Waits until `due`; returns false if the run is stopped first. If the client loses its lock
     /// meanwhile, records a release, because the client stops relying on the lock.
     async fn until(&mut self, due: Instant) -> bool {
-        let stop = self.scene.stop.clone();
+        let stop = self.context.stop.clone();
         while let Some(lock) = self.holds {
             tokio::select! {
                 biased;
                 () = self.client.until_lock_lost() => {
                     let release = Call::Release { lock };
-                    self.scene.recorder.invoke(self.caller, &release);
+                    self.context.recorder.invoke(self.caller, &release);
                     let given_up = Outcome::Ok(None);
-                    self.scene.recorder.complete(self.caller, &release, given_up);
+                    self.context.recorder.complete(self.caller, &release, given_up);
                     self.holds = None;
                 }
                 go_on = stop.sleep_until(due) => return go_on,
@@ -197,7 +200,7 @@ impl Worker {
                 Unserved::Unavailable(why.clone())
             }
             Outcome::ClientEnded(why) => {
-                self.scene.trouble.ended(call, self.caller.node);
+                self.context.trouble.ended(call, self.caller.node);
                 Unserved::ClientEnded(why.clone())
             }
             Outcome::ClientBroken(why) => {
@@ -210,11 +213,13 @@ impl Worker {
     /// Ends the run, since the client is broken.
     fn blame_client(&self, how: &str) {
         let (node, said) = (self.caller.node, self.complaints());
-        self.scene.trouble.broken(format!("at {node} {how}{said}"));
+        self.context
+            .trouble
+            .broken(format!("at {node} {how}{said}"));
     }
 
     fn complaints(&self) -> String {
-        let said = self.scene.system.complaints(self.caller.node);
+        let said = self.context.system.complaints(self.caller.node);
         said.unwrap_or_default()
     }
 
@@ -246,7 +251,7 @@ impl Worker {
                 Unserved::Declined(_) | Unserved::Unavailable(_) => silent_since = None,
                 Unserved::Late(_) | Unserved::ClientEnded(_) => {}
             }
-            if Instant::now() + RETRY_PAUSE >= deadline || self.scene.recorder.has_failed() {
+            if Instant::now() + RETRY_PAUSE >= deadline || self.context.recorder.has_failed() {
                 return Err(match unserved {
                     Unserved::ClientEnded(how) => Unserved::ClientEnded(how + &self.complaints()),
                     other => other,
@@ -259,8 +264,8 @@ impl Worker {
     /// Makes a lane's calls at their planned times, until the lane is empty or the load ends.
     pub async fn work(&mut self, queue: &OpQueue, lane: usize) {
         while let Some(n) = queue.take(lane) {
-            let scene = Arc::clone(&self.scene);
-            let planned = &scene.plan.ops[n];
+            let context = Arc::clone(&self.context);
+            let planned = &context.plan.ops[n];
             let due = queue.due(planned);
             let is_late = Instant::now() >= due;
             let waits = !is_late || self.holds.is_some();
@@ -275,7 +280,7 @@ impl Worker {
             if self.call(&planned.call).await.is_ok() {
                 queue.note_succeeded();
             }
-            self.doubt_client().await;
+            self.replace_if_stuck().await;
         }
     }
 }

@@ -92,9 +92,10 @@ fn decoded(name: &str) -> Option<String> {
 pub fn media_type(path: &Path) -> &'static str {
     const TEXT: [&str; 8] = ["log", "json", "jsonl", "txt", "toml", "conf", "cnf", "edn"];
     let ending = path.extension().and_then(|ending| ending.to_str());
-    match ending.is_some_and(|ending| TEXT.contains(&ending)) {
-        true => "text/plain; charset=utf-8",
-        false => "application/octet-stream",
+    if ending.is_some_and(|ending| TEXT.contains(&ending)) {
+        "text/plain; charset=utf-8"
+    } else {
+        "application/octet-stream"
     }
 }
 

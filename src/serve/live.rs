@@ -10,7 +10,7 @@ use faultbench_checkers::formats::{Format, ReadOptions};
 use faultbench_checkers::history::Pairing;
 
 use crate::report::html::survey::Survey;
-use crate::report::html::{self, Story, lookup};
+use crate::report::html::{self, PageContent, lookup};
 use crate::store::RunDir;
 use crate::store::listing;
 
@@ -46,7 +46,7 @@ impl Live {
         let sentence = format!("{title}, {} calls so far", survey.calls.len());
         let details = lookup::details(survey, &dir.history(), None)?;
         Ok(html::page(
-            &Story::going_on(&title, &sentence, &setting),
+            &PageContent::going_on(&title, &sentence, &setting),
             details,
         ))
     }

@@ -20,9 +20,10 @@ pub struct Odds {
 
 impl Odds {
     pub fn note(&mut self, is_shown: bool) {
-        self.log_ratio += match is_shown {
-            true => (OFTEN / SELDOM).ln(),
-            false => ((1.0 - OFTEN) / (1.0 - SELDOM)).ln(),
+        self.log_ratio += if is_shown {
+            (OFTEN / SELDOM).ln()
+        } else {
+            ((1.0 - OFTEN) / (1.0 - SELDOM)).ln()
         };
     }
 

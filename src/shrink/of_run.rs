@@ -8,14 +8,14 @@ use faultbench_checkers::check::report::Report;
 use serde::Serialize;
 
 use super::recorded::Recorded;
-use super::reruns::{Ended, Reproduction, Reruns, Settings, Watch};
+use super::reruns::{Reproduction, Reruns, Settings, StopReason, Watch};
 use super::simulations::{self, Simulations};
 use super::violation::Violation;
 use super::{Smallest, smallest};
 use crate::analysis::{Examples, Limits, Request, analyse};
 use crate::explanation::Explanation;
 use crate::plan::Plan;
-use crate::plan::origin::Maker;
+use crate::plan::origin::AssignedClient;
 use crate::store::RunDir;
 
 /// The number of runs used to measure the reproduction rate.
@@ -102,9 +102,10 @@ pub fn shrink(
         starts.push(plan.clone());
     }
     let until = started + within;
-    let found = match plan.setting.simulated {
-        true => by_simulation(&starts, &violation, until, watch),
-        false => by_running(&starts, &violation, until, settings, watch),
+    let found = if plan.setting.simulated {
+        by_simulation(&starts, &violation, until, watch)
+    } else {
+        by_running(&starts, &violation, until, settings, watch)
     };
     let Found {
         plan,
@@ -185,7 +186,7 @@ fn by_running(
     let Some(Smallest { is_least, .. }) = smallest(starts, &mut reruns) else {
         let (violation, runs) = (violation.clone(), reruns.runs);
         return Err(match reruns.ended.take() {
-            Some(Ended::Broken(problem)) => ShrinkError::Broken(problem),
+            Some(StopReason::Broken(problem)) => ShrinkError::Broken(problem),
             Some(_) => ShrinkError::TooSoon { violation, runs },
             None => ShrinkError::Rare { violation, runs },
         });
@@ -222,7 +223,7 @@ fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String>
 /// an interrupt, picks the smallest plan without measuring.
 fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
     let mut smallest_first = (0..reruns.failed.len()).rev();
-    if reruns.ended == Some(Ended::Interrupted) {
+    if reruns.ended == Some(StopReason::Interrupted) {
         let smallest = smallest_first.next().expect("a plan failed");
         return (smallest, Reproduction::default());
     }
@@ -247,7 +248,7 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reprodu
 
 /// Renumbers the clients from 1.
 fn with_clients_from_one(mut plan: Plan) -> Plan {
-    let mut clients: Vec<Maker> = plan.ops.iter().filter_map(|op| op.by).collect();
+    let mut clients: Vec<AssignedClient> = plan.ops.iter().filter_map(|op| op.by).collect();
     clients.sort_unstable();
     clients.dedup();
     for by in plan.ops.iter_mut().filter_map(|op| op.by.as_mut()) {

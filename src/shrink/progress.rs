@@ -23,9 +23,10 @@ pub struct Searching {
 impl Searching {
     pub fn begin(quiet: bool) -> Searching {
         Searching {
-            bar: match quiet {
-                true => ProgressBar::hidden(),
-                false => spinner("{spinner} {elapsed} {msg}"),
+            bar: if quiet {
+                ProgressBar::hidden()
+            } else {
+                spinner("{spinner} {elapsed} {msg}")
             },
             in_lines: !quiet && !io::stderr().is_terminal(),
             smallest: RefCell::new("none yet".to_owned()),

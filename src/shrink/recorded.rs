@@ -16,7 +16,7 @@ use faultbench_workloads::Call;
 
 use super::smaller;
 use crate::node::NodeId;
-use crate::plan::origin::{Maker, Origin};
+use crate::plan::origin::{AssignedClient, Origin};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 
@@ -290,8 +290,8 @@ fn signature(f: Cow<'static, str>, key: Option<Value>, value: Value) -> Vec<u8> 
     line
 }
 
-fn maker(op: &Op) -> Option<Maker> {
-    Some(Maker {
+fn maker(op: &Op) -> Option<AssignedClient> {
+    Some(AssignedClient {
         client: u64::try_from(op.process.client()?).ok()?,
         node: op.node.as_ref()?.parse().ok()?,
     })
@@ -356,7 +356,7 @@ mod tests {
     fn the_plan_is_what_happened() {
         let plan = recorded().plan;
         let calls = plan.ops.iter().map(|op| (op.at_us, op.by.unwrap()));
-        let by = |client, node| Maker {
+        let by = |client, node| AssignedClient {
             client,
             node: NodeId(node),
         };

@@ -68,9 +68,10 @@ fn sizes(shrunk: &Shrunk) -> String {
 
 /// Labelled details of the plan and the search.
 fn known(shrunk: &Shrunk) -> [(&'static str, String); 4] {
-    let least = match shrunk.is_least {
-        true => "no operation, fault or node can be removed",
-        false => "a smaller plan may exist",
+    let least = if shrunk.is_least {
+        "no operation, fault or node can be removed"
+    } else {
+        "a smaller plan may exist"
     };
     let took = counted(shrunk.runs, "run");
     [
@@ -140,7 +141,7 @@ fn gate_case(shrunk: &Shrunk) -> [String; 5] {
 #[cfg(test)]
 mod tests {
     use crate::node::NodeId;
-    use crate::plan::origin::{Maker, Origin};
+    use crate::plan::origin::{AssignedClient, Origin};
     use crate::plan::tests::setting;
     use crate::plan::{PlannedOp, Setting};
     use crate::shrink::violation::Violation;
@@ -151,7 +152,7 @@ mod tests {
     fn shrunk() -> Shrunk {
         let op = |at_us, node, call| PlannedOp {
             at_us,
-            by: Some(Maker {
+            by: Some(AssignedClient {
                 client: node as u64,
                 node: NodeId(node),
             }),

@@ -38,7 +38,7 @@ pub trait Watch {
 
 /// Why no more plans are tried.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ended {
+pub enum StopReason {
     TimeIsUp,
     Interrupted,
     /// Runs failed for reasons unrelated to the violation.
@@ -82,7 +82,7 @@ pub struct Reruns<'a> {
     pub runs: usize,
     /// Every plan that still failed, the smallest last, each with one failing run.
     pub failed: Vec<(Plan, Explanation)>,
-    pub ended: Option<Ended>,
+    pub ended: Option<StopReason>,
 }
 
 impl<'a> Reruns<'a> {
@@ -140,9 +140,10 @@ impl<'a> Reruns<'a> {
             seen.shown += usize::from(results.shows(violation));
             seen.anomalies.extend(results.anomalies());
             watch.measuring(&seen);
-            match is_enough(&seen) {
-                true => 0,
-                false => runs - seen.runs,
+            if is_enough(&seen) {
+                0
+            } else {
+                runs - seen.runs
             }
         });
         seen
@@ -158,7 +159,7 @@ impl<'a> Reruns<'a> {
     ) -> Option<()> {
         let file = self.settings.scratch.join("plan.json");
         if let Err(problem) = plan.save(&file) {
-            self.ended = Some(Ended::Broken(problem));
+            self.ended = Some(StopReason::Broken(problem));
             return None;
         }
         let mut broken = 0;
@@ -171,15 +172,15 @@ impl<'a> Reruns<'a> {
                 }
                 let ran = tokio::select! {
                     biased;
-                    () = asked_to_end(&mut self.signals) => return Some(Ended::Interrupted),
-                    () = tokio::time::sleep_until(until) => return Some(Ended::TimeIsUp),
+                    () = asked_to_end(&mut self.signals) => return Some(StopReason::Interrupted),
+                    () = tokio::time::sleep_until(until) => return Some(StopReason::TimeIsUp),
                     Some(ran) = running.join_next() => ran,
                 };
                 self.runs += 1;
                 match ran.unwrap_or_else(|error| Err(error.to_string())) {
                     Ok(results) => (wanted, broken) = (note(&results), 0),
                     Err(problem) if broken + 1 == BROKEN_MAX => {
-                        return Some(Ended::Broken(problem));
+                        return Some(StopReason::Broken(problem));
                     }
                     Err(_) => broken += 1,
                 }
@@ -314,3 +315,6 @@ async fn replay(mut command: Command) -> Result<Results, String> {
     serde_json::from_slice(&ended.stdout)
         .map_err(|error| format!("a run's results cannot be read: {error}"))
 }
+
+#[deprecated = "renamed to `StopReason`"]
+pub type Ended = StopReason;

@@ -82,9 +82,10 @@ impl Cluster {
     pub(super) async fn until_ready(&self, within: Duration) -> Result<(), String> {
         let ready = || async {
             let statuses = self.statuses().await;
-            match self.target.says_leader() {
-                true => one_leads(&statuses).map(drop),
-                false => serve(&statuses),
+            if self.target.says_leader() {
+                one_leads(&statuses).map(drop)
+            } else {
+                serve(&statuses)
             }
         };
         until(within, ready).await
@@ -153,9 +154,10 @@ impl System for Cluster {
             nodes: Arc::clone(&self.nodes),
             first: if moves { 0 } else { node.0 },
         };
-        Box::new(match moves {
-            true => Session::new(way, self.size, node.0),
-            false => Session::new(way, 1, 0),
+        Box::new(if moves {
+            Session::new(way, self.size, node.0)
+        } else {
+            Session::new(way, 1, 0)
         })
     }
 

@@ -9,7 +9,7 @@ use super::{Simulated, check, simulate_store, store_of};
 use faultbench_stores::StoreKind;
 
 use crate::analysis::Limits;
-use crate::outcome::{self, Ran, Recording};
+use crate::outcome::{self, FinishedRun, Recording};
 use crate::plan::Plan;
 use crate::report::html::survey::Survey;
 use crate::results::{Results, Times};
@@ -45,7 +45,7 @@ impl Judged {
             history,
             trace,
         } = simulate_store(store, plan.clone())?;
-        let ran = Ran {
+        let ran = FinishedRun {
             times: Times::of(&facts, ready, begun),
             harness: facts.heal_failure.clone().into_iter().collect(),
             facts,

@@ -9,7 +9,7 @@ use faultbench_stores::simulation::{self, Forgotten};
 use futures_util::future::BoxFuture;
 
 use super::cluster::{Cluster, id};
-use crate::faults::testbed::{ClockSeen, Contents, Manner, Moment, Pause, PowerCut, Testbed};
+use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
@@ -17,7 +17,7 @@ use crate::link::impositions::Imposed;
 use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::targets::newest_leader;
-use crate::trouble::Trouble;
+use crate::trouble::DiskFault;
 
 const LEADER_POLL: Duration = Duration::from_millis(200);
 
@@ -103,21 +103,21 @@ impl Testbed for Cluster {
         }))
     }
 
-    fn trouble_disk(&self, _node: NodeId, _trouble: Option<Trouble>) -> Result<u64, String> {
+    fn trouble_disk(&self, _node: NodeId, _trouble: Option<DiskFault>) -> Result<u64, String> {
         Err("simulated disks support no faults except power cuts".to_owned())
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
-        self.start_as(node, Manner::Usual)
+        self.start_as(node, StartMode::Usual)
     }
 
-    fn start_as(&self, node: NodeId, manner: Manner) -> Result<(), String> {
+    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String> {
         match manner {
-            Manner::Usual | Manner::Joining => {
-                self.nodes.start(id(node), manner == Manner::Joining);
+            StartMode::Usual | StartMode::Joining => {
+                self.nodes.start(id(node), manner == StartMode::Joining);
                 Ok(())
             }
-            Manner::Upgraded | Manner::Drifted => {
+            StartMode::Upgraded | StartMode::Drifted => {
                 Err("simulated nodes cannot change their program or settings".to_owned())
             }
         }

@@ -17,7 +17,7 @@ use crate::link::conditions::Conditions;
 use crate::link::counters::{LinkCounters, LiveCounters, count};
 use crate::link::dice::{Dice, Rolls};
 use crate::link::fate::Fate;
-use crate::link::impositions::{Imposed, Impositions};
+use crate::link::impositions::{ActiveConditions, Imposed};
 use crate::node::NodeId;
 
 /// The resolution of simulated time, and the minimum latency.
@@ -51,7 +51,7 @@ pub struct Wires {
 }
 
 struct Links {
-    conditions: Impositions,
+    conditions: ActiveConditions,
     chances: Vec<Chance>,
 }
 
@@ -74,7 +74,7 @@ impl Wires {
     /// Creates links with baseline conditions. Fails if the simulation does not support them.
     pub fn new(nodes: usize, seed: u64, always: &Conditions) -> Result<Wires, String> {
         check(always)?;
-        let mut conditions = Impositions::new(nodes);
+        let mut conditions = ActiveConditions::new(nodes);
         conditions.always(always);
         let start = Instant::now();
         let chance = |index: usize| Chance {

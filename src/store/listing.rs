@@ -211,9 +211,10 @@ impl Entry {
 
     /// The entry for a run without results, which is either active or was killed.
     fn not_ended(dir: &RunDir) -> Entry {
-        let (state, why) = match dir.is_going_on() {
-            true => (State::GoingOn, "still running"),
-            false => (State::BrokenOff, "stopped before it was checked"),
+        let (state, why) = if dir.is_going_on() {
+            (State::GoingOn, "still running")
+        } else {
+            (State::BrokenOff, "stopped before it was checked")
         };
         let entry = Entry::without_results(state, why.to_owned());
         match setting(dir) {
@@ -249,9 +250,10 @@ impl Entry {
                 None => name.to_owned(),
             },
             workload: setting.workload.clone(),
-            nemesis: match nemesis.is_empty() {
-                true => "none".to_owned(),
-                false => nemesis.join(", "),
+            nemesis: if nemesis.is_empty() {
+                "none".to_owned()
+            } else {
+                nemesis.join(", ")
             },
             nodes: setting.nodes,
             seed: setting.seed,

@@ -22,7 +22,7 @@ use crate::faults::FAMILIES;
 use crate::faults::testbed::Moment;
 use crate::names;
 use crate::typed::{self, Whole};
-pub use client::{ClientKind, Database, Seating};
+pub use client::{ClientKind, ClientPlacement, Database};
 pub use process::{On, Probe, ProcessKind, Start};
 
 /// The maximum size of a target file.
@@ -50,7 +50,7 @@ pub struct Description {
     pub promises: BTreeMap<String, Vec<String>>,
     pub client: ClientKind,
     #[serde(default)]
-    pub clients: Seating,
+    pub clients: ClientPlacement,
     /// The default for how long a node may take to serve requests again.
     #[serde(default, deserialize_with = "crate::duration::deserialize")]
     pub recovery_deadline: Option<Duration>,
@@ -182,9 +182,10 @@ impl Description {
         let text = fs::read_to_string(path).map_err(|error| named(&error))?;
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         let dir = path.parent().unwrap_or(Path::new("."));
-        let dir = match dir.as_os_str().is_empty() {
-            true => Path::new("."),
-            false => dir,
+        let dir = if dir.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            dir
         };
         let dir = dir.canonicalize().map_err(|error| named(&error))?;
         Description::parse(&text, &stem, dir).map_err(|error| named(&error))
@@ -266,10 +267,10 @@ impl Description {
                 "workload {moving} needs an embedded client; remove it from `workloads`"
             ));
         }
-        if self.clients == Seating::Moving && self.client != ClientKind::Embedded {
+        if self.clients == ClientPlacement::Moving && self.client != ClientKind::Embedded {
             return Err("only embedded clients can be `moving`; use `outside`".into());
         }
-        if self.clients == Seating::Beside && matches!(self.client, ClientKind::Mysql(_)) {
+        if self.clients == ClientPlacement::Beside && matches!(self.client, ClientKind::Mysql(_)) {
             return Err("MySQL clients cannot run `beside` a node; use `outside`".into());
         }
         Ok(())
@@ -379,7 +380,7 @@ impl Description {
         let client = self.client.templates().into_iter();
         let mut told = client.chain(self.env.values());
         let of_others = |text: &Template| text.names(&["peers", "others", "first"]);
-        self.clients == Seating::Outside && !told.any(of_others)
+        self.clients == ClientPlacement::Outside && !told.any(of_others)
     }
 
     /// Every program that the target runs, with its package if known.
@@ -413,6 +414,9 @@ impl Description {
         processes.chain(helpers).chain(client)
     }
 }
+
+#[deprecated = "renamed to `ClientPlacement`"]
+pub type Seating = ClientPlacement;
 
 #[cfg(test)]
 mod tests;

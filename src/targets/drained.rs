@@ -28,7 +28,7 @@ impl Drained {
     }
 
     /// Removes and returns all elements.
-    pub fn tell(&self) -> Value {
+    pub fn take_all(&self) -> Value {
         let all = std::mem::take(&mut *self.lock());
         ints(&all.into_iter().collect::<Vec<_>>())
     }

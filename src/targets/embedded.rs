@@ -15,7 +15,7 @@ use faultbench_stores::protocol::{self, ClientError, Op, Reply, Token};
 use faultbench_stores::store::Config;
 
 use super::place::Place;
-use super::seat::{Seat, connected};
+use super::seat::{ClientLocation, connected};
 use super::{Driver, NodeStatus, Options, described};
 use crate::node::NodeId;
 use crate::plan::Setting;
@@ -57,13 +57,13 @@ fn socket(address: Ipv4Addr) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(address), PORT)
 }
 
-async fn ask(seat: &Seat, op: Op) -> Result<Reply, String> {
+async fn ask(seat: &ClientLocation, op: Op) -> Result<Reply, String> {
     let node = protocol::Client::connect(socket(seat.address())).await;
     let mut node = node.map_err(|error| error.to_string())?;
     node.call(&op).await.map_err(|error| error.to_string())
 }
 
-async fn status(seat: &Seat) -> Option<protocol::Status> {
+async fn status(seat: &ClientLocation) -> Option<protocol::Status> {
     match ask(seat, Op::Status).await.ok()? {
         Reply::Ok(protocol::Value::Status(status)) => Some(status),
         _ => None,
@@ -94,10 +94,11 @@ impl Driver for Embedded {
         Some(serde_json::to_string(&config).expect("a configuration is plain data"))
     }
 
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
-        let nodes = match self.sessions_move {
-            true => Arc::clone(&seat.addresses),
-            false => Arc::from([seat.address()]),
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+        let nodes = if self.sessions_move {
+            Arc::clone(&seat.addresses)
+        } else {
+            Arc::from([seat.address()])
         };
         let home = if self.sessions_move { seat.node.0 } else { 0 };
         let count = nodes.len();
@@ -108,13 +109,13 @@ impl Driver for Embedded {
         self.has_leader
     }
 
-    fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move { status(seat).await.as_ref().map(node_status) })
     }
 
     fn replace<'a>(
         &'a self,
-        seat: &'a Seat,
+        seat: &'a ClientLocation,
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
@@ -127,7 +128,7 @@ impl Driver for Embedded {
         })
     }
 
-    fn has_caught_up<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, bool> {
+    fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move { status(seat).await.is_some_and(|status| status.caught_up) })
     }
 }

@@ -19,12 +19,12 @@ use faultbench_workloads::{Call, Outcome};
 use serde_json::{Value as Json, json};
 
 use super::outcomes::unsupported;
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use super::{Driver, NodeStatus, Options};
 use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
-use gateway::{Gateway, Refusal};
+use gateway::{Gateway, GatewayError};
 use kv::Kv;
 use leadership::Leadership;
 use lock::Lock;
@@ -72,7 +72,7 @@ fn server(address: Ipv4Addr) -> SocketAddr {
 }
 
 impl Driver for Etcd {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         let gateway = Gateway::new(seat.clone(), server(seat.address()));
         Box::new(Connection {
             kv: Kv {
@@ -87,7 +87,7 @@ impl Driver for Etcd {
         true
     }
 
-    fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut gateway = Gateway::new(seat.clone(), server(seat.address()));
             let said = Leadership::said(&mut gateway).await.ok()?;
@@ -109,13 +109,15 @@ impl Driver for Etcd {
 
     fn replace<'a>(
         &'a self,
-        seat: &'a Seat,
+        seat: &'a ClientLocation,
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
             let mut gateway = Gateway::new(seat.clone(), server(seat.address()));
             let url = format!("http://{}:{PEER_PORT}", seat.addresses[node.0]);
-            replace(&mut gateway, &url).await.map_err(Refusal::reason)
+            replace(&mut gateway, &url)
+                .await
+                .map_err(GatewayError::reason)
         })
     }
 }
@@ -127,7 +129,7 @@ impl Etcd {
 }
 
 /// Removes the member at this address, if there is one, and adds a new one there.
-async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, Refusal> {
+async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, GatewayError> {
     let listed = gateway.ask("/v3/cluster/member/list", &json!({})).await?;
     let is_there = |member: &&Json| {
         let urls = member["peerURLs"].as_array();

@@ -11,14 +11,14 @@ use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 
-use super::seat::{Seat, connected};
+use super::seat::{ClientLocation, connected};
 
 /// A connect timeout is a definite failure, because no request was sent.
 pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
 /// A client of one server. It connects on first use and reconnects after an error.
 pub struct Http {
-    seat: Seat,
+    seat: ClientLocation,
     server: SocketAddr,
     open: Option<SendRequest<Full<Bytes>>>,
 }
@@ -40,7 +40,7 @@ pub enum HttpError {
 }
 
 impl Http {
-    pub fn new(seat: Seat, server: SocketAddr) -> Http {
+    pub fn new(seat: ClientLocation, server: SocketAddr) -> Http {
         Http {
             seat,
             server,
@@ -64,9 +64,12 @@ impl Http {
             .body(Full::from(body))
             .map_err(|error| HttpError::NotSent(error.to_string()))?;
         let response = sender.send_request(request).await;
-        let response = response.map_err(|error| match error.is_canceled() {
-            true => HttpError::NotSent(error.to_string()),
-            false => HttpError::InDoubt(error.to_string()),
+        let response = response.map_err(|error| {
+            if error.is_canceled() {
+                HttpError::NotSent(error.to_string())
+            } else {
+                HttpError::InDoubt(error.to_string())
+            }
         })?;
         let status = response.status();
         let body = response.into_body().collect().await;

@@ -12,7 +12,7 @@ use hyper::{Method, StatusCode, Uri};
 
 use super::http::{Answer, Http, HttpError};
 use super::outcomes::{in_doubt, unavailable, unsupported};
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use crate::runner::client::Client;
 
 pub struct Documents {
@@ -23,7 +23,7 @@ pub struct Documents {
 
 impl Documents {
     /// `base` must have the form `http://ip:port/path`; otherwise every operation fails.
-    pub fn new(seat: Seat, base: &str) -> Documents {
+    pub fn new(seat: ClientLocation, base: &str) -> Documents {
         let parsed = base.parse::<Uri>().ok();
         let server = parsed
             .as_ref()

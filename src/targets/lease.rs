@@ -26,7 +26,7 @@ pub enum Renewal {
 
 /// The intervals at which a client maintains its lease.
 #[derive(Debug, Clone, Copy)]
-pub struct Habits {
+pub struct LeaseTiming {
     /// The interval between renewals, and the timeout of each renewal.
     pub renews_every: Duration,
     /// The interval between expiry checks.
@@ -47,7 +47,7 @@ impl Drop for Lease {
 
 impl Lease {
     /// Starts renewing a lease that is valid until `until`.
-    pub fn keep(until: Instant, habits: Habits, renew: impl Renew + 'static) -> Lease {
+    pub fn keep(until: Instant, habits: LeaseTiming, renew: impl Renew + 'static) -> Lease {
         let lost = Arc::new(SetOnce::new());
         let tell = Arc::clone(&lost);
         let keeper = async move {
@@ -71,7 +71,7 @@ impl Lease {
 }
 
 /// Renews until the lease is lost.
-async fn keep(mut until: Instant, habits: Habits, mut renew: impl Renew) {
+async fn keep(mut until: Instant, habits: LeaseTiming, mut renew: impl Renew) {
     let begun = Instant::now();
     loop {
         let renewed = async {
@@ -126,7 +126,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_holder_learns_that_its_lease_is_lost() {
-        let habits = |looks_every| Habits {
+        let habits = |looks_every| LeaseTiming {
             renews_every: SECOND,
             looks_every,
         };

@@ -8,7 +8,7 @@ use std::path::Path;
 use super::description::{Argv, Description, ProcessKind};
 use super::place::Place;
 use super::{NodeCommand, Target};
-use crate::faults::testbed::Manner;
+use crate::faults::testbed::StartMode;
 use crate::faults::{CONFIG_DRIFT, REPLACE, UPGRADE};
 use crate::node::NodeId;
 use crate::plan::Setting;
@@ -45,20 +45,20 @@ impl Target {
         &self,
         process: &ProcessKind,
         place: &Place<'_>,
-        manner: Manner,
+        manner: StartMode,
     ) -> Result<NodeCommand, String> {
         let mut command = self.command(&process.command, place)?;
         match manner {
-            Manner::Usual => {}
-            Manner::Drifted | Manner::Joining => {
+            StartMode::Usual => {}
+            StartMode::Drifted | StartMode::Joining => {
                 let more = match manner {
-                    Manner::Drifted => &process.drift,
+                    StartMode::Drifted => &process.drift,
                     _ => &process.join,
                 };
                 let more = more.iter().map(|word| self.render(word, place));
                 command.args.extend(more.map(OsString::from));
             }
-            Manner::Upgraded => {
+            StartMode::Upgraded => {
                 let program = self.render(&process.command[0], place);
                 let newer = self
                     .upgrades

@@ -14,7 +14,7 @@ use serde_json::{Value as Json, json};
 
 use super::drained::{Drained, in_time};
 use super::outcomes::{in_doubt, unavailable, unsupported};
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
@@ -47,12 +47,12 @@ pub fn driver(_setting: &Setting, _options: &Options) -> Result<Box<dyn Driver>,
     Ok(Box::new(Nats::default()))
 }
 
-fn server(seat: &Seat) -> SocketAddr {
+fn server(seat: &ClientLocation) -> SocketAddr {
     SocketAddr::from((seat.address(), PORT))
 }
 
 impl Driver for Nats {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
             seat,
             open: None,
@@ -61,7 +61,7 @@ impl Driver for Nats {
     }
 
     /// Creates the stream up front. Creating it on demand would hide the loss of the stream.
-    fn prepare<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, server(seat)).await?;
             match stream_info(&mut wire).await {
@@ -76,7 +76,7 @@ impl Driver for Nats {
     }
 
     /// Reports the stream's leader. The time of its election serves as the term.
-    fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, server(seat)).await.ok()?;
             let stream = stream_info(&mut wire).await.ok()?;
@@ -90,7 +90,7 @@ impl Driver for Nats {
         })
     }
 
-    fn has_caught_up<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, bool> {
+    fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let Ok(mut wire) = Wire::open(seat, server(seat)).await else {
                 return false;
@@ -177,7 +177,7 @@ fn document(what: &str, answer: &Message) -> Result<Json, String> {
 
 /// A client of one node.
 struct Connection {
-    seat: Seat,
+    seat: ClientLocation,
     open: Option<Wire>,
     drained: Drained,
 }
@@ -234,7 +234,7 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
         }
         // If this drain fails, the next drain reports the elements that it removed.
         Call::Drain => Ok(match in_time(drain(wire, drained)).await {
-            Ok(()) => Outcome::Ok(Some(drained.tell())),
+            Ok(()) => Outcome::Ok(Some(drained.take_all())),
             Err(reason) => unavailable(reason),
         }),
         _ => Ok(unsupported(call)),
@@ -265,15 +265,12 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
     let (mut expected, mut received) = (None, 0);
     loop {
         let message = wire.next().await?;
-        match message.reply.is_empty() {
-            true => {
-                let consumer = document("the consumer", &message)?;
-                expected = consumer["num_pending"].as_u64();
-            }
-            false => {
-                received += 1;
-                all.push(number(&message)?);
-            }
+        if message.reply.is_empty() {
+            let consumer = document("the consumer", &message)?;
+            expected = consumer["num_pending"].as_u64();
+        } else {
+            received += 1;
+            all.push(number(&message)?);
         }
         if expected.is_some_and(|expected| received >= expected) {
             return Ok(all);

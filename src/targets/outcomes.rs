@@ -15,9 +15,10 @@ pub fn declined(reason: impl ToString) -> Outcome {
 /// The request was sent but got no valid response. A read has no effects and counts as failed. Any
 /// other operation has an unknown outcome.
 pub fn in_doubt(call: &Call, reason: impl ToString) -> Outcome {
-    match call.is_read() {
-        true => unavailable(reason),
-        false => Outcome::Info(reason.to_string()),
+    if call.is_read() {
+        unavailable(reason)
+    } else {
+        Outcome::Info(reason.to_string())
     }
 }
 

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 
 use super::drained::{Drained, in_time};
 use super::outcomes::{in_doubt, unavailable, unsupported};
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use super::{Driver, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
@@ -38,7 +38,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for RabbitMq {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
             seat,
             open: None,
@@ -46,7 +46,7 @@ impl Driver for RabbitMq {
         })
     }
 
-    fn prepare<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut channel = Channel::open(seat).await?;
             channel.declare(QUEUE, &self.kind).await
@@ -56,7 +56,7 @@ impl Driver for RabbitMq {
 
 /// A client of one node.
 struct Connection {
-    seat: Seat,
+    seat: ClientLocation,
     open: Option<Channel>,
     drained: Drained,
 }
@@ -89,7 +89,7 @@ impl Client for Connection {
                 },
                 // If this drain fails, the next drain reports the elements that it removed.
                 Call::Drain => match in_time(drain(&mut channel, &self.drained)).await {
-                    Ok(()) => Outcome::Ok(Some(self.drained.tell())),
+                    Ok(()) => Outcome::Ok(Some(self.drained.take_all())),
                     Err(reason) => unavailable(reason),
                 },
                 _ => unsupported(call),

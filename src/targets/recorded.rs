@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::NodeCommand;
-use super::seat::{Network, Pipes, Seat};
+use super::seat::{ClientLocation, Network, Pipes};
 use crate::node::NodeId;
 
 /// Computes the response to a request.
@@ -32,7 +32,7 @@ pub fn http(status: &str, body: &str) -> Answer {
 /// Starts a mock server and returns a seat that connects to it. Each connection plays the next
 /// conversation, one response per request, and then closes. The server stops listening after the
 /// last conversation.
-pub async fn seat(conversations: Vec<Vec<Answer>>) -> Seat {
+pub async fn seat(conversations: Vec<Vec<Answer>>) -> ClientLocation {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let server = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -43,7 +43,7 @@ pub async fn seat(conversations: Vec<Vec<Answer>>) -> Seat {
             tokio::spawn(converse(client, conversation));
         }
     });
-    Seat {
+    ClientLocation {
         node: NodeId(0),
         addresses: Arc::new([Ipv4Addr::LOCALHOST]),
         network: Arc::new(Everywhere(server)),

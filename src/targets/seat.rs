@@ -26,7 +26,7 @@ pub async fn connected<T>(
 
 /// A client's node and its access to the network.
 #[derive(Clone)]
-pub struct Seat {
+pub struct ClientLocation {
     pub node: NodeId,
     /// The addresses of all nodes, indexed by node.
     pub addresses: Arc<[Ipv4Addr]>,
@@ -50,7 +50,7 @@ pub struct Pipes {
     pub life: Box<dyn Send>,
 }
 
-impl Seat {
+impl ClientLocation {
     /// The address of the seat's own node.
     pub fn address(&self) -> Ipv4Addr {
         self.addresses[self.node.0]
@@ -69,3 +69,6 @@ impl Seat {
         Ok(stream)
     }
 }
+
+#[deprecated = "renamed to `ClientLocation`"]
+pub type Seat = ClientLocation;

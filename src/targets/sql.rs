@@ -15,7 +15,7 @@ mod tables;
 use futures_util::future::BoxFuture;
 
 use super::description::{ClientKind, Database};
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use error::SqlError;
 
 /// The dialect and settings of an SQL client. `None` for other clients, or if SQL support is not
@@ -33,13 +33,14 @@ pub fn spoken(client: &ClientKind) -> Option<(&'static dyn Dialect, &Database)> 
 /// Fails if the target needs an SQL client that is not compiled in.
 pub fn check_built(client: &ClientKind) -> Result<(), String> {
     let speaks_sql = matches!(client, ClientKind::Postgres(_) | ClientKind::Mysql(_));
-    match speaks_sql && spoken(client).is_none() {
-        true => Err(
+    if speaks_sql && spoken(client).is_none() {
+        Err(
             "this faultbench was built without SQL clients: build it with \
              `cargo build --release --features databases`"
                 .to_owned(),
-        ),
-        false => Ok(()),
+        )
+    } else {
+        Ok(())
     }
 }
 
@@ -57,7 +58,7 @@ pub trait Dialect: Send + Sync {
 
     fn connect<'a>(
         &'a self,
-        seat: &'a Seat,
+        seat: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>>;
 }
@@ -102,9 +103,10 @@ mod tests {
     fn missing_sql_support_is_reported() {
         assert_eq!(check_built(&describe("etcd").unwrap().client), Ok(()));
         let checked = check_built(&describe("postgres").unwrap().client);
-        match cfg!(feature = "databases") {
-            true => assert_eq!(checked, Ok(())),
-            false => assert!(checked.unwrap_err().contains("--features databases")),
+        if cfg!(feature = "databases") {
+            assert_eq!(checked, Ok(()))
+        } else {
+            assert!(checked.unwrap_err().contains("--features databases"))
         }
     }
 }

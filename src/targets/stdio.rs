@@ -14,12 +14,12 @@ use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 use super::outcomes::{declined, unavailable};
-use super::seat::{Pipes, Seat};
+use super::seat::{ClientLocation, Pipes};
 use super::{NodeCommand, json};
 use crate::runner::client::{Client, Silence};
 
 pub struct Program {
-    seat: Seat,
+    seat: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
     /// The id of the next call.
@@ -66,7 +66,7 @@ const FLUSHED_WITHIN: Duration = Duration::from_millis(300);
 const QUOTED_CHARS_MAX: usize = 200;
 
 impl Program {
-    pub fn new(seat: Seat, command: NodeCommand) -> Program {
+    pub fn new(seat: ClientLocation, command: NodeCommand) -> Program {
         Program {
             seat,
             command,

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use super::{Driver, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
@@ -41,7 +41,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for Tarantool {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
             seat,
             confirmed: self.confirmed,
@@ -52,7 +52,7 @@ impl Driver for Tarantool {
 
 /// A client of the primary.
 struct Connection {
-    seat: Seat,
+    seat: ClientLocation,
     confirmed: bool,
     open: Option<Wire>,
 }
@@ -88,9 +88,10 @@ impl Client for Connection {
 impl Connection {
     /// Builds a script that evaluates the expression in a transaction.
     fn transaction(&self, call: &Call, expression: &str) -> String {
-        let mark = match call.is_read() && self.confirmed {
-            true => format!("write({MARK}, 0)"),
-            false => String::new(),
+        let mark = if call.is_read() && self.confirmed {
+            format!("write({MARK}, 0)")
+        } else {
+            String::new()
         };
         format!(
             "{FUNCTIONS} box.begin() local answer = {expression} {mark} box.commit() \

@@ -10,7 +10,7 @@ use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 
 use super::outcomes::unavailable;
-use super::seat::Seat;
+use super::seat::ClientLocation;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
@@ -28,7 +28,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for ZooKeeper {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
             seat,
             sync: self.sync,
@@ -36,7 +36,7 @@ impl Driver for ZooKeeper {
         })
     }
 
-    fn prepare<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut session = Session::open(seat).await?;
             let set = Request::Create {
@@ -55,7 +55,7 @@ impl Driver for ZooKeeper {
     }
 
     /// A follower does not report its leader, so look for a leader with the same epoch.
-    fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let own = ServerRole::read(&wire::about(seat, seat.address()).await?)?;
             let mut leader = None;
@@ -73,7 +73,7 @@ impl Driver for ZooKeeper {
         })
     }
 
-    fn has_caught_up<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, bool> {
+    fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             match Session::open(seat).await {
                 Ok(mut session) => session.ask(&Request::Sync { path: SET }).await.is_ok(),
@@ -104,7 +104,7 @@ impl ServerRole {
 
 /// A client of one server.
 struct Connection {
-    seat: Seat,
+    seat: ClientLocation,
     sync: bool,
     open: Option<Session>,
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
-use super::Findings;
+use super::VerdictInputs;
 use crate::runner::faults::FaultRecord;
 
 /// Minimum observations per run. A bug that affects 10% of responses is then caught in 96% of runs.
@@ -19,7 +19,7 @@ const OBSERVATIONS_MIN: u64 = 30;
 const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
 /// Returns the coverage problems, most significant first.
-pub fn problems(findings: &Findings<'_>) -> Vec<String> {
+pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
     let mut problems: Vec<String> = nothing(findings).into_iter().collect();
     let statistics = findings.statistics.filter(|_| problems.is_empty());
     let is_drawn = findings.setting.is_some_and(|setting| setting.is_drawn());
@@ -81,7 +81,7 @@ pub fn unfelt(statistics: &Statistics) -> Option<String> {
 }
 
 /// Returns the reason if the history tests nothing.
-fn nothing(findings: &Findings<'_>) -> Option<String> {
+fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
     let interrupted = findings.facts.is_some_and(|facts| facts.interrupted);
     let report = findings.report.filter(|report| report.shows_nothing);
     let why = match (findings.ok_ops, report) {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use faultbench::host::abilities::{self, Abilities};
-use faultbench::host::fabric::{Backend, Choice, Fabric};
+use faultbench::host::fabric::{Backend, Fabric, FabricChoice};
 
 use crate::harness::{self, As, Scenario};
 use crate::trials::{Outcome, Test, tests};
@@ -64,6 +64,6 @@ fn untouched() -> i32 {
     let abilities = probe();
     assert_eq!(namespaces(), before);
     assert!(crate::leftovers::children(std::process::id() as i32).is_empty());
-    assert_eq!(abilities.fabric, Choice::of_host());
+    assert_eq!(abilities.fabric, FabricChoice::of_host());
     0
 }

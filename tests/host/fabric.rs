@@ -9,7 +9,7 @@ use std::os::fd::BorrowedFd;
 use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
-use faultbench::host::fabric::{Backend, Choice, FABRIC_NODES_MAX, Fabric, Port};
+use faultbench::host::fabric::{Backend, FABRIC_NODES_MAX, Fabric, FabricChoice, Port};
 use faultbench::host::process::Spawn;
 use faultbench::link::Link;
 use faultbench::link::conditions::Conditions;
@@ -54,12 +54,12 @@ const DELIVERED_MAX: Duration = Duration::from_secs(20);
 
 fn on(backend: Option<Backend>) -> i32 {
     harness::enter();
-    let host = Choice::of_host();
+    let host = FabricChoice::of_host();
     if backend == Some(Backend::Tun) && host.backend != Backend::Tun {
         eprint!("{}", host.why);
         return harness::EXIT_REFUSED;
     }
-    let choice = backend.map_or(host, Choice::wanted);
+    let choice = backend.map_or(host, FabricChoice::wanted);
     let fabric = harness::built(Fabric::build_on(3, SEED, choice));
     datagrams_are_cut_one_way(&fabric);
     streams_survive_a_cut(&fabric);
@@ -219,7 +219,7 @@ fn strays_are_counted(fabric: &Fabric) {
 
 /// The namespace-based backends that this host supports.
 fn backends() -> [Backend; 3] {
-    let host = Choice::of_host().backend;
+    let host = FabricChoice::of_host().backend;
     [host, Backend::PacketSocket, Backend::Kernel]
 }
 
@@ -236,7 +236,7 @@ fn sizes() -> i32 {
         let fabric = harness::built(Fabric::build_on(
             FABRIC_NODES_MAX,
             SEED,
-            Choice::wanted(backend),
+            FabricChoice::wanted(backend),
         ));
         let (first, last) = (N1, NodeId(FABRIC_NODES_MAX - 1));
         let (one, two) = (udp(&fabric, first), udp(&fabric, last));
@@ -263,7 +263,7 @@ fn dropped() -> i32 {
         drop(harness::built(Fabric::build_on(
             5,
             SEED,
-            Choice::wanted(backend),
+            FabricChoice::wanted(backend),
         )));
         // A joined thread is listed until the kernel has taken it down.
         crate::leftovers::eventually("all is closed", || (count("fd"), count("task")) == before);

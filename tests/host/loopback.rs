@@ -4,9 +4,9 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
-use faultbench::host::fabric::{Backend, Choice, Fabric};
+use faultbench::host::fabric::{Backend, Fabric, FabricChoice};
 use faultbench::host::process::{Process, Spawn};
-use faultbench::host::sandbox::{KeptBy, Options};
+use faultbench::host::sandbox::{Options, ProcessTracking};
 use faultbench::link::Link;
 use faultbench::link::conditions::Conditions;
 use faultbench::node::NodeId;
@@ -85,10 +85,10 @@ fn echo(fabric: &Fabric, server: &TcpListener) {
 
 fn redirected() -> i32 {
     harness::enter_with(Options {
-        kept_by: KeptBy::Mark,
+        kept_by: ProcessTracking::Mark,
         ..Options::default()
     });
-    let loopback = Choice::wanted(Backend::Loopback);
+    let loopback = FabricChoice::wanted(Backend::Loopback);
     let fabric = harness::built(Fabric::build_on(2, 7, loopback));
     let server = TcpListener::bind((fabric.address(N2), 0)).unwrap();
     server.set_nonblocking(true).unwrap();

@@ -6,9 +6,9 @@ use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
-use faultbench::host::fabric::{Backend, Choice, Fabric};
+use faultbench::host::fabric::{Backend, Fabric, FabricChoice};
 use faultbench::host::process::Spawn;
-use faultbench::host::sandbox::{self, KeptBy, Options, UserNamespace};
+use faultbench::host::sandbox::{self, Options, ProcessTracking, UserNamespace};
 use faultbench::node::NodeId;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -61,9 +61,9 @@ pub const SCENARIOS: &[Scenario] = &[
     ("no-pid-namespace", || without("max_pid_namespaces")),
     ("no-mount-namespace", || without("max_mnt_namespaces")),
     ("threads", threads),
-    ("cluster", || cluster(Choice::of_host())),
+    ("cluster", || cluster(FabricChoice::of_host())),
     ("cluster-kernel", || {
-        cluster(Choice::wanted(Backend::Kernel))
+        cluster(FabricChoice::wanted(Backend::Kernel))
     }),
     ("marked", marked),
 ];
@@ -265,7 +265,7 @@ fn threads() -> i32 {
 }
 
 /// Runs a fabric with node processes and orphans until it is killed.
-fn cluster(choice: Choice) -> i32 {
+fn cluster(choice: FabricChoice) -> i32 {
     harness::enter();
     let fabric = harness::built(Fabric::build_on(3, 0, choice));
     // All namespace-based fabrics support these conditions, and each creates different state.
@@ -298,7 +298,7 @@ fn cluster(choice: Choice) -> i32 {
 /// Runs processes, including an orphan, without namespaces.
 fn marked() -> i32 {
     harness::enter_with(Options {
-        kept_by: KeptBy::Mark,
+        kept_by: ProcessTracking::Mark,
         ..Options::default()
     });
     let script = "(setsid sleep 1000 &); sleep 1000 & echo running; wait";

@@ -122,9 +122,10 @@ fn knossos(initial: &str) -> Params {
 
 /// The peer's verdict, or `unknown` if the history tests nothing. Peers call such histories valid.
 fn unless_untested(report: &Report, verdict: &str) -> Validity {
-    match report.shows_nothing {
-        true => Validity::Unknown,
-        false => validity(verdict),
+    if report.shows_nothing {
+        Validity::Unknown
+    } else {
+        validity(verdict)
     }
 }
 

@@ -43,9 +43,10 @@ fn copy(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let (from, to) = (entry.path(), to.join(entry.file_name()));
-        match from.is_dir() {
-            true => copy(&from, &to),
-            false => fs::write(&to, fs::read(&from).unwrap()).unwrap(),
+        if from.is_dir() {
+            copy(&from, &to)
+        } else {
+            fs::write(&to, fs::read(&from).unwrap()).unwrap()
         }
     }
 }

@@ -72,9 +72,12 @@ impl Workload for Transactions {
         let (write, read) = (self.write, self.read);
         vec(step, 1..=self.steps_max)
             .prop_map(move |steps| {
-                let step = |(value, (key, is_read)): (i64, (i64, bool))| match is_read {
-                    true => read(first + key),
-                    false => write(first + key, value),
+                let step = |(value, (key, is_read)): (i64, (i64, bool))| {
+                    if is_read {
+                        read(first + key)
+                    } else {
+                        write(first + key, value)
+                    }
                 };
                 let ops = (unique..).zip(steps).map(step).collect();
                 Call::Txn { ops }

@@ -20,9 +20,10 @@ impl InitialValue {
     pub fn new(params: &Params) -> InitialValue {
         InitialValue {
             stated: params.init.clone(),
-            usual: match params.sessions_only {
-                true => Value::Int(0),
-                false => Value::Nil,
+            usual: if params.sessions_only {
+                Value::Int(0)
+            } else {
+                Value::Nil
             },
         }
     }

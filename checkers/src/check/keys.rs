@@ -137,7 +137,7 @@ mod tests {
 
     fn told(recording: &Recording) -> Option<bool> {
         let model = model_named("cas-register").expect("a model");
-        recording.ops.iter().find_map(|op| model.keys_told_by(op))
+        recording.ops.iter().find_map(|op| model.detect_keys(op))
     }
 
     #[test]

@@ -12,10 +12,10 @@ use crate::history::Warnings;
 /// The `unknown` reason if no operation succeeded.
 pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tested";
 /// The `unknown` reason if operations succeeded, but none could have revealed a violation.
-pub(crate) const NOTHING_SHOWN: &str = "no read succeeded, so the store's contents were never \
+pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's contents were never \
                                         observed: nothing was tested";
 /// The note on a valid history without reads.
-pub(crate) const NOTHING_ASKED: &str =
+pub(crate) const NO_READS: &str =
     "the history has no reads, so nothing could contradict the writes";
 
 /// The verdict of one check.
@@ -250,7 +250,7 @@ impl Report {
     }
 
     /// Adds findings up to the limit. Any finding makes the report invalid.
-    pub(crate) fn convict(&mut self, findings: impl IntoIterator<Item = Finding>) {
+    pub(crate) fn add_violations(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
         self.findings.truncate(Report::FINDINGS_MAX);
         if !self.findings.is_empty() {
@@ -271,7 +271,7 @@ impl Report {
     /// Sets the verdict from the findings. Returns false if the check was inconclusive, because no
     /// operation succeeded or the budget ran out.
     pub(crate) fn conclude(&mut self, succeeded: u64, exhausted: Option<Exhausted>) -> bool {
-        self.convict([]);
+        self.add_violations([]);
         if succeeded == 0 {
             self.doubt(NOTHING_TESTED);
         } else if let Some(exhausted) = exhausted {

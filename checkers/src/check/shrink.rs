@@ -30,7 +30,7 @@ const TRIES_MAX: usize = 300;
 pub(crate) const STEPS_MAX: u64 = 1 << 18;
 
 /// A history whose sub-histories can be checked again.
-pub(crate) trait Parts {
+pub(crate) trait Shrinkable {
     fn units(&self) -> u32;
 
     fn span(&self, unit: u32) -> Span;
@@ -68,7 +68,7 @@ pub fn reached<S: IntoIterator<Item = u32>>(
 
 /// The minimal counterexample for a finding about `events`, as JSON. `more` lists further units
 /// that it may need. `shows` checks some units restricted to some keys; see [`Minimal::of`].
-pub(crate) fn minimal<H: Parts>(
+pub(crate) fn minimal<H: Shrinkable>(
     history: &H,
     events: &[u64],
     more: Vec<u32>,

@@ -196,9 +196,10 @@ impl fmt::Display for Refusal {
                 .take(Self::ERROR_CHARS_MAX)
                 .collect();
             // Escape line breaks and colour codes that come from the client.
-            match text.contains(char::is_control) {
-                true => write!(f, " ({text:?})")?,
-                false => write!(f, " ({text})")?,
+            if text.contains(char::is_control) {
+                write!(f, " ({text:?})")?
+            } else {
+                write!(f, " ({text})")?
             }
         }
         f.write_str(

@@ -5,7 +5,7 @@
 
 use crate::history::{Op, OpType};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::transaction::{End, MicroOp, Transaction};
 use super::{Format, Grammar, Step};
@@ -58,13 +58,13 @@ impl Grammar for Text {
                 (None, None) if line.trim().is_empty() => {}
                 // Yield the pending transaction first. The next call reports the bad line.
                 (None, None) if !self.transaction.is_empty() => break,
-                (None, None) if !has_end => return Err(Fault::cut(used, LINE)),
-                (None, None) => return Err(Fault::bad(used, LINE)),
+                (None, None) if !has_end => return Err(ParseError::cut(used, LINE)),
+                (None, None) => return Err(ParseError::bad(used, LINE)),
             }
             used += line.len() + usize::from(has_end);
         }
         if ended.is_none() && used == text.len() && !context.at_end {
-            return Err(Fault::cut(used, LINE));
+            return Err(ParseError::cut(used, LINE));
         }
         let session = self.sessions;
         self.sessions += i64::from(ended == Some(Separator::Sessions));

@@ -9,13 +9,13 @@
 
 use crate::history::{Op, OpType, Value};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::{Context, Field, argument};
 use super::in_order::{Call, End, InOrder, Stamp};
 use super::names::interned;
 use super::objects::{self, Found, Objects};
 use super::other_names::{self, named, plain};
-use super::outcome::{self, Outcome};
+use super::outcome::{self, OutcomeClues};
 use super::{Format, Grammar, Step, times};
 
 pub(super) static CALLS: Format = Format {
@@ -103,9 +103,10 @@ fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
     };
     members.iter().find_map(|(name, value)| {
         let name = plain(name.as_name()?);
-        let (stem, unit) = match names.contains(&&*name) {
-            true => (&*name, 0),
-            false => times::named(&name),
+        let (stem, unit) = if names.contains(&&*name) {
+            (&*name, 0)
+        } else {
+            times::named(&name)
         };
         let is_time = names.contains(&stem);
         let time = times::time(value, unit).map(Some);
@@ -115,11 +116,11 @@ fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
 }
 
 fn call(object: &Value) -> Parsed<Call> {
-    let (begin, end) = span(object).ok_or_else(|| Fault::bad(0, TIMES))?;
+    let (begin, end) = span(object).ok_or_else(|| ParseError::bad(0, TIMES))?;
     let input = named(object, &INPUTS).unwrap_or(object);
     let f = field(input, Field::F).or_else(|| field(input, Field::Type));
     let f = f.and_then(other_names::function);
-    let f = f.ok_or_else(|| Fault::bad(0, FUNCTION))?;
+    let f = f.ok_or_else(|| ParseError::bad(0, FUNCTION))?;
     let argument = argument(input).or_else(|| field(input, Field::Value).cloned());
     let client = field(object, Field::Process).and_then(other_names::process);
     Ok(Call {
@@ -140,7 +141,7 @@ fn answer(at: Stamp, f: &str, object: &Value) -> End {
         Value::Map(_) => field(output, Field::Value).unwrap_or(&Value::Nil),
         result => result,
     };
-    let mut outcome = Outcome::of(object).and(Outcome::of(output));
+    let mut outcome = OutcomeClues::of(object).and(OutcomeClues::of(output));
     outcome.note_answer(f, value);
     let error = field(output, Field::Error).or_else(|| field(object, Field::Error));
     End {

@@ -11,12 +11,12 @@ use std::borrow::Cow;
 
 use crate::history::{Op, OpType, Value};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::in_order::{Call, End, InOrder, Stamp};
 use super::objects::{self, Found, Objects};
 use super::other_names;
-use super::outcome::Outcome;
+use super::outcome::OutcomeClues;
 use super::{Format, Grammar, Step};
 
 pub(super) static CHRONOS: Format = Format {
@@ -46,7 +46,7 @@ impl Grammar for Transactions {
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step> {
         Ok(match self.objects.next(text, context)? {
             Found::Object { value, used } => {
-                let call = transaction(&value).ok_or_else(|| Fault::bad(0, TRANSACTION))??;
+                let call = transaction(&value).ok_or_else(|| ParseError::bad(0, TRANSACTION))??;
                 self.in_order.push(call)?;
                 Step::Nothing { used }
             }
@@ -67,7 +67,7 @@ fn transaction(object: &Value) -> Option<Parsed<Call>> {
         ops.collect::<Option<Vec<Value>>>().map(Value::List)
     };
     let (Some(argument), Some(value)) = (told(OpType::Invoke), told(OpType::Ok)) else {
-        return Some(Err(Fault::bad(0, OPERATION)));
+        return Some(Err(ParseError::bad(0, OPERATION)));
     };
     Some(Ok(Call {
         client,
@@ -77,7 +77,7 @@ fn transaction(object: &Value) -> Option<Parsed<Call>> {
         begin,
         end: Some(End {
             at: end,
-            kind: Outcome::of(object).kind(OpType::Ok, "txn"),
+            kind: OutcomeClues::of(object).kind(OpType::Ok, "txn"),
             value,
             error: None,
         }),

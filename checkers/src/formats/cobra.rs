@@ -18,7 +18,7 @@ pub(super) use decode::decoded;
 
 use crate::history::{Op, OpType};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::transaction::{End, MicroOp, Transaction};
 use super::{Format, Grammar, Step};
@@ -63,7 +63,7 @@ impl Grammar for Records {
             return Ok(Step::Nothing { used });
         }
         let Some(["S", id]) = words(first) else {
-            return Err(Fault::bad(0, START));
+            return Err(ParseError::bad(0, START));
         };
         let mut kind = OpType::Info;
         while kind == OpType::Info {
@@ -84,9 +84,9 @@ impl Grammar for Records {
                 None => match micro_op(line) {
                     Some(Some(micro_op)) => self.transaction.push(micro_op, at)?,
                     Some(None) => {}
-                    None => return Err(Fault::bad(at, RECORD)),
+                    None => return Err(ParseError::bad(at, RECORD)),
                 },
-                Some(_) => return Err(Fault::bad(at, RECORD)),
+                Some(_) => return Err(ParseError::bad(at, RECORD)),
             }
             used = at + line.len();
         }

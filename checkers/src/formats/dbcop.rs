@@ -16,10 +16,10 @@ pub(super) use bincode::decoded;
 use crate::history::Value;
 use crate::history::{Op, OpType};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::json::Json;
-use super::outcome::Outcome;
+use super::outcome::OutcomeClues;
 use super::scratch::Scratch;
 use super::transaction::{End, MicroOp, Transaction};
 use super::{Format, Grammar, Step};
@@ -123,7 +123,7 @@ impl Grammar for Sessions {
             }
             (Place::Tail, b'"') => return self.description(text),
             (Place::Tail, b'}') => Place::End,
-            (place, _) => return Err(Fault::bad(0, expected(place))),
+            (place, _) => return Err(ParseError::bad(0, expected(place))),
         };
         Ok(Step::Nothing { used: 1 })
     }
@@ -149,7 +149,7 @@ impl Sessions {
         // Report this only once, because a reader that skips errors calls again.
         match std::mem::replace(&mut self.place, Place::End) {
             Place::End => Ok(Step::End),
-            place => Err(Fault::cut(0, expected(place))),
+            place => Err(ParseError::cut(0, expected(place))),
         }
     }
 
@@ -178,14 +178,14 @@ impl Sessions {
         let value = json.value()?;
         let used = json.cursor.at;
         let kind = match value.get("committed").or(value.get("success")) {
-            Some(Value::Bool(true)) => Outcome::of(&value).kind(OpType::Ok, "txn"),
+            Some(Value::Bool(true)) => OutcomeClues::of(&value).kind(OpType::Ok, "txn"),
             Some(Value::Bool(false)) => OpType::Fail,
-            _ => return Err(Fault::bad(0, TRANSACTION)),
+            _ => return Err(ParseError::bad(0, TRANSACTION)),
         };
         let events = value.get("events").and_then(Value::as_items);
         self.transaction.clear();
-        for event in events.ok_or_else(|| Fault::bad(0, TRANSACTION))? {
-            let micro_op = micro_op(event).ok_or_else(|| Fault::bad(0, EVENT))?;
+        for event in events.ok_or_else(|| ParseError::bad(0, TRANSACTION))? {
+            let micro_op = micro_op(event).ok_or_else(|| ParseError::bad(0, EVENT))?;
             if event.get("success") != Some(&Value::Bool(false)) {
                 self.transaction.push(micro_op, 0)?;
             }

@@ -16,7 +16,7 @@
 
 use crate::history::{Op, OpType};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::transaction::{End, MicroOp, Transaction};
 use super::{Format, Grammar, Step};
@@ -124,7 +124,7 @@ impl Text {
                 Some(member) => (true, member.trim_start()),
                 None => (false, member),
             };
-            let bad = || Fault::bad(used, LINE);
+            let bad = || ParseError::bad(used, LINE);
             if is_first {
                 self.finish(event.replace(Event::default()), used)?;
             }
@@ -144,7 +144,7 @@ impl Text {
         self.finish(event, used)?;
         match success {
             Some(success) => Ok((used, success)),
-            None => Err(Fault::bad(used, LINE)),
+            None => Err(ParseError::bad(used, LINE)),
         }
     }
 
@@ -153,7 +153,7 @@ impl Text {
         let Some(event) = event else {
             return Ok(());
         };
-        let lacks = || Fault::found(at, "an incomplete event", EVENT);
+        let lacks = || ParseError::found(at, "an incomplete event", EVENT);
         let micro_op = event.micro_op().ok_or_else(lacks)?;
         micro_op.map_or(Ok(()), |micro_op| self.transaction.push(micro_op, at))
     }
@@ -165,15 +165,15 @@ impl Grammar for Text {
             return Ok(step);
         }
         let (line, has_end) = super::first_line(text, context)?;
-        let begins = begins(line).ok_or_else(|| Fault::bad(0, BEGIN))?;
+        let begins = begins(line).ok_or_else(|| ParseError::bad(0, BEGIN))?;
         let used = line.len() + usize::from(has_end);
         // A transaction is known to be complete only at the next one or at the end of the input.
         let (used, success) = match self.events(text, used, context) {
             Ok((used, _)) if used == text.len() && !context.at_end => {
-                return Err(Fault::cut(used, LINE));
+                return Err(ParseError::cut(used, LINE));
             }
             Err(fault) if fault.at >= text.len() && !context.at_end => {
-                return Err(Fault::cut(fault.at, LINE));
+                return Err(ParseError::cut(fault.at, LINE));
             }
             read => read?,
         };

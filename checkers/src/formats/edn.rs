@@ -20,7 +20,7 @@ pub(super) use parse::Edn;
 
 use crate::history::Op;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::outline::Outline;
 use super::scratch::Scratch;
@@ -86,7 +86,7 @@ impl Grammar for History {
                 return Ok(Step::Nothing { used: 1 });
             }
             (Opening::Closed, _) => {
-                return Err(Fault::bad(
+                return Err(ParseError::bad(
                     0,
                     "nothing after the bracket that closes the history",
                 ));
@@ -126,7 +126,7 @@ impl History {
             Opening::Inside(close) => {
                 // Report this only once, because a reader that skips errors calls again.
                 self.opening = Opening::Closed;
-                Err(Fault::cut(
+                Err(ParseError::cut(
                     0,
                     format!("`{}` to close the history", char::from(close)),
                 ))
@@ -148,6 +148,6 @@ fn comment(text: &str, context: Context) -> Parsed<Step> {
     match memchr::memchr(b'\n', text.as_bytes()) {
         Some(line_end) => Ok(Step::Nothing { used: line_end }),
         None if context.at_end => Ok(Step::Nothing { used: text.len() }),
-        None => Err(Fault::cut(text.len(), "the end of the comment")),
+        None => Err(ParseError::cut(text.len(), "the end of the comment")),
     }
 }

@@ -62,7 +62,7 @@ impl ReadError {
 
 /// A parse error, before the reader adds the file name and line number.
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct ParseError {
     /// Byte offset in the text the parser was given.
     pub at: usize,
     /// Describes the offending input. If `None`, the reader quotes the text at `at`.
@@ -74,11 +74,11 @@ pub(super) struct Fault {
 }
 
 /// The error is boxed to keep the result small on the success path.
-pub(super) type Parsed<T> = Result<T, Box<Fault>>;
+pub(super) type Parsed<T> = Result<T, Box<ParseError>>;
 
-impl Fault {
-    pub fn bad(at: usize, expected: impl Into<Cow<'static, str>>) -> Box<Fault> {
-        Box::new(Fault {
+impl ParseError {
+    pub fn bad(at: usize, expected: impl Into<Cow<'static, str>>) -> Box<ParseError> {
+        Box::new(ParseError {
             at,
             found: None,
             expected: expected.into(),
@@ -91,27 +91,27 @@ impl Fault {
         at: usize,
         found: impl Into<String>,
         expected: impl Into<Cow<'static, str>>,
-    ) -> Box<Fault> {
-        let mut fault = Fault::bad(at, expected);
+    ) -> Box<ParseError> {
+        let mut fault = ParseError::bad(at, expected);
         fault.found = Some(found.into());
         fault
     }
 
     /// The text ends prematurely at `at`.
-    pub fn cut(at: usize, expected: impl Into<Cow<'static, str>>) -> Box<Fault> {
-        let mut fault = Fault::bad(at, expected);
+    pub fn cut(at: usize, expected: impl Into<Cow<'static, str>>) -> Box<ParseError> {
+        let mut fault = ParseError::bad(at, expected);
         fault.incomplete = true;
         fault
     }
 
     /// Marks the fault as incomplete: the last line has no newline and may be truncated.
-    pub fn cut_off(mut self: Box<Fault>) -> Box<Fault> {
+    pub fn cut_off(mut self: Box<ParseError>) -> Box<ParseError> {
         self.incomplete = true;
         self
     }
 
     /// Marks the fault as final: the line has ended, so more text cannot help.
-    pub fn ended_by_line(mut self: Box<Fault>) -> Box<Fault> {
+    pub fn ended_by_line(mut self: Box<ParseError>) -> Box<ParseError> {
         if self.incomplete {
             self.incomplete = false;
             self.found = Some("the line ends too early".to_owned());

@@ -15,7 +15,7 @@ use std::collections::HashSet;
 
 use crate::history::{Op, OpType, Process, Value};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::in_order::{Call, End, InOrder};
 use super::json::Json;
@@ -58,9 +58,10 @@ struct Report {
 impl Grammar for Report {
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step> {
         if text.is_empty() {
-            return Ok(match self.in_order.next(op, context) {
-                true => Step::Op { used: 0 },
-                false => Step::End,
+            return Ok(if self.in_order.next(op, context) {
+                Step::Op { used: 0 }
+            } else {
+                Step::End
             });
         }
         let mut json = Json::new(text, &mut self.scratch);
@@ -92,7 +93,7 @@ impl Grammar for Report {
             };
             return Ok(Step::Op { used });
         }
-        let end: value::Response = end.ok_or_else(|| Fault::bad(0, LINE))?;
+        let end: value::Response = end.ok_or_else(|| ParseError::bad(0, LINE))?;
         call.end = Some(End {
             at: (returned, 0),
             kind: end.kind(),

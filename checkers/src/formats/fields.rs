@@ -11,7 +11,7 @@ mod guess;
 use guess::Guessed;
 pub(super) use guess::argument;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::names::interned;
 use super::{other_names, times};
 
@@ -64,8 +64,8 @@ impl Field {
         (word & usual.mask == usual.word).then_some((usual.field, usual.length))
     }
 
-    pub const fn bit(self) -> Seen {
-        1 << self as Seen
+    pub const fn bit(self) -> FieldSet {
+        1 << self as FieldSet
     }
 
     /// True for fields that hold a number or a name, which are read without making a [`Value`].
@@ -78,7 +78,7 @@ impl Field {
 }
 
 /// A set of fields.
-pub(super) type Seen = u16;
+pub(super) type FieldSet = u16;
 
 /// A field name and its terminator, packed into the low bytes of a word.
 #[derive(Clone, Copy)]
@@ -161,9 +161,9 @@ pub(super) struct Context {
 /// The operation being parsed. Data left by the previous operation is overwritten or cleared.
 pub(super) struct Fields<'o> {
     op: &'o mut Op,
-    seen: Seen,
+    seen: FieldSet,
     /// Fields that were set through an alias.
-    guessed: Seen,
+    guessed: FieldSet,
     /// The offset of the marker that declares `value` to be a key-value tuple.
     tuple: Option<usize>,
     packs: bool,
@@ -213,7 +213,7 @@ impl<'o> Fields<'o> {
     #[inline]
     pub fn claim(&mut self, field: Field, at: usize) -> Parsed<()> {
         if self.seen & field.bit() != 0 {
-            return Err(Fault::found(at, "a duplicate key", "each key once"));
+            return Err(ParseError::found(at, "a duplicate key", "each key once"));
         }
         self.seen |= field.bit();
         Ok(())
@@ -221,14 +221,14 @@ impl<'o> Fields<'o> {
 
     /// Reuses the set of keys from an earlier operation.
     #[inline]
-    pub fn claim_again(&mut self, seen: Seen) {
+    pub fn claim_again(&mut self, seen: FieldSet) {
         self.seen = seen;
     }
 
     /// The error for an invalid value of `field` at offset `at`.
     #[cold]
-    pub fn wrong(&self, field: Field, at: usize) -> Box<Fault> {
-        Fault::bad(at, expectation(field))
+    pub fn wrong(&self, field: Field, at: usize) -> Box<ParseError> {
+        ParseError::bad(at, expectation(field))
     }
 
     #[inline]
@@ -356,7 +356,7 @@ impl<'o> Fields<'o> {
     /// Splits the tuple at offset `at` into key and value.
     fn split_tuple(&mut self, at: usize) -> Parsed<()> {
         if self.op.key.is_some() {
-            return Err(Fault::found(
+            return Err(ParseError::found(
                 at,
                 "both an independent tuple and a `key`",
                 "only one of them",
@@ -366,8 +366,9 @@ impl<'o> Fields<'o> {
             Value::List(items) => <[Value; 2]>::try_from(items).ok(),
             _ => None,
         };
-        let [key, value] =
-            pair.ok_or_else(|| Fault::bad(at, "an independent tuple: a vector of key and value"))?;
+        let [key, value] = pair.ok_or_else(|| {
+            ParseError::bad(at, "an independent tuple: a vector of key and value")
+        })?;
         (self.op.key, self.op.value) = (Some(key), value);
         Ok(())
     }
@@ -402,12 +403,12 @@ impl<'o> Fields<'o> {
     }
 }
 
-pub(super) fn missing_function(at: usize) -> Box<Fault> {
+pub(super) fn missing_function(at: usize) -> Box<ParseError> {
     missing(at, "f", Field::F)
 }
 
-fn missing(at: usize, name: &str, field: Field) -> Box<Fault> {
-    let mut fault = Fault::found(
+fn missing(at: usize, name: &str, field: Field) -> Box<ParseError> {
+    let mut fault = ParseError::found(
         at,
         format!("an operation without `{name}`"),
         expectation(field),

@@ -11,17 +11,17 @@ use rustc_hash::FxHashMap;
 
 use crate::history::{Op, OpType, Process, Value};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 
 /// The maximum number of calls per file. All of them are held in memory.
 pub(super) const CALLS_MAX: usize = 1 << 24;
 
 /// The error for exceeding [`CALLS_MAX`].
-pub(super) fn too_many() -> Box<Fault> {
+pub(super) fn too_many() -> Box<ParseError> {
     let found = format!("more than {CALLS_MAX} calls");
     const EXPECTED: &str = "fewer, because this format is sorted in memory";
-    let mut fault = Fault::found(0, found, EXPECTED);
+    let mut fault = ParseError::found(0, found, EXPECTED);
     fault.advice = Some("check only part of the file");
     fault
 }

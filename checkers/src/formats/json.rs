@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use crate::history::Op;
 use crate::history::Value;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::{Context, Field, Fields};
 use super::outline::Maps;
 use super::packing::InJson;
@@ -223,9 +223,9 @@ impl<'t> Json<'t> {
             self.cursor.at += literal.len();
             Ok(value)
         } else if literal.starts_with(rest) {
-            Err(Fault::cut(self.cursor.text.len(), literal))
+            Err(ParseError::cut(self.cursor.text.len(), literal))
         } else {
-            Err(Fault::bad(self.cursor.at, VALUE))
+            Err(ParseError::bad(self.cursor.at, VALUE))
         }
     }
 
@@ -304,10 +304,13 @@ impl<'t> Json<'t> {
         let at = self.cursor.at;
         let rest = &self.cursor.text[at..];
         let Some(length) = rest.bytes().position(ends_number) else {
-            return Err(Fault::cut(self.cursor.text.len(), "the rest of a number"));
+            return Err(ParseError::cut(
+                self.cursor.text.len(),
+                "the rest of a number",
+            ));
         };
         self.cursor.at += length;
-        number(&rest[..length]).map_err(|expected| Fault::bad(at, expected))
+        number(&rest[..length]).map_err(|expected| ParseError::bad(at, expected))
     }
 
     #[inline]

@@ -2,7 +2,7 @@
 
 use crate::history::Op as Operation;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::json::Json;
 use super::scratch::Scratch;
@@ -55,9 +55,14 @@ impl Grammar for Array {
             (Anything | CommaOrClosing, b',') => Op,
             (FirstOrClosing | Anything | CommaOrClosing, b']') => End,
             (FirstOrClosing | Op | Anything, _) => return self.op(text, context, op),
-            (Opening, _) => return Err(Fault::bad(0, "`[`, the beginning of the array")),
-            (CommaOrClosing, _) => return Err(Fault::bad(0, "`,` or `]`")),
-            (End, _) => return Err(Fault::bad(0, "nothing after the `]` that ends the history")),
+            (Opening, _) => return Err(ParseError::bad(0, "`[`, the beginning of the array")),
+            (CommaOrClosing, _) => return Err(ParseError::bad(0, "`,` or `]`")),
+            (End, _) => {
+                return Err(ParseError::bad(
+                    0,
+                    "nothing after the `]` that ends the history",
+                ));
+            }
         };
         Ok(Step::Nothing { used: 1 })
     }
@@ -87,6 +92,6 @@ impl Array {
         }
         // Report this only once, because a reader that skips errors calls again.
         self.place = Place::End;
-        Err(Fault::cut(0, "`]`, the end of the array"))
+        Err(ParseError::cut(0, "`]`, the end of the array"))
     }
 }

@@ -10,7 +10,7 @@ pub use write::write;
 
 use crate::history::Op;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::json::Json;
 use super::outline::Outline;
@@ -68,7 +68,7 @@ impl Grammar for Lines {
                 json.space();
                 // Some tools put several operations on one line, or a comma after each.
                 if !matches!(json.cursor.peek(), None | Some(b'{' | b',')) {
-                    return Err(Fault::bad(json.cursor.at, "the end of the line"));
+                    return Err(ParseError::bad(json.cursor.at, "the end of the line"));
                 }
                 let used = json.cursor.at;
                 self.outline.learn::<Json>(line, &mut self.scratch);
@@ -86,7 +86,13 @@ impl Grammar for Lines {
 
 impl Lines {
     /// Retries the operation as a multi-line one. `cut` is the error from parsing its first line.
-    fn long(&mut self, text: &str, context: Context, op: &mut Op, cut: Box<Fault>) -> Parsed<Step> {
+    fn long(
+        &mut self,
+        text: &str,
+        context: Context,
+        op: &mut Op,
+        cut: Box<ParseError>,
+    ) -> Parsed<Step> {
         let mut json = Json::new(text, &mut self.scratch);
         match json.op(context, op) {
             Ok(()) => {

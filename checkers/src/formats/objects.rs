@@ -2,7 +2,7 @@
 
 use crate::history::Value;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::json::Json;
 use super::scratch::Scratch;
@@ -32,7 +32,7 @@ impl Objects {
             None if self.open > 0 && context.at_end => {
                 // Report this only once, because a reader that skips errors calls again.
                 self.open = 0;
-                Err(Fault::cut(0, "`]`, the end of the array"))
+                Err(ParseError::cut(0, "`]`, the end of the array"))
             }
             None => Ok(Found::End),
             Some(b'[') if self.open == 0 => {
@@ -50,7 +50,7 @@ impl Objects {
                 let used = json.cursor.at;
                 Ok(Found::Object { value, used })
             }
-            Some(_) => Err(Fault::bad(0, "a JSON object")),
+            Some(_) => Err(ParseError::bad(0, "a JSON object")),
         }
     }
 }

@@ -10,7 +10,7 @@ use super::other_names::{self, plain};
 
 /// Evidence about the outcome, collected from an operation's members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Outcome {
+pub(super) struct OutcomeClues {
     is_unknown: bool,
     /// An "unknown" flag is present and false.
     is_known: bool,
@@ -95,10 +95,10 @@ const SILENT: [&str; 9] = [
     "write", "put", "set", "append", "add", "insert", "enqueue", "push", "delete",
 ];
 
-impl Outcome {
+impl OutcomeClues {
     /// Collects evidence from all members of an object.
-    pub fn of(object: &Value) -> Outcome {
-        let mut outcome = Outcome::default();
+    pub fn of(object: &Value) -> OutcomeClues {
+        let mut outcome = OutcomeClues::default();
         if let Value::Map(entries) = object {
             for (name, value) in entries {
                 if let Some(name) = name.as_name() {
@@ -152,8 +152,8 @@ impl Outcome {
         }
     }
 
-    pub fn and(self, other: Outcome) -> Outcome {
-        Outcome {
+    pub fn and(self, other: OutcomeClues) -> OutcomeClues {
+        OutcomeClues {
             is_unknown: self.is_unknown || other.is_unknown,
             is_known: self.is_known || other.is_known,
             has_failed: self.has_failed || other.has_failed,
@@ -178,7 +178,7 @@ impl Outcome {
 }
 
 /// Whether a member with this normalized name describes the outcome.
-pub(super) fn is_told_by(name: &str) -> bool {
+pub(super) fn describes_outcome(name: &str) -> bool {
     let flags = UNKNOWN.iter().chain(&FAILED).chain(&SUCCEEDED);
     let mut names = flags.chain(&ERRORS);
     let is_status = STATUS.iter().any(|end| name.ends_with(end));
@@ -219,7 +219,7 @@ mod tests {
         let entries = members
             .iter()
             .map(|(name, value)| (Value::str(name), value.clone()));
-        Outcome::of(&Value::Map(entries.collect())).kind(Ok, f)
+        OutcomeClues::of(&Value::Map(entries.collect())).kind(Ok, f)
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use crate::history::{Op, OpType, Value};
 
 use super::error::Parsed;
-use super::fields::{Context, Field, Fields, Seen};
+use super::fields::{Context, Field, FieldSet, Fields};
 use super::packing::Notation;
 use super::scan::{Cursor, short_natural};
 use super::scratch::Scratch;
@@ -35,9 +35,10 @@ pub(super) trait Maps<'t>: Sized {
         if field.is_scalar() {
             return self.scalar(field, fields, at);
         }
-        let packed = match fields.packs(field) {
-            true => self.cursor().packed::<Self::Notation>(),
-            false => None,
+        let packed = if fields.packs(field) {
+            self.cursor().packed::<Self::Notation>()
+        } else {
+            None
         };
         let value = match packed {
             Some(value) => value,
@@ -52,7 +53,7 @@ pub(super) trait Maps<'t>: Sized {
 pub(super) struct Outline {
     /// The text before each field's value, such as `,"process":`.
     keys: Vec<(Short, Field)>,
-    seen: Seen,
+    seen: FieldSet,
     kinds: Vec<(Short, OpType)>,
     /// The function names seen so far, as written in the file.
     functions: Vec<(Short, &'static str)>,

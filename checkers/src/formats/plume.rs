@@ -13,7 +13,7 @@ use rustc_hash::FxHashSet;
 
 use crate::history::{Op, OpType};
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::scan::leading_digits;
 use super::transaction::{End, MicroOp, Transaction};
@@ -111,7 +111,7 @@ impl Grammar for Text {
         let owner = (first.session, first.transaction);
         if self.ended.contains(&owner) {
             let found = format!("transaction {} of session {} again", owner.1, owner.0);
-            return Err(Fault::found(0, found, TOGETHER));
+            return Err(ParseError::found(0, found, TOGETHER));
         }
         let mut used = 0;
         let mut next = first;
@@ -121,7 +121,7 @@ impl Grammar for Text {
             let after = used + blanks(&text[used..]);
             match (after == text.len(), context.at_end) {
                 (true, true) => break,
-                (true, false) => return Err(Fault::cut(after, LINE)),
+                (true, false) => return Err(ParseError::cut(after, LINE)),
                 (false, _) => {}
             }
             match line(text, after, context) {
@@ -221,9 +221,10 @@ fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
         // A number at the very end of the text may be truncated.
         let mut rest = bytes[offset..].iter();
         let is_cut = !ended && rest.all(|byte| matches!(byte, b'0'..=b'9' | b'-'));
-        match is_cut {
-            true => Fault::cut(at + line.len(), LINE_END),
-            false => Fault::bad(at + offset, LINE),
+        if is_cut {
+            ParseError::cut(at + line.len(), LINE_END)
+        } else {
+            ParseError::bad(at + offset, LINE)
         }
     };
     let writes = match bytes {
@@ -247,7 +248,7 @@ fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
         offset += 1;
     }
     if blanks(&line[offset..]) != line.len() - offset {
-        return Err(Fault::bad(at + offset, "the end of the line"));
+        return Err(ParseError::bad(at + offset, "the end of the line"));
     }
     let [key, value, session, transaction] = numbers;
     Ok(Line {

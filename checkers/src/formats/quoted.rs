@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::scan::Cursor;
 
 /// A format's string syntax.
@@ -42,7 +42,7 @@ impl<'t> Cursor<'t> {
         loop {
             let plain_from = self.at;
             let Some(length) = Q::plain_length(&text.as_bytes()[plain_from..]) else {
-                return Err(Fault::cut(text.len(), END));
+                return Err(ParseError::cut(text.len(), END));
             };
             let plain_to = plain_from + length;
             built.push_str(&text[plain_from..plain_to]);
@@ -52,7 +52,11 @@ impl<'t> Cursor<'t> {
                 b'\\' => built.push(self.escape::<Q>()?),
                 _ => {
                     const EXPECTED: &str = "control characters in strings to be escaped";
-                    return Err(Fault::found(plain_to, "a bare control character", EXPECTED));
+                    return Err(ParseError::found(
+                        plain_to,
+                        "a bare control character",
+                        EXPECTED,
+                    ));
                 }
             }
         }

@@ -7,7 +7,7 @@ use crate::history::Op;
 
 use super::answers::Answers;
 use super::beginning::{self, Beginning};
-use super::error::{Fault, ReadError, excerpt};
+use super::error::{ParseError, ReadError, excerpt};
 use super::fields::{Context, UNNAMED, missing_function};
 use super::jepsen_log::JEPSEN_LOG;
 use super::window::{Ending, OP_BYTES_MAX, Window};
@@ -191,11 +191,12 @@ fn advice_on(cause: &io::Error) -> &'static str {
 
 /// Treats trailing NUL bytes as truncation. A power loss leaves them in place of unwritten data.
 #[cold]
-fn zeroed(text: &str, fault: Box<Fault>) -> Box<Fault> {
+fn zeroed(text: &str, fault: Box<ParseError>) -> Box<ParseError> {
     let written = text.trim_end_matches('\0');
-    match written.len() < text.len() && !written.contains('\n') {
-        true => fault.cut_off(),
-        false => fault,
+    if written.len() < text.len() && !written.contains('\n') {
+        fault.cut_off()
+    } else {
+        fault
     }
 }
 
@@ -305,7 +306,7 @@ impl OpReader {
         }
     }
 
-    fn is_torn(&self, fault: &Fault, at_end: bool) -> bool {
+    fn is_torn(&self, fault: &ParseError, at_end: bool) -> bool {
         self.options.drop_torn_tail && fault.incomplete && at_end && self.grammar.tears()
     }
 
@@ -313,7 +314,7 @@ impl OpReader {
     /// dropped.
     #[cold]
     fn doubt_end(&mut self) -> bool {
-        let fault = Fault::cut(self.window.text().len(), "the end of the line");
+        let fault = ParseError::cut(self.window.text().len(), "the end of the line");
         let torn = self.malformed(*fault);
         if self.options.drop_torn_tail {
             self.torn = Some(torn);
@@ -324,25 +325,25 @@ impl OpReader {
     }
 
     /// Reads more text. `unfinished` is the error from parsing the partial operation, if any.
-    fn grow(&mut self, unfinished: Option<Fault>) -> Result<(), ReadError> {
+    fn grow(&mut self, unfinished: Option<ParseError>) -> Result<(), ReadError> {
         let expected = match &unfinished {
             Some(fault) => fault.expected.clone(),
             None => "an operation".into(),
         };
         if let Ending::NotUtf8(byte) = self.window.ending() {
             let at = self.window.text().len();
-            return self.skip_bad_line(*Fault::found(at, not_utf8(byte), expected));
+            return self.skip_bad_line(*ParseError::found(at, not_utf8(byte), expected));
         }
         if self.window.is_full() {
             let found = format!("an operation longer than {} MiB", OP_BYTES_MAX >> 20);
-            return self.skip_bad_line(*Fault::found(0, found, expected));
+            return self.skip_bad_line(*ParseError::found(0, found, expected));
         }
         let grown = self.window.grow();
         grown.map_err(|cause| self.io_error(cause))
     }
 
     /// Skips the first line of the bad operation, or fails if skipping is not allowed.
-    fn skip_bad_line(&mut self, fault: Fault) -> Result<(), ReadError> {
+    fn skip_bad_line(&mut self, fault: ParseError) -> Result<(), ReadError> {
         let error = self.malformed(fault);
         if !self.options.skip_bad_lines {
             return Err(error);
@@ -356,7 +357,7 @@ impl OpReader {
         skipped.map_err(|cause| self.io_error(cause))
     }
 
-    fn malformed(&self, fault: Fault) -> ReadError {
+    fn malformed(&self, fault: ParseError) -> ReadError {
         let text = self.window.text();
         let at = fault.at.min(text.len());
         let (line, column) = self.window.position(at);

@@ -3,7 +3,7 @@
 use crate::history::Value;
 use crate::history::value::MicroOps;
 
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::scratch::Scratch;
 
 /// The maximum nesting depth of an operation. Bounds stack use in the parsers and in all code that
@@ -50,10 +50,10 @@ impl<'t> Cursor<'t> {
 
     /// The error for unexpected input, or for the end of the text, at the cursor.
     #[cold]
-    pub fn unexpected(&self, expected: &'static str) -> Box<Fault> {
+    pub fn unexpected(&self, expected: &'static str) -> Box<ParseError> {
         match self.peek() {
-            Some(_) => Fault::bad(self.at, expected),
-            None => Fault::cut(self.at, expected),
+            Some(_) => ParseError::bad(self.at, expected),
+            None => ParseError::cut(self.at, expected),
         }
     }
 
@@ -61,7 +61,7 @@ impl<'t> Cursor<'t> {
     pub fn enter(&mut self) -> Parsed<()> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Fault::found(
+            return Err(ParseError::found(
                 self.at,
                 format!("nesting deeper than {DEPTH_MAX} levels"),
                 "less deeply nested values",
@@ -90,16 +90,17 @@ impl<'t> Cursor<'t> {
     #[inline]
     pub fn count(&mut self) -> Parsed<()> {
         self.values += 1;
-        match self.values > OP_VALUES_MAX {
-            false => Ok(()),
-            true => Err(self.too_many()),
+        if self.values > OP_VALUES_MAX {
+            Err(self.too_many())
+        } else {
+            Ok(())
         }
     }
 
     #[cold]
-    fn too_many(&self) -> Box<Fault> {
+    fn too_many(&self) -> Box<ParseError> {
         let found = format!("an operation of more than {OP_VALUES_MAX} values");
-        Fault::found(self.at, found, "fewer")
+        ParseError::found(self.at, found, "fewer")
     }
 
     /// Pairs up alternating keys and values.
@@ -204,8 +205,9 @@ impl<'t> Cursor<'t> {
         let escape_at = self.at;
         let first = self.hex4()?;
         if !(0xd800..0xdc00).contains(&first) {
-            return char::from_u32(u32::from(first))
-                .ok_or_else(|| Fault::bad(escape_at, "a character: this is half a UTF-16 pair"));
+            return char::from_u32(u32::from(first)).ok_or_else(|| {
+                ParseError::bad(escape_at, "a character: this is half a UTF-16 pair")
+            });
         }
         for expected in [b'\\', b'u'] {
             if self.peek() != Some(expected) {
@@ -217,7 +219,7 @@ impl<'t> Cursor<'t> {
         let second = self.hex4()?;
         match char::decode_utf16([first, second]).next() {
             Some(Ok(character)) => Ok(character),
-            _ => Err(Fault::bad(second_at, PAIR)),
+            _ => Err(ParseError::bad(second_at, PAIR)),
         }
     }
 }

@@ -4,22 +4,22 @@ use super::window::Ending;
 
 /// A description of the file, and advice for the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stranger {
+pub(super) struct NotAHistory {
     pub what: &'static str,
     pub advice: &'static str,
 }
 
 const ADVICE: &str = "pass its directory instead, or history.edn, history.txt or jepsen.log";
 
-const RESULTS: Stranger = Stranger {
+const RESULTS: NotAHistory = NotAHistory {
     what: "the results of a Jepsen run",
     advice: ADVICE,
 };
-const STORE: Stranger = Stranger {
+const STORE: NotAHistory = NotAHistory {
     what: "a binary archive of a Jepsen run (test.jepsen)",
     advice: ADVICE,
 };
-const FRESSIAN: Stranger = Stranger {
+const FRESSIAN: NotAHistory = NotAHistory {
     what: "a binary archive of a Jepsen run (test.fressian)",
     advice: ADVICE,
 };
@@ -28,7 +28,7 @@ const FRESSIAN: Stranger = Stranger {
 const FRESSIAN_MAP: u8 = 0xc0;
 
 /// Identifies a file by its leading text or, if there is none, by its first byte.
-pub(super) fn recognised(text: &str, ending: Ending) -> Option<Stranger> {
+pub(super) fn recognised(text: &str, ending: Ending) -> Option<NotAHistory> {
     if text.is_empty() && ending == Ending::NotUtf8(FRESSIAN_MAP) {
         return Some(FRESSIAN);
     }

@@ -14,7 +14,7 @@ use crate::history::value::{self, MicroF, MicroValue};
 use crate::history::{Op, OpType, Process, Value};
 
 use super::Step;
-use super::error::{Fault, Parsed};
+use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::scan::OP_VALUES_MAX;
 use super::scratch::Scratch;
@@ -62,7 +62,7 @@ impl Transaction {
     pub fn push(&mut self, micro_op: MicroOp, at: usize) -> Parsed<()> {
         if self.micro_ops.len() >= OP_VALUES_MAX / VALUES_PER_MICRO_OP {
             let found = format!("a transaction of more than {OP_VALUES_MAX} values");
-            return Err(Fault::found(at, found, "fewer"));
+            return Err(ParseError::found(at, found, "fewer"));
         }
         self.micro_ops.push(micro_op);
         Ok(())
@@ -116,9 +116,10 @@ impl Transaction {
         packed.keywords = true;
         for micro_op in &self.micro_ops {
             packed.push(value::MicroOp {
-                f: match micro_op.writes {
-                    true => MicroF::Write,
-                    false => MicroF::Read,
+                f: if micro_op.writes {
+                    MicroF::Write
+                } else {
+                    MicroF::Read
                 },
                 key: micro_op.key,
                 value: micro_op

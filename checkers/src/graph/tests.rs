@@ -192,7 +192,7 @@ proptest! {
                 prop_assert!(place(before) < place(after));
             }
         }
-        let way = topology.way(0, NODES - 1, meter).unwrap();
+        let way = topology.path(0, NODES - 1, meter).unwrap();
         prop_assert_eq!(way.is_some(), connected(&graph, 0, NODES - 1));
     }
 }

@@ -261,7 +261,7 @@ impl Topology {
         meter: &mut Meter,
     ) -> Result<Result<(), Vec<Tagged>>, Exhausted> {
         if self.place(edge.from) >= self.place(edge.to) {
-            if let Some(mut way) = self.way(edge.to, edge.from, meter)? {
+            if let Some(mut way) = self.path(edge.to, edge.from, meter)? {
                 way.insert(0, edge);
                 return Ok(Err(way));
             }
@@ -275,7 +275,7 @@ impl Topology {
     }
 
     /// Finds a path between two nodes. Leaves the visited nodes in `ahead`.
-    pub fn way(
+    pub fn path(
         &mut self,
         from: Node,
         to: Node,

@@ -324,7 +324,7 @@ impl Checker for Bank {
         }
         let severity = |found: &Finding| ANOMALIES.iter().position(|name| *name == found.anomaly);
         findings.sort_by_key(severity);
-        report.convict(findings);
+        report.add_violations(findings);
         if self.reads.ok == self.reads_before_opening {
             report.doubt("no read of the open accounts succeeded, so their total was never seen");
         }

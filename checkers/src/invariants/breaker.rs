@@ -53,7 +53,7 @@ pub struct Breaker {
 
 #[derive(Default)]
 struct Node {
-    seen: Option<Seen>,
+    seen: Option<KnownState>,
     /// For each pending write, when the node first answered a later query.
     waiting: BTreeMap<usize, Option<Moment>>,
     /// For each anomaly, the first write since `seen` that contradicts that state.
@@ -64,7 +64,7 @@ struct Node {
 
 /// A breaker's last known state, and when it was first reported.
 #[derive(Clone, Copy)]
-struct Seen {
+struct KnownState {
     stage: Stage,
     rest_ns: i64,
     at: Moment,
@@ -119,7 +119,7 @@ impl Breaker {
             _ => {
                 self.opened += u64::from(present.state == State::Open);
                 node.suspects.clear();
-                node.seen = Some(Seen {
+                node.seen = Some(KnownState {
                     stage: present,
                     rest_ns: answer.rest_ns,
                     at: end,
@@ -173,7 +173,7 @@ fn skipped(name: &str, from: State, to: State, at: Moment) -> Finding {
 fn write_finding(
     anomaly: &'static str,
     name: &str,
-    seen: Seen,
+    seen: KnownState,
     write: Suspect,
     last: Moment,
 ) -> Finding {
@@ -247,7 +247,7 @@ impl Checker for Breaker {
         for anomaly in [SKIPPED_STATE, SERVED, HELD_UP, STUCK] {
             report.figure(anomaly, self.found.count_of(anomaly));
         }
-        report.convict(self.found.into_first());
+        report.add_violations(self.found.into_first());
         if self.answers == 0 {
             report.doubt("no node ever reported the state of its breaker");
         } else if self.opened == 0 {

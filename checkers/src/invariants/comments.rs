@@ -196,7 +196,7 @@ impl Checker for Comments {
             return report;
         }
         match errors {
-            Ok(errors) => report.convict(errors.into_first()),
+            Ok(errors) => report.add_violations(errors.into_first()),
             Err(exhausted) => report.doubt(exhausted.to_string()),
         }
         if self.reads.iter().all(|read| read.rows.is_empty()) {

@@ -129,7 +129,7 @@ impl Checker for CounterBounds {
         report.figure("errors", errors);
         if let Some((_, mut finding)) = worst {
             finding.summary += &format!(". Reads out of bounds: {errors} of {reads}");
-            report.convict([finding]);
+            report.add_violations([finding]);
         }
         if reads == 0 {
             report.doubt("no read of the counter succeeded, so its value was never observed");

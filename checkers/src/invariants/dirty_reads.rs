@@ -97,7 +97,7 @@ impl Checker for DirtyReads {
         report.figure("failed_writes", self.attempts.refused());
         report.figure("dirty_reads", dirty.len());
         report.figure("inconsistent_reads", torn.count());
-        report.convict(dirty);
+        report.add_violations(dirty);
         if self.reads.is_empty() {
             report.doubt("no read succeeded, so no value was observed");
         } else if self.attempts.refused() == 0 {

@@ -54,7 +54,7 @@ impl Checker for Echo {
         let mut report = Report::new("echo", "replies that echo their requests");
         report.figure("answered", self.answered);
         report.figure("altered", self.altered.count_of(ALTERED));
-        report.convict(self.altered.into_first());
+        report.add_violations(self.altered.into_first());
         report
     }
 }

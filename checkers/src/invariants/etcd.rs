@@ -127,7 +127,7 @@ impl Checker for Etcd {
         self.find_old_revisions();
         let replay = Replay::new(&self.calls, &self.watched, &self.values);
         let doubt = replay.run(&mut self.found);
-        report.convict(std::mem::take(&mut self.found).into_first());
+        report.add_violations(std::mem::take(&mut self.found).into_first());
         if let Some(doubt) = doubt {
             report.doubt(doubt);
         }

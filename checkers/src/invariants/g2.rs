@@ -86,7 +86,7 @@ impl Checker for GuardedInserts {
                     .with_title("Write skew")
                     .with_all_wrong()
             });
-        report.convict(found);
+        report.add_violations(found);
         if self.attempts.values().all(|attempts| *attempts < 2) {
             report.doubt("no key was tried twice, so no inserts could conflict");
         }

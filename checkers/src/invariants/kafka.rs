@@ -69,7 +69,7 @@ impl Checker for Kafka {
         for (anomaly, count) in found.counts() {
             report.figure(anomaly, count);
         }
-        report.convict(found.into_first());
+        report.add_violations(found.into_first());
         if let Err(exhausted) = judged {
             report.doubt(exhausted.to_string());
         } else if self.history.polls() == 0 {

@@ -23,14 +23,14 @@ const TWO_LEADERS: &str = "two-leaders";
 #[derive(Default)]
 pub struct LeaderPerTerm {
     groups: Interner,
-    leaders: BTreeMap<(u32, i64), Seen>,
+    leaders: BTreeMap<(u32, i64), ReportedLeader>,
     seen: u64,
     found: Kept<&'static str, Finding>,
 }
 
 /// The first leader reported for a term.
 #[derive(Debug, Clone)]
-struct Seen {
+struct ReportedLeader {
     leader: Value,
     at: Moment,
     is_contested: bool,
@@ -60,11 +60,14 @@ impl LeaderPerTerm {
         };
         self.seen += 1;
         let group = self.groups.intern(keys::of(op));
-        let first = self.leaders.entry((group, term)).or_insert_with(|| Seen {
-            leader: leader.clone(),
-            at: Moment::of(op),
-            is_contested: false,
-        });
+        let first = self
+            .leaders
+            .entry((group, term))
+            .or_insert_with(|| ReportedLeader {
+                leader: leader.clone(),
+                at: Moment::of(op),
+                is_contested: false,
+            });
         if first.leader == *leader || first.is_contested {
             return Ok(());
         }
@@ -107,7 +110,7 @@ impl Checker for LeaderPerTerm {
         report.figure("terms", self.leaders.len());
         report.figure("sightings", self.seen);
         report.figure("contested", self.found.count_of(TWO_LEADERS));
-        report.convict(self.found.into_first());
+        report.add_violations(self.found.into_first());
         if self.seen == 0 {
             report.doubt("no leader was ever seen");
         }

@@ -171,7 +171,7 @@ impl Checker for LockSafety {
         for anomaly in [TWO_HOLDERS, NOT_LARGER] {
             report.figure(anomaly, self.found.count_of(anomaly));
         }
-        report.convict(self.found.into_first());
+        report.add_violations(self.found.into_first());
         if self.acquired < 2 {
             report.doubt("no lock was acquired twice, so mutual exclusion was not tested");
         }

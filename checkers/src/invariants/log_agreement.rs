@@ -132,7 +132,7 @@ impl Checker for LogAgreement {
         report.figure("reads", self.reads);
         report.figure("entries_compared", self.compared);
         report.figure("diverging_reads", self.found.count_of(DIVERGING));
-        report.convict(self.found.into_first());
+        report.add_violations(self.found.into_first());
         if self.compared == 0 {
             report.doubt("no log position was read twice, so there is nothing to compare");
         }

@@ -33,12 +33,12 @@ pub struct LongFork {
     /// The value of each key. `rewritten` is the first key that had a second value.
     written: BTreeMap<ValueId, ValueId>,
     rewritten: Option<ValueId>,
-    groups: BTreeMap<Vec<ValueId>, Vec<Seen>>,
+    groups: BTreeMap<Vec<ValueId>, Vec<GroupRead>>,
 }
 
 /// One read of a group.
 #[derive(Debug, Clone)]
-struct Seen {
+struct GroupRead {
     at: Moment,
     /// Keys that were written, ascending.
     keys: Vec<ValueId>,
@@ -82,14 +82,14 @@ impl LongFork {
             list.sort_unstable();
             list.dedup();
         }
-        self.groups.entry(group).or_default().push(Seen {
+        self.groups.entry(group).or_default().push(GroupRead {
             at: Moment::of(op),
             keys,
         });
     }
 
-    fn fork(&self, one: &Seen, other: &Seen) -> Finding {
-        let only = |a: &Seen, b: &Seen| {
+    fn fork(&self, one: &GroupRead, other: &GroupRead) -> Finding {
+        let only = |a: &GroupRead, b: &GroupRead| {
             let mut keys = a.keys.iter().filter(|key| !b.keys.contains(key));
             keys.next()
                 .map(|key| self.keys.value(*key).clone())
@@ -164,7 +164,7 @@ impl Checker for LongFork {
             ));
             return report;
         }
-        report.convict(forks.into_first());
+        report.add_violations(forks.into_first());
         if reads == 0 {
             report.doubt("no read of a group succeeded, so the order of writes was not checked");
         }

@@ -99,7 +99,7 @@ impl Checker for Monotonic {
         let mut report = Report::new("monotonic", "reads that never decrease");
         report.figure("reads", self.reads);
         report.figure("errors", self.found.count_of(NON_MONOTONIC));
-        report.convict(self.found.into_first());
+        report.add_violations(self.found.into_first());
         if self.compared == 0 {
             report.doubt("no process read the same key twice: there is nothing to compare");
         }

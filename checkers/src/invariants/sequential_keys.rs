@@ -86,7 +86,7 @@ impl Checker for SequentialKeys {
         report.figure("some", self.some);
         report.figure("none", self.none);
         report.figure("bad", self.found.count_of(OUT_OF_ORDER));
-        report.convict(self.found.into_first());
+        report.add_violations(self.found.into_first());
         if self.all + self.some == 0 {
             report.doubt("no read saw a subkey, so the order of writes was not checked");
         }

@@ -98,7 +98,7 @@ impl Checker for UniqueIds {
             let events = [first.first, first.second];
             let details = json!({ "times": listed });
             let finding = Finding::new("duplicated", summary, &events, details);
-            report.convict([finding.with_title("Duplicate identifier").with_all_wrong()]);
+            report.add_violations([finding.with_title("Duplicate identifier").with_all_wrong()]);
         }
         report
     }

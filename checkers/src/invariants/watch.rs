@@ -256,7 +256,7 @@ impl Checker for Watch {
         for (anomaly, count) in found.counts() {
             report.figure(anomaly, count);
         }
-        report.convict(found.into_first());
+        report.add_violations(found.into_first());
         if let Some(exhausted) = exhausted {
             report.doubt(exhausted.to_string());
         } else if events == 0 {

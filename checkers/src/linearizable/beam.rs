@@ -136,9 +136,10 @@ impl<'a, M: Model> Beam<'a, M> {
             if self.op(other).op != begun.op {
                 continue;
             }
-            match self.op(other).finish < begun.finish {
-                true => self.sooner[slot] |= 1 << other,
-                false => self.sooner[other] |= bit,
+            if self.op(other).finish < begun.finish {
+                self.sooner[slot] |= 1 << other;
+            } else {
+                self.sooner[other] |= bit;
             }
         }
         let kinds = [

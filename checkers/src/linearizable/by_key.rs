@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_by_number;
-use crate::linearizable::calls::{Calls, Told};
+use crate::linearizable::calls::{CallLog, Calls};
 use crate::linearizable::evidence::Explainer;
 use crate::linearizable::greedy;
 use crate::linearizable::model::{Interval, Model, replays};
@@ -14,7 +14,7 @@ use crate::linearizable::vocabulary::{Direct, Vocabulary};
 
 /// A type-erased view of a history's objects, indexed by key.
 pub(crate) trait Objects: Sync {
-    fn history(&self) -> &dyn Told;
+    fn history(&self) -> &dyn CallLog;
 
     /// The number of keys, including keys without calls.
     fn keys(&self) -> u32;
@@ -50,7 +50,7 @@ pub(crate) struct Operations<'a> {
     pub ops: Vec<Interval<OpId>>,
     /// Each call that was reported as failed, with the effect it would have had.
     pub refused: Vec<(u32, Interval<OpId>)>,
-    history: &'a dyn Told,
+    history: &'a dyn CallLog,
     key: u32,
     /// All calls on the keys, including calls with no entry in `ops`.
     calls: Vec<u32>,
@@ -100,7 +100,7 @@ impl<'a, V: Vocabulary> ByKey<'a, V> {
 }
 
 impl<V: Vocabulary> Objects for ByKey<'_, V> {
-    fn history(&self) -> &dyn Told {
+    fn history(&self) -> &dyn CallLog {
         self.history
     }
 

@@ -163,7 +163,7 @@ impl<V: Vocabulary> Calls<V> {
 }
 
 /// A view of the calls that is independent of the object's type.
-pub(crate) trait Told {
+pub(crate) trait CallLog {
     /// The kind of object: "register".
     fn object(&self) -> &'static str;
 
@@ -181,7 +181,7 @@ pub(crate) trait Told {
     fn refusal(&self, call: u32) -> Option<Refusal>;
 }
 
-impl<V: Vocabulary> Told for Calls<V> {
+impl<V: Vocabulary> CallLog for Calls<V> {
     fn object(&self) -> &'static str {
         V::OBJECT
     }

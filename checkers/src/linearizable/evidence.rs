@@ -9,7 +9,7 @@ use crate::check::budget::Exhausted;
 use crate::check::report::{Finding, Witness};
 use crate::check::words;
 use crate::history::Value;
-use crate::linearizable::calls::{Call, End, Told};
+use crate::linearizable::calls::{Call, CallLog, End};
 use crate::linearizable::minimal::Core;
 use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::outcome::{Cause, Stuck, Unfinished};
@@ -42,7 +42,7 @@ pub(crate) struct Evidence<'a> {
 
 /// Describes one key's operations, which are identified by their positions in `calls`.
 pub(crate) struct Explainer<'a> {
-    pub history: &'a dyn Told,
+    pub history: &'a dyn CallLog,
     pub key: u32,
     pub calls: Vec<u32>,
 }

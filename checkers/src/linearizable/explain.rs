@@ -56,7 +56,7 @@ pub(crate) fn explain(
         }
     };
     let refused = match core.as_ref().map(|core| &core.ops[..]) {
-        Some([alone]) => refused::behind(found, *alone, meter),
+        Some([alone]) => refused::explaining_calls(found, *alone, meter),
         _ => Vec::new(),
     };
     let is_read = |op: u32| object.reads_only(&ops[op as usize].op);

@@ -12,7 +12,7 @@ use crate::linearizable::by_key::Objects;
 use crate::linearizable::evidence::Explainer;
 use crate::linearizable::explain::explain;
 use crate::linearizable::model::{Decision, replays};
-use crate::linearizable::outcome::{Cause, Outcome, Stuck, Verdict};
+use crate::linearizable::outcome::{Cause, SearchResult, Stuck, Verdict};
 use crate::linearizable::search::Search;
 use crate::linearizable::summary;
 
@@ -66,7 +66,7 @@ impl<'a> Judge<'a> {
 
     /// Decides the easy keys first and then the rest, smallest first, so that one hard key does not
     /// use up the time that the others need.
-    pub fn decide(&self) -> Vec<Outcome> {
+    pub fn decide(&self) -> Vec<SearchResult> {
         let keys = 0..self.objects.keys();
         let keys: Vec<u32> = keys
             .filter(|key| !self.objects.calls(*key).is_empty())
@@ -78,7 +78,7 @@ impl<'a> Judge<'a> {
             decided.iter().enumerate().filter_map(waits).collect();
         waiting.sort_unstable();
         let searched = self.on_all_threads(&waiting, |(ops, at)| self.search_long(keys[*at], *ops));
-        let mut outcomes: Vec<Option<Outcome>> = decided.into_iter().map(Result::ok).collect();
+        let mut outcomes: Vec<Option<SearchResult>> = decided.into_iter().map(Result::ok).collect();
         for ((_, at), outcome) in waiting.iter().zip(searched) {
             outcomes[*at] = Some(outcome);
         }
@@ -86,7 +86,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Sums the outcomes up and adds the evidence there is.
-    pub fn conclude(&self, outcomes: &[Outcome], report: &mut Report) {
+    pub fn conclude(&self, outcomes: &[SearchResult], report: &mut Report) {
         summary::conclude(self.objects.history(), outcomes, report);
         match report.validity {
             Validity::Invalid => report.findings = self.explain_first(outcomes),
@@ -96,13 +96,13 @@ impl<'a> Judge<'a> {
     }
 
     /// The outcome for a key that was skipped because the budget ran out.
-    fn not_begun(&self, key: u32, exhausted: Exhausted) -> Outcome {
+    fn not_begun(&self, key: u32, exhausted: Exhausted) -> SearchResult {
         let explainer = Explainer {
             history: self.objects.history(),
             key,
             calls: self.objects.calls(key).to_vec(),
         };
-        Outcome {
+        SearchResult {
             key,
             method: "none",
             verdict: Verdict::Unknown(explainer.unfinished(exhausted, None, 0)),
@@ -112,7 +112,7 @@ impl<'a> Judge<'a> {
 
     /// Tries a direct method or a short search. Fails with the key's operation count if a longer
     /// search is needed.
-    fn decide_quickly(&self, key: u32) -> Result<Outcome, usize> {
+    fn decide_quickly(&self, key: u32) -> Result<SearchResult, usize> {
         let mut meter = self.meter();
         let decided = meter
             .check_clock()
@@ -127,7 +127,7 @@ impl<'a> Judge<'a> {
             }
             Err(exhausted) => return Ok(self.not_begun(key, exhausted)),
         };
-        Ok(Outcome {
+        Ok(SearchResult {
             key,
             method: direct.method,
             verdict: match direct.outcome {
@@ -139,7 +139,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Tries a longer search, then beam search, then a search with the remaining budget.
-    fn search_long(&self, key: u32, ops: usize) -> Outcome {
+    fn search_long(&self, key: u32, ops: usize) -> SearchResult {
         let longer = self.meter().fresh(STEPS_BEFORE_BEAM * ops as u64);
         let outcome = self.search(key, longer);
         if !matches!(outcome.verdict, Verdict::Unknown(_)) {
@@ -151,7 +151,7 @@ impl<'a> Judge<'a> {
             let order = beam::linearization(&found.object, &found.ops, width, &mut meter);
             let explains = |order: &Vec<u32>| replays(&found.object, &found.ops, order);
             if let Some(order) = order.ok().flatten().filter(explains) {
-                return Outcome {
+                return SearchResult {
                     key,
                     method: BEAM,
                     verdict: Verdict::Valid(self.witness.then_some(order)),
@@ -162,7 +162,7 @@ impl<'a> Judge<'a> {
         self.search(key, self.meter())
     }
 
-    fn search(&self, key: u32, mut meter: Meter<'_>) -> Outcome {
+    fn search(&self, key: u32, mut meter: Meter<'_>) -> SearchResult {
         if let Err(exhausted) = meter.check_clock() {
             return self.not_begun(key, exhausted);
         }
@@ -181,7 +181,7 @@ impl<'a> Judge<'a> {
                 Verdict::Unknown(explainer.unfinished(exhausted, Some(&stuck), search.visited()))
             }
         };
-        Outcome {
+        SearchResult {
             key,
             method: SEARCH,
             verdict,
@@ -190,7 +190,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Findings for the earliest violations, in history order.
-    fn explain_first(&self, outcomes: &[Outcome]) -> Vec<Finding> {
+    fn explain_first(&self, outcomes: &[SearchResult]) -> Vec<Finding> {
         let causes: Vec<(u32, &Cause)> = outcomes
             .iter()
             .filter_map(|outcome| match &outcome.verdict {
@@ -210,7 +210,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Adds a witness for each key, and warns if the budget does not allow all of them.
-    fn add_witnesses(&self, outcomes: &[Outcome], report: &mut Report) {
+    fn add_witnesses(&self, outcomes: &[SearchResult], report: &mut Report) {
         let witnesses = self.on_all_threads(outcomes, |outcome| {
             let Verdict::Valid(order) = &outcome.verdict else {
                 return None;

@@ -7,7 +7,7 @@ use crate::linearizable::numbered::{Numbered, StateId};
 use crate::linearizable::search::Furthest;
 use crate::linearizable::vocabulary::Contradiction;
 
-pub(crate) struct Outcome {
+pub(crate) struct SearchResult {
     pub key: u32,
     pub method: &'static str,
     pub verdict: Verdict,

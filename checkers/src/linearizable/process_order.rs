@@ -19,7 +19,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::model::{Decision, Interval, Model, NEVER, by_finish};
-use crate::linearizable::search::memory::{Memory, list_bytes, table_bytes};
+use crate::linearizable::search::memory::{Visited, list_bytes, table_bytes};
 use crate::linearizable::search::{Furthest, STATE_KEYS, STATES_MAX, zobrist};
 
 /// An operation with its zero-based key and process ids.
@@ -50,7 +50,7 @@ pub(crate) struct ProcessOrder<'a, M: Model> {
     actors: Vec<u32>,
     /// Interned states, for hashing.
     state_ids: FxHashMap<M::State, u32>,
-    memory: Memory,
+    memory: Visited,
     hash: u128,
     placed: Vec<Placed<M::State>>,
     frames: Vec<Frame>,
@@ -114,7 +114,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
             left: Vec::new(),
             actors: vec![0; keys],
             state_ids: FxHashMap::default(),
-            memory: Memory::new(0),
+            memory: Visited::new(0),
             hash: 0,
             placed: Vec::new(),
             frames: Vec::new(),
@@ -129,19 +129,16 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         for (i, op) in (0u32..).zip(ops) {
             let line = &mut search.lines[op.op.process as usize];
             let next = search.left.len() as u32;
-            let actor = match op.is_indefinite() {
-                false => {
-                    line.push(i);
-                    *known.entry((op.op.key, op.op.process)).or_insert(next)
-                }
-                true => {
-                    search.open.push(Open {
-                        op: i,
-                        after: line.len(),
-                        placed: false,
-                    });
-                    next
-                }
+            let actor = if op.is_indefinite() {
+                search.open.push(Open {
+                    op: i,
+                    after: line.len(),
+                    placed: false,
+                });
+                next
+            } else {
+                line.push(i);
+                *known.entry((op.op.key, op.op.process)).or_insert(next)
             };
             if actor == next {
                 search.left.push(0);

@@ -13,7 +13,7 @@ const STEPS_MAX: u64 = 1000;
 
 /// Finds a minimal set of failed calls that would explain the otherwise impossible operation
 /// `about`. Returns an empty list if there is no such set or the budget runs out.
-pub(crate) fn behind(found: &Operations<'_>, about: u32, meter: &Meter<'_>) -> Vec<u32> {
+pub(crate) fn explaining_calls(found: &Operations<'_>, about: u32, meter: &Meter<'_>) -> Vec<u32> {
     let about = found.ops[about as usize];
     let mut refused = found.refused.clone();
     if refused.is_empty() {

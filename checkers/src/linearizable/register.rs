@@ -174,9 +174,12 @@ impl Vocabulary for Registers {
     /// Maps values that mean "never written" to the initial value: see
     /// [`InitialValue`](crate::check::InitialValue).
     fn settled(&self, call: &RegisterOp) -> RegisterOp {
-        let settled = |value| match self.blank.contains(&value) {
-            true => self.init,
-            false => value,
+        let settled = |value| {
+            if self.blank.contains(&value) {
+                self.init
+            } else {
+                value
+            }
         };
         match *call {
             RegisterOp::Read(value) => RegisterOp::Read(settled(value)),

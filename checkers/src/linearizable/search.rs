@@ -27,7 +27,7 @@ use rustc_hash::FxHashMap;
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::events::{EventList, Node};
 use crate::linearizable::model::{Decision, Interval, Model};
-use memory::{Memory, list_bytes, table_bytes};
+use memory::{Visited, list_bytes, table_bytes};
 
 /// The furthest point that a search reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct Search<'a, M: Model> {
     indefinite: Vec<Supply>,
     /// Interned states, for hashing.
     state_ids: FxHashMap<M::State, u32>,
-    memory: Memory,
+    memory: Visited,
     placed: Vec<Placed>,
     hash: u128,
     /// The last placed blind write can absorb blind writes that start before this position.
@@ -132,7 +132,7 @@ impl<'a, M: Model> Search<'a, M> {
             listed: vec![(0, 0); classes.len()],
             class_of,
             supply_of,
-            memory: Memory::new(indefinite.len()),
+            memory: Visited::new(indefinite.len()),
             indefinite,
             state_ids: FxHashMap::default(),
             placed: Vec::new(),

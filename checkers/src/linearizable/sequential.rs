@@ -17,7 +17,7 @@ use crate::linearizable::judge::Judge;
 use crate::linearizable::minimal::{self, Core, OPS_TRIED_MAX};
 use crate::linearizable::model::{Decision, Interval, Model, NEVER};
 use crate::linearizable::numbered::{Numbered, OpId};
-use crate::linearizable::outcome::{Outcome, Stuck, Verdict};
+use crate::linearizable::outcome::{SearchResult, Stuck, Verdict};
 use crate::linearizable::process_order::{OfProcess, ProcessOrder, replays_in_process_order};
 
 /// The largest history that is shrunk. Larger ones take too long, because any process may lag
@@ -45,11 +45,11 @@ enum Answer {
 /// weaker model.
 pub(crate) fn conclude(
     judge: &Judge<'_>,
-    outcomes: &[Outcome],
+    outcomes: &[SearchResult],
     follows: Option<Box<dyn Checker>>,
     report: &mut Report,
 ) {
-    let is_valid = |outcome: &&Outcome| matches!(outcome.verdict, Verdict::Valid(_));
+    let is_valid = |outcome: &&SearchResult| matches!(outcome.verdict, Verdict::Valid(_));
     let doubtful: Vec<u32> = outcomes
         .iter()
         .filter(|outcome| !is_valid(outcome))

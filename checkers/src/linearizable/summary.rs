@@ -6,14 +6,14 @@ use serde_json::Value as Json;
 
 use crate::check::report::{Report, Validity};
 use crate::check::words;
-use crate::linearizable::calls::Told;
-use crate::linearizable::outcome::{Outcome, Unfinished, Verdict};
+use crate::linearizable::calls::CallLog;
+use crate::linearizable::outcome::{SearchResult, Unfinished, Verdict};
 
 /// Keys named in the figures of a report.
 const KEYS_LISTED_MAX: usize = 100;
 
 /// Sets the report's figures and validity. `outcomes` is in key order.
-pub(crate) fn conclude(history: &dyn Told, outcomes: &[Outcome], report: &mut Report) {
+pub(crate) fn conclude(history: &dyn CallLog, outcomes: &[SearchResult], report: &mut Report) {
     let name = |key: u32| words::json(history.key(key));
     let mut methods: BTreeMap<&'static str, u64> = BTreeMap::new();
     let mut invalid: Vec<u32> = Vec::new();

@@ -6,54 +6,54 @@
 use super::locks;
 use super::models::{MODELS, model_named};
 use super::together;
-use super::words::{self, Ours, Words};
+use super::words::{self, MappedFunction, Words};
 use crate::{Op, OpType, Value};
 
 /// The detected model.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Choice {
+pub(super) struct Detected {
     pub model: &'static str,
     /// Maps the history's function names to the model's.
-    pub functions: Vec<(String, Ours)>,
+    pub functions: Vec<(String, MappedFunction)>,
     /// Explains an ambiguous choice and how to override it.
     pub notes: Vec<String>,
 }
 
-impl Choice {
-    fn of(model: &'static str) -> Choice {
-        Choice {
+impl Detected {
+    fn of(model: &'static str) -> Detected {
+        Detected {
             model,
-            ..Choice::default()
+            ..Detected::default()
         }
     }
 
     /// The choice for a history without client operations, where any model will do.
-    pub fn fallback() -> Choice {
-        Choice::of("cas-register")
+    pub fn fallback() -> Detected {
+        Detected::of("cas-register")
     }
 
-    fn noted(model: &'static str, note: &str) -> Choice {
-        Choice {
+    fn noted(model: &'static str, note: &str) -> Detected {
+        Detected {
             notes: vec![note.to_owned()],
-            ..Choice::of(model)
+            ..Detected::of(model)
         }
     }
 }
 
 /// The operations of clients, and the names of their functions.
-pub(super) struct Seen<'o> {
+pub(super) struct Sample<'o> {
     pub ops: Vec<&'o Op>,
     pub functions: Vec<&'o str>,
 }
 
-impl<'o> Seen<'o> {
-    pub fn of(ops: &'o [Op]) -> Seen<'o> {
+impl<'o> Sample<'o> {
+    pub fn of(ops: &'o [Op]) -> Sample<'o> {
         let clients = ops.iter().filter(|op| op.process.client().is_some());
         let ops: Vec<&Op> = clients.collect();
         let mut functions: Vec<&str> = ops.iter().map(|op| op.f.as_ref()).collect();
         functions.sort_unstable();
         functions.dedup();
-        Seen { ops, functions }
+        Sample { ops, functions }
     }
 
     fn has(&self, function: &str) -> bool {
@@ -75,25 +75,25 @@ impl<'o> Seen<'o> {
 }
 
 /// Picks the model. The error lists the functions found and suggests `--model`.
-pub(super) fn detect(seen: &Seen<'_>) -> Result<Choice, String> {
+pub(super) fn detect(seen: &Sample<'_>) -> Result<Detected, String> {
     let choices = [transactions, counters, by_function, by_values, by_aliases];
     let found = choices.iter().find_map(|choose| choose(seen));
     found.ok_or_else(|| no_model_error(seen))
 }
 
 /// Explains why no model fits, and what to do.
-fn no_model_error(seen: &Seen<'_>) -> String {
+fn no_model_error(seen: &Sample<'_>) -> String {
     let is_known = |f: &str| MODELS.iter().any(|kind| kind.functions.contains(&f));
     let functions = seen.functions.iter().copied();
     let (known, unknown): (Vec<&str>, Vec<&str>) = functions.partition(|f| is_known(f));
     let ops = seen.ops.iter().copied();
-    let rest = Seen {
+    let rest = Sample {
         ops: ops.filter(|op| is_known(&op.f)).collect(),
         functions: known,
     };
     let is_less = !unknown.is_empty() && !rest.ops.is_empty();
     match is_less.then(|| detect(&rest)) {
-        Some(Ok(Choice { model, .. })) => format!(
+        Some(Ok(Detected { model, .. })) => format!(
             "no model has the functions {}; the other operations fit {model}: pass --model \
              {model} --skip-bad-lines to check only those",
             unknown.join(", ")
@@ -107,7 +107,7 @@ fn no_model_error(seen: &Seen<'_>) -> String {
 }
 
 /// Detects histories whose values are all lists of micro-operations, under any function name.
-fn transactions(seen: &Seen<'_>) -> Option<Choice> {
+fn transactions(seen: &Sample<'_>) -> Option<Detected> {
     /// Functions of consumers, which carry no micro-operations.
     const BARE: [&str; 3] = ["subscribe", "assign", "crash"];
     let mut names = Vec::new();
@@ -130,13 +130,13 @@ fn transactions(seen: &Seen<'_>) -> Option<Choice> {
     }
     let has = |name: &str| names.iter().any(|known| known == name);
     let model = match () {
-        () if has("send") || has("poll") => return Some(Choice::of("kafka")),
+        () if has("send") || has("poll") => return Some(Detected::of("kafka")),
         () if has("append") => "list-append",
         () if has("add") => "set-add",
         () if has("inc") => "counter-inc",
         () if has("read") || has("write") => "multi-register",
         () if has("w") && is_long_fork(seen) => {
-            return Some(Choice::noted(
+            return Some(Detected::noted(
                 "long-fork",
                 "a long-fork test, because each key is written once and read in a group; use \
                  --model rw-register to check for other isolation anomalies",
@@ -146,15 +146,15 @@ fn transactions(seen: &Seen<'_>) -> Option<Choice> {
         () if has("r") => reads_alone(seen),
         () => return None,
     };
-    Some(Choice {
+    Some(Detected {
         functions: all_as_txn(seen),
-        ..Choice::of(model)
+        ..Detected::of(model)
     })
 }
 
 /// Maps every function to `txn`.
-pub(super) fn all_as_txn(seen: &Seen<'_>) -> Vec<(String, Ours)> {
-    let txn = Ours {
+pub(super) fn all_as_txn(seen: &Sample<'_>) -> Vec<(String, MappedFunction)> {
+    let txn = MappedFunction {
         name: "txn",
         is_negative: false,
     };
@@ -163,7 +163,7 @@ pub(super) fn all_as_txn(seen: &Seen<'_>) -> Vec<(String, Ours)> {
 }
 
 /// Picks the model for a history of read-only transactions, based on whether they read lists.
-fn reads_alone(seen: &Seen<'_>) -> &'static str {
+fn reads_alone(seen: &Sample<'_>) -> &'static str {
     let mut micro_ops = seen
         .ops
         .iter()
@@ -173,14 +173,15 @@ fn reads_alone(seen: &Seen<'_>) -> &'static str {
         Some([_, _, read]) => read.as_items().is_some(),
         _ => false,
     };
-    match micro_ops.any(is_list) {
-        true => "list-append",
-        false => "rw-register",
+    if micro_ops.any(is_list) {
+        "list-append"
+    } else {
+        "rw-register"
     }
 }
 
 /// Whether each transaction either only reads, or writes 1 to a key that is written only once.
-fn is_long_fork(seen: &Seen<'_>) -> bool {
+fn is_long_fork(seen: &Sample<'_>) -> bool {
     let mut written = Vec::new();
     for op in seen.ops.iter().filter(|op| op.kind == OpType::Invoke) {
         let micro_ops = op.value.as_items().unwrap_or_default();
@@ -204,16 +205,16 @@ fn is_long_fork(seen: &Seen<'_>) -> bool {
 }
 
 /// Detects histories that read several counters at once.
-fn counters(seen: &Seen<'_>) -> Option<Choice> {
+fn counters(seen: &Sample<'_>) -> Option<Detected> {
     let fits = together::fits(&seen.ops, &seen.functions);
     fits.then(|| {
         let note = "transactions on counters (--model monotonic needs one counter per read)";
-        Choice::noted("counter-inc", note)
+        Detected::noted("counter-inc", note)
     })
 }
 
 /// Detects a model by a distinctive function.
-fn by_function(seen: &Seen<'_>) -> Option<Choice> {
+fn by_function(seen: &Sample<'_>) -> Option<Detected> {
     /// Pairs of a distinctive function and its model.
     const DISTINCTIVE: [(&str, &str); 21] = [
         ("echo", "echo"),
@@ -242,41 +243,41 @@ fn by_function(seen: &Seen<'_>) -> Option<Choice> {
         .iter()
         .find(|(f, model)| seen.has(f) && seen.fits(model));
     told.map(|(_, model)| match *model {
-        "monotonic" => Choice::noted(
+        "monotonic" => Detected::noted(
             "monotonic",
             "a monotonic register, checking only that no process sees the value decrease; use \
              --model counter to check the totals",
         ),
-        model => Choice::of(model),
+        model => Detected::of(model),
     })
 }
 
 /// Uses the values to choose between models that share their functions.
-fn by_values(seen: &Seen<'_>) -> Option<Choice> {
+fn by_values(seen: &Sample<'_>) -> Option<Detected> {
     let is_int = |value: &Value| matches!(value, Value::Int(_));
     let is_collection = |value: &Value| value.as_items().is_some();
     let read = || seen.returned("read");
     Some(match () {
         () if seen.functions == ["read"] => match read().next() {
-            Some(Value::Map(_)) => Choice::of("bank"),
-            Some(Value::Set(_)) => Choice::of("set"),
-            Some(Value::List(_)) => Choice::of("log-agreement"),
-            _ => Choice::of("cas-register"),
+            Some(Value::Map(_)) => Detected::of("bank"),
+            Some(Value::Set(_)) => Detected::of("set"),
+            Some(Value::List(_)) => Detected::of("log-agreement"),
+            _ => Detected::of("cas-register"),
         },
-        () if seen.fits("etcd") => Choice::of("etcd"),
-        () if seen.functions == ["insert"] => Choice::of("g2"),
-        () if seen.functions == ["get"] => Choice::of("kv"),
+        () if seen.fits("etcd") => Detected::of("etcd"),
+        () if seen.functions == ["insert"] => Detected::of("g2"),
+        () if seen.functions == ["get"] => Detected::of("kv"),
         () if seen.fits("set") => match read().any(is_int) || adds_repeat(seen) {
-            false => Choice::of("set"),
-            true if seen.ops.iter().any(|op| op.is_final) => Choice::noted(
+            false => Detected::of("set"),
+            true if seen.ops.iter().any(|op| op.is_final) => Detected::noted(
                 "counter-bounds",
                 "an eventually consistent counter, checking only the reads marked as final; use \
                  --model counter to check all reads for linearizability",
             ),
-            true => Choice::of("counter"),
+            true => Detected::of("counter"),
         },
-        () if seen.fits("counter") => Choice::of("counter"),
-        () if seen.fits("queue") => Choice::noted(
+        () if seen.fits("counter") => Detected::of("counter"),
+        () if seen.fits("queue") => Detected::noted(
             "queue",
             "a FIFO queue; use --model unordered-queue or total-queue to ignore order",
         ),
@@ -285,24 +286,25 @@ fn by_values(seen: &Seen<'_>) -> Option<Choice> {
         () if seen.fits("log")
             && (seen.has("read") || !seen.ops.iter().any(|op| op.key.is_some())) =>
         {
-            match seen.has("read")
+            if seen.has("read")
                 || seen
                     .returned("get")
                     .any(|got| !matches!(got, Value::Str(_)))
             {
-                true => Choice::of("log"),
-                false => Choice::of("kv"),
+                Detected::of("log")
+            } else {
+                Detected::of("kv")
             }
         }
         () if seen.fits("comments") && read().any(is_collection) => rows(seen),
-        () if seen.fits("cas-register") => Choice::of("cas-register"),
-        () if seen.fits("kv") => Choice::of("kv"),
+        () if seen.fits("cas-register") => Detected::of("cas-register"),
+        () if seen.fits("kv") => Detected::of("kv"),
         () => return None,
     })
 }
 
 /// Whether some value is added twice and no read has a result. Set elements would be unique.
-fn adds_repeat(seen: &Seen<'_>) -> bool {
+fn adds_repeat(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
         .filter(|op| op.f == "add")
@@ -315,7 +317,7 @@ fn adds_repeat(seen: &Seen<'_>) -> bool {
 }
 
 /// Picks the lock model based on the results of `acquire`.
-fn which_lock(seen: &Seen<'_>) -> Choice {
+fn which_lock(seen: &Sample<'_>) -> Detected {
     let of = |kind| {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
@@ -324,9 +326,9 @@ fn which_lock(seen: &Seen<'_>) -> Choice {
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {
-        return Choice::of("fenced-lock");
+        return Detected::of("fenced-lock");
     }
-    Choice::noted(
+    Detected::noted(
         "mutex",
         "locks that any client may release; for other kinds, use --model owner-mutex, \
          reentrant-mutex, semaphore or lock-safety",
@@ -334,26 +336,27 @@ fn which_lock(seen: &Seen<'_>) -> Choice {
 }
 
 /// Picks the model for a history whose reads return several rows.
-fn rows(seen: &Seen<'_>) -> Choice {
+fn rows(seen: &Sample<'_>) -> Detected {
     let shown: Vec<&[Value]> = seen.returned("read").filter_map(Value::as_items).collect();
     let has_equal = |rows: &&[Value]| rows.windows(2).any(|pair| pair[0] == pair[1]);
     let written = seen.ops.iter().filter(|op| op.f != "read");
     if written.clone().any(|op| op.value.as_items().is_some()) && !seen.has("insert") {
         // Lists are both written and read, so they are ordinary register values.
-        return Choice::of("cas-register");
+        return Detected::of("cas-register");
     }
     if shown.iter().any(has_equal) {
-        return Choice::of("dirty-reads");
+        return Detected::of("dirty-reads");
     }
     let is_chain = |rows: &&[Value]| matches!(rows, [_, Value::List(_)]);
-    match shown.iter().all(is_chain) {
-        true => Choice::of("sequential-keys"),
-        false => Choice::of("comments"),
+    if shown.iter().all(is_chain) {
+        Detected::of("sequential-keys")
+    } else {
+        Detected::of("comments")
     }
 }
 
 /// Picks the first model that has aliases for all of the history's functions.
-fn by_aliases(seen: &Seen<'_>) -> Option<Choice> {
+fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
     let spoken = words::spoken().filter_map(|model| {
         let functions = words::in_words_of(model, &seen.functions)?;
         Some((model, functions))
@@ -361,7 +364,7 @@ fn by_aliases(seen: &Seen<'_>) -> Option<Choice> {
     let (kind, functions) = spoken.into_iter().next()?;
     let said = with_renamed_functions(seen, &functions);
     let model = match kind.name {
-        "mutex" => which_lock(&Seen::of(&said)).model,
+        "mutex" => which_lock(&Sample::of(&said)).model,
         name => name,
     };
     let told: Vec<String> = functions
@@ -369,18 +372,18 @@ fn by_aliases(seen: &Seen<'_>) -> Option<Choice> {
         .filter(|(theirs, ours)| theirs != ours.name)
         .map(|(theirs, ours)| format!("{theirs} as {}", ours.name))
         .collect();
-    Some(Choice {
+    Some(Detected {
         notes: vec![format!(
             "model {model}, treating {}; use --model to override",
             told.join(", ")
         )],
         functions,
-        ..Choice::of(model)
+        ..Detected::of(model)
     })
 }
 
 /// Renames the functions of all operations.
-fn with_renamed_functions(seen: &Seen<'_>, functions: &[(String, Ours)]) -> Vec<Op> {
+fn with_renamed_functions(seen: &Sample<'_>, functions: &[(String, MappedFunction)]) -> Vec<Op> {
     let words = Words {
         functions: functions.to_vec(),
         ..Words::default()

@@ -59,7 +59,7 @@ impl ModelKind {
     }
 
     /// Whether the operation shows that values are `[key value]` pairs. `None` if it is ambiguous.
-    pub fn keys_told_by(&self, op: &Op) -> Option<bool> {
+    pub fn detect_keys(&self, op: &Op) -> Option<bool> {
         keys::told([op])
     }
 
@@ -90,13 +90,12 @@ impl ModelKind {
     /// Creates a check for the claims in `params`.
     pub fn checker(&self, params: &Params) -> Check {
         let (judged, build) = (self.judged, self.build);
-        let checker = match self.knows_keys() {
-            true => claims::checker(judged, params, build),
-            false => {
-                let params = params.clone();
-                let make = move || claims::checker(judged, &params, build);
-                Box::new(PerKey::new(Box::new(make)))
-            }
+        let checker = if self.knows_keys() {
+            claims::checker(judged, params, build)
+        } else {
+            let params = params.clone();
+            let make = move || claims::checker(judged, &params, build);
+            Box::new(PerKey::new(Box::new(make)))
         };
         Check::new(self.functions, params, checker)
     }

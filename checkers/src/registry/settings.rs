@@ -136,9 +136,10 @@ impl ModelKind {
             return Ok(());
         };
         let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();
-        let judged = match names.is_empty() {
-            true => String::new(),
-            false => format!(" with consistency {}", names.join(", ")),
+        let judged = if names.is_empty() {
+            String::new()
+        } else {
+            format!(" with consistency {}", names.join(", "))
         };
         Err(format!(
             "{} has no meaning for model {}{judged}: it is for {}",

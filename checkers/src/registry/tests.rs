@@ -76,7 +76,7 @@ fn counters_are_distinguished_from_sets() {
         assert_eq!(detected(&keyed), Ok(expected));
         let model = model_named(expected).expect("a model");
         assert_eq!(
-            keyed.ops.iter().find_map(|op| model.keys_told_by(op)),
+            keyed.ops.iter().find_map(|op| model.detect_keys(op)),
             Some(true)
         );
     }

@@ -54,9 +54,12 @@ impl Texts {
         let is_in_text = |is_read: &dyn Fn(&Op) -> bool| {
             let (mut text, mut numbers) = (0, 0);
             for op in ops.iter().filter(|op| is_read(op)) {
-                each_number(&proper(op), &mut |is_text| match is_text {
-                    true => text += 1,
-                    false => numbers += 1,
+                each_number(&proper(op), &mut |is_text| {
+                    if is_text {
+                        text += 1;
+                    } else {
+                        numbers += 1;
+                    }
                 });
             }
             (text, numbers)

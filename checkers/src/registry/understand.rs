@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use super::Judged;
 use super::clock::{self, TimeUnit};
-use super::detect::{self, Choice, Seen};
+use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
 use super::texts::Texts;
 use super::together;
-use super::words::{self, Ours, Words};
+use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::history::events::says_sessions_only;
 use crate::invariants::lock_safety;
@@ -77,10 +77,10 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         _ => Cow::Borrowed(ops),
     };
     let is_separated = matches!(separated, Cow::Owned(_));
-    let seen = Seen::of(&separated);
+    let seen = Sample::of(&separated);
     let choice = match asked.model {
         Some(model) => in_words_of(model, &seen),
-        None if seen.ops.is_empty() => Choice::fallback(),
+        None if seen.ops.is_empty() => Detected::fallback(),
         None => detect::detect(&seen)?,
     };
     let model = model_named(choice.model).expect("a model of the table");
@@ -149,14 +149,14 @@ fn separated(ops: &[Op]) -> Cow<'_, [Op]> {
 }
 
 /// Uses the requested model, mapping function names to its own if possible.
-fn in_words_of(model: &'static ModelKind, seen: &Seen<'_>) -> Choice {
+fn in_words_of(model: &'static ModelKind, seen: &Sample<'_>) -> Detected {
     let is_known = seen.functions.iter().all(|f| model.functions.contains(f));
     let functions = match model.functions {
         _ if is_known => None,
         ["txn"] => Some(detect::all_as_txn(seen)),
         _ => words::in_words_of(model, &seen.functions),
     };
-    Choice {
+    Detected {
         model: model.name,
         functions: functions.unwrap_or_default(),
         notes: Vec::new(),
@@ -217,12 +217,12 @@ fn count_totals(words: &mut Words, ops: &[Op]) {
     totals.sort_unstable();
     totals.dedup();
     for f in totals {
-        let total = Ours {
+        let total = MappedFunction {
             name: "add-and-get",
             is_negative: f == "decrement",
         };
         let renamed = words.functions.iter_mut();
-        let renamed: Vec<&mut Ours> = renamed
+        let renamed: Vec<&mut MappedFunction> = renamed
             .map(|(_, ours)| ours)
             .filter(|ours| ours.name == f)
             .collect();

@@ -13,7 +13,7 @@ use crate::{Op, OpType, Process, Value};
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Words {
     /// Maps the history's function names to the model's.
-    pub(super) functions: Vec<(String, Ours)>,
+    pub(super) functions: Vec<(String, MappedFunction)>,
     /// "4" is the number 4.
     pub(super) numbers_in_text: bool,
     pub(super) clock: Option<Clock>,
@@ -26,7 +26,7 @@ pub struct Words {
 
 /// The model's equivalent of a function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Ours {
+pub(super) struct MappedFunction {
     pub name: &'static str,
     /// Whether to negate the argument.
     pub is_negative: bool,
@@ -203,7 +203,10 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
 
 /// Maps each function to the model's equivalent, or returns `None` if any has no equivalent. A
 /// model without its own aliases borrows them from a model with the same functions.
-pub(super) fn in_words_of(model: &ModelKind, functions: &[&str]) -> Option<Vec<(String, Ours)>> {
+pub(super) fn in_words_of(
+    model: &ModelKind,
+    functions: &[&str],
+) -> Option<Vec<(String, MappedFunction)>> {
     let is_own = |(name, _): &&(&str, &[Names])| *name == model.name;
     let own = VOCABULARIES.iter().find(is_own);
     let vocabularies = own.map_or(VOCABULARIES, std::slice::from_ref);
@@ -214,13 +217,13 @@ pub(super) fn in_words_of(model: &ModelKind, functions: &[&str]) -> Option<Vec<(
 }
 
 /// Maps one function to the model's equivalent.
-fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<Ours> {
+fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<MappedFunction> {
     let plain = plain_name(theirs);
     let is_same = |name: &str| plain_name(name) == plain;
     let named = |wanted: &str| model.functions.iter().find(|known| **known == wanted);
     let mut known = model.functions.iter();
     if let Some(name) = known.find(|known| is_same(known)) {
-        return Some(Ours {
+        return Some(MappedFunction {
             name,
             is_negative: false,
         });
@@ -230,7 +233,7 @@ fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<Ours> {
     // A model without `decrement` adds a negative amount instead.
     let is_negative = *name == "decrement" && named(name).is_none();
     let name = named(name).or_else(|| named("add").filter(|_| is_negative))?;
-    Some(Ours { name, is_negative })
+    Some(MappedFunction { name, is_negative })
 }
 
 /// The models that have aliases, most likely first.

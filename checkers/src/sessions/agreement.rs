@@ -19,7 +19,7 @@ use super::own;
 use crate::check::Params;
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Model;
-use crate::sessions::causal::arbitration::{Arbitration, Seen, Sight, Times};
+use crate::sessions::causal::arbitration::{Arbitration, Times, Visibility, VisibleWrites};
 use crate::sessions::causal::convergence::{Causality, Violation, arbitrate_within};
 use crate::sessions::causal::history::History;
 
@@ -39,10 +39,13 @@ impl Agreement {
         let assume = params.assume;
         match assume.linearizable_writes {
             true if !params.sessions_only => Agreement::RealTime,
-            is_one => match is_one || assume.one_order {
-                true => Agreement::OneOrder,
-                false => Agreement::None,
-            },
+            is_one => {
+                if is_one || assume.one_order {
+                    Agreement::OneOrder
+                } else {
+                    Agreement::None
+                }
+            }
         }
     }
 
@@ -138,21 +141,26 @@ impl OrderCheck<'_> {
     ) -> Result<Vec<Violation>, Exhausted> {
         let history = self.history;
         match guarantee {
-            Model::ReadYourWrites => self.order(None, Sight::OwnWrites, &broken, meter),
-            Model::MonotonicReads => self.order(None, Sight::OwnReads, &broken, meter),
+            Model::ReadYourWrites => self.order(None, Visibility::OwnWrites, &broken, meter),
+            Model::MonotonicReads => self.order(None, Visibility::OwnReads, &broken, meter),
             Model::MonotonicWrites => {
                 let broken = self.already_violating(broken, meter)?;
-                self.order(None, Sight::Sessions, &broken, meter)
+                self.order(None, Visibility::Sessions, &broken, meter)
             }
-            Model::Pram => self.order(Some(Sight::Sessions), Sight::Sessions, &broken, meter),
+            Model::Pram => self.order(
+                Some(Visibility::Sessions),
+                Visibility::Sessions,
+                &broken,
+                meter,
+            ),
             _ => {
                 let Ok(causality) = Causality::new(history, meter)? else {
                     return Ok(Vec::new());
                 };
-                let past = Sight::Past(&causality.clocks);
+                let past = Visibility::Past(&causality.clocks);
                 if guarantee == Model::WritesFollowReads {
                     let broken = self.already_violating(broken, meter)?;
-                    let read = Sight::ReadBefore(&causality.clocks);
+                    let read = Visibility::ReadBefore(&causality.clocks);
                     return self.order(Some(past), read, &broken, meter);
                 }
                 let found = self.order(Some(past), past, &broken, meter)?;
@@ -172,8 +180,8 @@ impl OrderCheck<'_> {
     /// Finds violations, given the visibility rules for writes (`written`) and reads (`read`).
     fn order(
         &self,
-        written: Option<Sight<'_>>,
-        read: Sight<'_>,
+        written: Option<Visibility<'_>>,
+        read: Visibility<'_>,
         broken: &[u32],
         meter: &mut Meter,
     ) -> Result<Vec<Violation>, Exhausted> {
@@ -183,17 +191,17 @@ impl OrderCheck<'_> {
     /// Collects the constraints on the write order.
     fn kept(
         &self,
-        written: Option<Sight<'_>>,
-        read: Sight<'_>,
+        written: Option<Visibility<'_>>,
+        read: Visibility<'_>,
         broken: &[u32],
         meter: &mut Meter,
     ) -> Result<Arbitration<'_>, Exhausted> {
         let mut order = Arbitration::new(self.history, self.times);
         order.counts_initial = self.is_united;
         if let Some(sight) = written {
-            order.keep_known(&mut Seen::new(self.history, sight), meter)?;
+            order.keep_known(&mut VisibleWrites::new(self.history, sight), meter)?;
         }
-        order.keep_read(&mut Seen::new(self.history, read), broken, meter)?;
+        order.keep_read(&mut VisibleWrites::new(self.history, read), broken, meter)?;
         Ok(order)
     }
 
@@ -205,21 +213,23 @@ impl OrderCheck<'_> {
         meter: &mut Meter,
     ) -> Result<Option<Arbitration<'_>>, Exhausted> {
         let has = |guarantee| guarantees.contains(&guarantee);
-        let broken = match has(Model::ReadYourWrites) && has(Model::MonotonicReads) {
-            true => Vec::new(),
-            false => self.already_violating(Vec::new(), meter)?,
+        let broken = if has(Model::ReadYourWrites) && has(Model::MonotonicReads) {
+            Vec::new()
+        } else {
+            self.already_violating(Vec::new(), meter)?
         };
         let order = match (has(Model::MonotonicWrites), has(Model::WritesFollowReads)) {
-            (false, false) => self.kept(None, Sight::Own, &broken, meter)?,
-            (true, false) => self.kept(None, Sight::Sessions, &broken, meter)?,
+            (false, false) => self.kept(None, Visibility::Own, &broken, meter)?,
+            (true, false) => self.kept(None, Visibility::Sessions, &broken, meter)?,
             (with_writes, true) => {
                 let Ok(causality) = Causality::new(self.history, meter)? else {
                     return Ok(None);
                 };
-                let past = Sight::Past(&causality.clocks);
-                let read = match with_writes {
-                    true => past,
-                    false => Sight::ReadBefore(&causality.clocks),
+                let past = Visibility::Past(&causality.clocks);
+                let read = if with_writes {
+                    past
+                } else {
+                    Visibility::ReadBefore(&causality.clocks)
                 };
                 self.kept(Some(past), read, &broken, meter)?
             }
@@ -236,7 +246,7 @@ impl OrderCheck<'_> {
     ) -> Result<Vec<u32>, Exhausted> {
         broken.extend(own::broken(self.history, meter)?.sessions(self.history));
         let mut order = Arbitration::new(self.history, self.times);
-        let mut seen = Seen::new(self.history, Sight::Own);
+        let mut seen = VisibleWrites::new(self.history, Visibility::Own);
         order.keep_read(&mut seen, &sorted(broken.clone()), meter)?;
         broken.extend(order.contradicted(meter)?);
         Ok(sorted(broken))

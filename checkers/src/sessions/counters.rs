@@ -97,9 +97,10 @@ impl Recording for Counters {
         })?;
         Ok(Done {
             key: self.keys.intern(keys::of(op)),
-            value: match op.f == "decrement" {
-                true => value.saturating_neg(),
-                false => value,
+            value: if op.f == "decrement" {
+                value.saturating_neg()
+            } else {
+                value
             },
             is_read,
         })
@@ -218,7 +219,7 @@ impl Counters {
             Ok(found) => {
                 report.figure("violations", found.len());
                 let first = found.iter().take(Report::FINDINGS_MAX);
-                report.convict(first.map(|breach| self.explain(claim, breach)));
+                report.add_violations(first.map(|breach| self.explain(claim, breach)));
                 let shrunk = report.findings.iter_mut().take(FINDINGS_SHRUNK_MAX);
                 for (number, finding) in shrunk.enumerate() {
                     finding.add("minimal", self.minimal(claim, &found, number, budget));
@@ -229,7 +230,7 @@ impl Counters {
         let is_kept = report.validity == Validity::Valid && rule != Rule::default();
         let chosen = is_kept.then(|| self.choose(claims, rule, &mut budget.meter()));
         match chosen {
-            Some(Ok(Chosen::Broken(finding))) => report.convict([finding]),
+            Some(Ok(Chosen::Broken(finding))) => report.add_violations([finding]),
             Some(Ok(Chosen::Open)) => report.doubt(OPEN),
             Some(Err(exhausted)) => report.doubt(exhausted.to_string()),
             Some(Ok(Chosen::Holds)) | None => {}

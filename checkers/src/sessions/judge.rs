@@ -2,11 +2,11 @@
 
 use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Claim, Finding, Report, Validity};
-use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, Parts, STEPS_MAX};
+use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, STEPS_MAX, Shrinkable};
 use crate::consistency::Model;
 
 /// A history that can explain and shrink its violations.
-pub(crate) trait Judged: Parts + Sized {
+pub(crate) trait Judged: Shrinkable + Sized {
     type Violation;
 
     fn sessions(&self) -> usize;

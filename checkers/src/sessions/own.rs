@@ -24,7 +24,7 @@ pub struct Broken {
 }
 
 /// The observations of the current session.
-struct Seen<'a> {
+struct SessionView<'a> {
     history: &'a History,
     session: u32,
     /// For each other session, the position of the latest unit read from.
@@ -44,7 +44,7 @@ struct Seen<'a> {
 pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted> {
     let sessions = history.sessions();
     let mut broken = Broken::default();
-    let mut seen = Seen {
+    let mut seen = SessionView {
         history,
         session: 0,
         known: vec![0; sessions],
@@ -86,7 +86,7 @@ impl Broken {
     }
 }
 
-impl Seen<'_> {
+impl SessionView<'_> {
     fn begin(&mut self, session: u32) {
         self.session = session;
         for other in self.touched.drain(..) {

@@ -43,10 +43,11 @@ impl Availability {
             nines: None,
             is_lower_bound: is_asked && (served, served_ns) == (invoked, client_ns),
         };
-        let unserved = match availability.is_lower_bound {
-            true => (RULE_OF_THREE / invoked as f64).min(1.0),
+        let unserved = if availability.is_lower_bound {
+            (RULE_OF_THREE / invoked as f64).min(1.0)
+        } else {
             // The failed operations may have taken zero time. Avoid log10(0).
-            false => (1.0 - availability.share()).max(f64::EPSILON),
+            (1.0 - availability.share()).max(f64::EPSILON)
         };
         // If nothing was served, the result is -0.0. Adding zero makes it 0.0.
         availability.nines = is_asked.then(|| -unserved.log10() + 0.0);

@@ -87,9 +87,10 @@ impl Observer {
         }
         let is_update = UPDATES.contains(&op.f.as_ref());
         Seen {
-            observations: match is_update && !self.has_no_reads {
-                true => 0,
-                false => op.value.as_items().map_or(1, |items| items.len().max(1)) as u64,
+            observations: if is_update && !self.has_no_reads {
+                0
+            } else {
+                op.value.as_items().map_or(1, |items| items.len().max(1)) as u64
             },
             is_update: self.has_no_updates || !READS.contains(&op.f.as_ref()),
         }

@@ -41,9 +41,10 @@ impl Outage {
             10.0.. => format!("{ms:.0} ms"),
             _ => format!("{ms:.1} ms"),
         };
-        match self.is_over {
-            true => length,
-            false => format!("{length}, to the end"),
+        if self.is_over {
+            length
+        } else {
+            format!("{length}, to the end")
         }
     }
 }

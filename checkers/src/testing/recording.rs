@@ -101,7 +101,7 @@ impl Recording {
     /// Checks the history without shrinking, which would cost more than the check.
     pub fn judge(&self, model: &str, params: &Params) -> Report {
         let budget = Budget {
-            workers: &InHaste,
+            workers: &NoShrinking,
             ..Budget::unlimited()
         };
         let judged = self.check_within(model, params, &budget);
@@ -129,9 +129,9 @@ impl Recording {
 }
 
 /// Runs jobs on the calling thread and disables shrinking.
-pub(crate) struct InHaste;
+pub(crate) struct NoShrinking;
 
-impl Workers for InHaste {
+impl Workers for NoShrinking {
     fn count(&self) -> usize {
         1
     }

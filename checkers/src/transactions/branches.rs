@@ -5,7 +5,7 @@
 
 use super::Results;
 use super::codes::{Code, Codes};
-use super::part::Given;
+use super::part::ValueRef;
 
 /// Branches to try before starting a new one. This affects memory use but not the verdict.
 pub(crate) const BRANCHES_TRIED_MAX: usize = 8;
@@ -31,7 +31,7 @@ pub(crate) enum Stored {
 /// Scalar results need no storage.
 impl Results for () {
     #[inline]
-    fn store(&mut self, result: Given, codes: &mut Codes) -> Option<Stored> {
+    fn store(&mut self, result: ValueRef, codes: &mut Codes) -> Option<Stored> {
         Some(Stored::Value(codes.given(result)))
     }
 
@@ -56,7 +56,7 @@ pub(crate) trait Branch: Default + Send {
     fn fit(&mut self, elements: &[Code]) -> bool;
 
     /// See [`Results::store`].
-    fn store(branches: &mut Branches<Self>, result: Given, codes: &mut Codes) -> Option<Stored>;
+    fn store(branches: &mut Branches<Self>, result: ValueRef, codes: &mut Codes) -> Option<Stored>;
 
     /// See [`Results::brackets`].
     fn brackets(elements: &mut [Code]) -> [&'static str; 2];
@@ -112,7 +112,7 @@ impl<B: Branch> Branches<B> {
 
 impl<B: Branch> Results for Branches<B> {
     #[inline]
-    fn store(&mut self, result: Given, codes: &mut Codes) -> Option<Stored> {
+    fn store(&mut self, result: ValueRef, codes: &mut Codes) -> Option<Stored> {
         B::store(self, result, codes)
     }
 

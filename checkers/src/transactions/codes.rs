@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::part::Given;
+use super::part::ValueRef;
 use crate::Value;
 use crate::history::intern::Interner;
 use crate::history::value::{big, natural, numbers};
@@ -32,9 +32,10 @@ impl Codes {
 
     #[inline]
     fn int(&mut self, int: i64) -> Code {
-        match (0..i64::from(SMALL)).contains(&int) {
-            true => int as u32,
-            false => SMALL + self.others.intern(&Value::Int(int)),
+        if (0..i64::from(SMALL)).contains(&int) {
+            int as u32
+        } else {
+            SMALL + self.others.intern(&Value::Int(int))
         }
     }
 
@@ -48,13 +49,13 @@ impl Codes {
     }
 
     #[inline]
-    pub fn given(&mut self, given: Given) -> Code {
+    pub fn given(&mut self, given: ValueRef) -> Code {
         match given {
-            Given::Nil => NIL,
-            Given::Int(int) => self.int(int),
-            Given::Other(value) => self.code(value),
-            Given::Items(items) => self.code(&Value::List(items.to_vec())),
-            Given::Digits(digits) => {
+            ValueRef::Nil => NIL,
+            ValueRef::Int(int) => self.int(int),
+            ValueRef::Other(value) => self.code(value),
+            ValueRef::Items(items) => self.code(&Value::List(items.to_vec())),
+            ValueRef::Digits(digits) => {
                 let number = |digits| natural(digits).map_or_else(|| big(digits), Value::Int);
                 self.code(&Value::List(numbers(digits).map(number).collect()))
             }
@@ -62,10 +63,10 @@ impl Codes {
     }
 
     /// Encodes a collection's elements. Returns an empty list for any other value.
-    pub fn elements(&mut self, given: Given) -> Vec<Code> {
+    pub fn elements(&mut self, given: ValueRef) -> Vec<Code> {
         match given {
-            Given::Items(items) => items.iter().map(|item| self.code(item)).collect(),
-            Given::Digits(digits) => numbers(digits).map(|n| self.number(n)).collect(),
+            ValueRef::Items(items) => items.iter().map(|item| self.code(item)).collect(),
+            ValueRef::Digits(digits) => numbers(digits).map(|n| self.number(n)).collect(),
             _ => Vec::new(),
         }
     }

@@ -22,7 +22,7 @@ mod totals;
 use super::codes::Code;
 use super::history::{History, Mop, MopKind, Outcome, TxnId};
 use super::inference::{Inference, by_txn};
-use super::part::Given;
+use super::part::ValueRef;
 use super::{Datatype, Explain, Search, Shown};
 use crate::check::Params;
 use crate::check::budget::{Exhausted, Meter};
@@ -33,14 +33,14 @@ use crate::graph::rows::Rows;
 use crate::graph::{Node, RW, THROUGH, WR};
 use crate::history::Value;
 use crate::history::value::MicroF;
-use totals::{Inc, Kept, Totals};
+use totals::{Inc, RequiredOrder, Totals};
 
 /// How many transactions a finding lists besides the out-of-bounds reader.
 const OTHERS_LISTED_MAX: usize = 3;
 
 /// A read of a counter.
 #[derive(Debug, Clone, Copy)]
-struct Seen {
+struct CounterRead {
     mop: u32,
     txn: TxnId,
     value: Code,
@@ -55,7 +55,7 @@ struct Seen {
     is_updated: bool,
 }
 
-impl Seen {
+impl CounterRead {
     /// The distances from the value read to its upper and lower bounds.
     fn room(&self, all: Sums) -> [i128; 2] {
         let others = all - self.own;
@@ -67,7 +67,7 @@ impl Seen {
 #[derive(Debug, Default)]
 pub(crate) struct Counter {
     incs: Vec<Inc>,
-    seen: Vec<Seen>,
+    seen: Vec<CounterRead>,
 }
 
 /// Collects a key's reads and the increments that may have taken effect.
@@ -88,7 +88,7 @@ fn gather(history: &History<Counter>, mops: &[u32]) -> Counter {
                 continue;
             }
             let base = history.initial_amount() + sums.net();
-            all.seen.push(Seen {
+            all.seen.push(CounterRead {
                 mop: number,
                 txn: mop.txn,
                 value: mop.value,
@@ -130,11 +130,11 @@ impl Datatype for Counter {
         Some(Value::Int(stated.unwrap_or(0)))
     }
 
-    fn may_write(value: Given) -> bool {
+    fn may_write(value: ValueRef) -> bool {
         value.is_int()
     }
 
-    fn may_read(value: Given) -> bool {
+    fn may_read(value: ValueRef) -> bool {
         value.is_int()
     }
 
@@ -209,31 +209,37 @@ fn gcd(a: u64, b: u64) -> u64 {
 }
 
 /// The anomaly for an out-of-bounds read, and a description of the increments that set the bound.
-fn wrong(history: &History<Counter>, seen: &Seen, kept: Kept, is_less: bool) -> (Anomaly, String) {
+fn wrong(
+    history: &History<Counter>,
+    seen: &CounterRead,
+    kept: RequiredOrder,
+    is_less: bool,
+) -> (Anomaly, String) {
     let process = history.txn(seen.txn).process;
-    let by_process = match history.sessions_only {
-        true => Anomaly::Nonserializable,
-        false => Anomaly::NonserializableProcess,
+    let by_process = if history.sessions_only {
+        Anomaly::Nonserializable
+    } else {
+        Anomaly::NonserializableProcess
     };
     let (anomaly, why) = match (kept, is_less) {
         // The read may be missing its own transaction's increments.
-        (Kept::Nothing, _) if seen.base != history.initial_amount() => {
+        (RequiredOrder::Nothing, _) if seen.base != history.initial_amount() => {
             (Anomaly::Internal, "all increments ever attempted")
         }
-        (Kept::Nothing, _) => (Anomaly::GarbageRead, "all increments ever attempted"),
-        (Kept::Sessions, true) => {
+        (RequiredOrder::Nothing, _) => (Anomaly::GarbageRead, "all increments ever attempted"),
+        (RequiredOrder::Sessions, true) => {
             let why = format!("the earlier increments of process {process}");
             return (by_process, why);
         }
-        (Kept::Sessions, false) => {
+        (RequiredOrder::Sessions, false) => {
             let why = format!("all increments except later ones of process {process}");
             return (by_process, why);
         }
-        (Kept::RealTime, true) => (
+        (RequiredOrder::RealTime, true) => (
             Anomaly::NonserializableRealtime,
             "the increments acknowledged before the read began",
         ),
-        (Kept::RealTime, false) => (
+        (RequiredOrder::RealTime, false) => (
             Anomaly::NonserializableRealtime,
             "the increments started before the read ended",
         ),
@@ -252,7 +258,7 @@ impl Counter {
     /// session order or real time.
     fn is_possible(
         &self,
-        seen: &Seen,
+        seen: &CounterRead,
         divisor: u64,
         totals: &Totals,
         inference: &mut Inference<Counter>,
@@ -268,8 +274,12 @@ impl Counter {
             inference.misread(Anomaly::GarbageRead, read, &[], &what);
             return false;
         }
-        for kept in [Kept::Nothing, Kept::Sessions, Kept::RealTime] {
-            if kept == Kept::RealTime && history.sessions_only {
+        for kept in [
+            RequiredOrder::Nothing,
+            RequiredOrder::Sessions,
+            RequiredOrder::RealTime,
+        ] {
+            if kept == RequiredOrder::RealTime && history.sessions_only {
                 break;
             }
             let [least, most] = totals.range(history, seen.txn, seen.own, kept);
@@ -277,15 +287,16 @@ impl Counter {
                 continue;
             }
             let is_less = seen.others < least;
-            let bound = match is_less {
-                true => format!("at least {}", least + seen.base),
-                false => format!("at most {}", most + seen.base),
+            let bound = if is_less {
+                format!("at least {}", least + seen.base)
+            } else {
+                format!("at most {}", most + seen.base)
             };
             let (anomaly, why) = wrong(history, seen, kept, is_less);
             let others = self.placed_by(seen.txn, kept, is_less, history);
             let what = format!(", but {why} make it {bound}");
             inference.misread(anomaly, read, &others, &what);
-            return kept != Kept::Nothing;
+            return kept != RequiredOrder::Nothing;
         }
         true
     }
@@ -294,27 +305,29 @@ impl Counter {
     fn placed_by(
         &self,
         reader: TxnId,
-        kept: Kept,
+        kept: RequiredOrder,
         before: bool,
         history: &History<Counter>,
     ) -> Vec<TxnId> {
         let row = history.txn(reader);
         let is_ordered = |inc: &&Inc| {
             let other = history.txn(inc.txn);
-            let follows = match before {
-                true => other.outcome == Outcome::Ok && other.end < row.begin,
-                false => other.begin > row.end,
+            let follows = if before {
+                other.outcome == Outcome::Ok && other.end < row.begin
+            } else {
+                other.begin > row.end
             };
             match kept {
-                Kept::Nothing => false,
-                Kept::Sessions => follows && other.process == row.process,
-                Kept::RealTime => follows,
+                RequiredOrder::Nothing => false,
+                RequiredOrder::Sessions => follows && other.process == row.process,
+                RequiredOrder::RealTime => follows,
             }
         };
         let ordered = self.incs.iter().filter(is_ordered).map(|inc| inc.txn);
-        match before {
-            true => ordered.rev().take(OTHERS_LISTED_MAX).collect(),
-            false => ordered.take(OTHERS_LISTED_MAX).collect(),
+        if before {
+            ordered.rev().take(OTHERS_LISTED_MAX).collect()
+        } else {
+            ordered.take(OTHERS_LISTED_MAX).collect()
         }
     }
 

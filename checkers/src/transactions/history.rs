@@ -175,9 +175,10 @@ impl<D: Datatype> History<D> {
         let txn = call.number as TxnId;
         let is_known = call.number < self.txns.len();
         // Keep the invocation's micro-operations unless the completion has results.
-        let lowered = match op.kind == OpType::Ok || !is_known {
-            true => Some(self.lower(op, txn, op.kind == OpType::Ok)?),
-            false => None,
+        let lowered = if op.kind == OpType::Ok || !is_known {
+            Some(self.lower(op, txn, op.kind == OpType::Ok)?)
+        } else {
+            None
         };
         if !is_known {
             self.txns.push(Txn {

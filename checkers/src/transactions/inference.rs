@@ -274,9 +274,10 @@ impl<'h, D: Datatype> Inference<'h, D> {
     /// Records a read that misses its own transaction's write. In sessions-only histories, this
     /// violates every isolation level.
     pub fn own_write_unseen(&mut self, read: &Mop, what: &str) {
-        let anomaly = match self.history.sessions_only {
-            true => Anomaly::UnseenOwnWrite,
-            false => Anomaly::Internal,
+        let anomaly = if self.history.sessions_only {
+            Anomaly::UnseenOwnWrite
+        } else {
+            Anomaly::Internal
         };
         self.misread(anomaly, read, &[], what);
     }

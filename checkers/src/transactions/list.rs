@@ -17,7 +17,7 @@ use super::branches::Branches;
 use super::codes::{Code, CodeMap};
 use super::history::{Mop, MopKind, Outcome, TxnId};
 use super::inference::{Case, Inference, Origin, Uncommitted, by_txn};
-use super::part::Given;
+use super::part::ValueRef;
 use super::{Datatype, Explain, Shown};
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Anomaly;
@@ -57,7 +57,7 @@ impl Datatype for List {
     const AXIOMS: Option<View<List>> = Some(axioms::VIEW);
     type Results = Branches<Prefixes>;
 
-    fn may_read(value: Given) -> bool {
+    fn may_read(value: ValueRef) -> bool {
         value.is_collection()
     }
 

@@ -11,7 +11,7 @@ use super::history::{History, Mop, MopKind, NEVER, Outcome, TxnId};
 use super::{Datatype, Shown};
 use crate::check::budget::Budget;
 use crate::check::report::Report;
-use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, Parts, reached};
+use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, Shrinkable, reached};
 use crate::consistency::{Anomaly, AnomalySet};
 use crate::history::Span;
 use crate::history::sorting::sort_by_number;
@@ -44,7 +44,7 @@ pub(crate) fn shrink<D: Datatype>(
     }
 }
 
-impl<D: Datatype> Parts for History<D> {
+impl<D: Datatype> Shrinkable for History<D> {
     fn units(&self) -> u32 {
         self.txns.len() as u32
     }

@@ -19,9 +19,10 @@ pub(crate) fn add<D: Datatype>(
     meter: &mut Meter,
 ) -> Result<(), Exhausted> {
     sessions(inference, meter)?;
-    match inference.history.sessions_only {
-        true => Ok(()),
-        false => real_time(inference, meter),
+    if inference.history.sessions_only {
+        Ok(())
+    } else {
+        real_time(inference, meter)
     }
 }
 

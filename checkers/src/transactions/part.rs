@@ -8,13 +8,13 @@ use crate::history::value::{MicroF, MicroOp, MicroOps, MicroValue};
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Part<'v> {
     pub f: MicroF,
-    pub key: Given<'v>,
-    pub value: Given<'v>,
+    pub key: ValueRef<'v>,
+    pub value: ValueRef<'v>,
 }
 
 /// A borrowed key or value.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Given<'v> {
+pub(crate) enum ValueRef<'v> {
     Nil,
     Int(i64),
     /// A list of natural numbers as space-separated decimals.
@@ -23,22 +23,22 @@ pub(crate) enum Given<'v> {
     Other(&'v Value),
 }
 
-impl<'v> Given<'v> {
-    fn of(value: &'v Value) -> Given<'v> {
+impl<'v> ValueRef<'v> {
+    fn of(value: &'v Value) -> ValueRef<'v> {
         match value {
-            Value::Nil => Given::Nil,
-            Value::Int(int) => Given::Int(*int),
-            Value::List(items) | Value::Set(items) => Given::Items(items),
-            other => Given::Other(other),
+            Value::Nil => ValueRef::Nil,
+            Value::Int(int) => ValueRef::Int(*int),
+            Value::List(items) | Value::Set(items) => ValueRef::Items(items),
+            other => ValueRef::Other(other),
         }
     }
 
     pub fn is_int(self) -> bool {
-        matches!(self, Given::Int(_))
+        matches!(self, ValueRef::Int(_))
     }
 
     pub fn is_collection(self) -> bool {
-        matches!(self, Given::Items(_) | Given::Digits(_))
+        matches!(self, ValueRef::Items(_) | ValueRef::Digits(_))
     }
 }
 
@@ -52,8 +52,8 @@ impl<'v> Part<'v> {
         };
         Some(Part {
             f: MicroF::from_name(name.as_name()?)?,
-            key: Given::of(key),
-            value: Given::of(value),
+            key: ValueRef::of(key),
+            value: ValueRef::of(value),
         })
     }
 
@@ -61,11 +61,11 @@ impl<'v> Part<'v> {
     pub fn of_packed(op: &MicroOp, transaction: &'v MicroOps) -> Part<'v> {
         Part {
             f: op.f,
-            key: Given::Int(op.key),
+            key: ValueRef::Int(op.key),
             value: match op.value {
-                MicroValue::Nil => Given::Nil,
-                MicroValue::Int(int) => Given::Int(int),
-                MicroValue::List(begin, end) => Given::Digits(transaction.digits(begin, end)),
+                MicroValue::Nil => ValueRef::Nil,
+                MicroValue::Int(int) => ValueRef::Int(int),
+                MicroValue::List(begin, end) => ValueRef::Digits(transaction.digits(begin, end)),
             },
         }
     }
@@ -73,7 +73,7 @@ impl<'v> Part<'v> {
     /// Whether this micro-operation is valid for `D`. Read values are only checked if `results`.
     #[inline]
     pub fn fits<D: Datatype>(&self, results: bool) -> bool {
-        let is_nil = matches!(self.value, Given::Nil);
+        let is_nil = matches!(self.value, ValueRef::Nil);
         if self.f == D::WRITE {
             return !is_nil && D::may_write(self.value);
         }

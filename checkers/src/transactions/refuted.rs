@@ -11,7 +11,7 @@ use crate::check::report::Finding;
 use crate::graph::cycles::Edge;
 use crate::graph::topology::Tagged;
 use crate::graph::{PROCESS, REALTIME, RW, THROUGH, WR, WW};
-use crate::transactions::isolation::polygraph::{Choice, Form, INIT, Polygraph};
+use crate::transactions::isolation::polygraph::{Form, INIT, Polygraph, WriterPair};
 use crate::transactions::isolation::refutation::{Forced, Refutation, Why};
 
 /// How many forced orders the proof spells out, and how many the details keep.
@@ -158,7 +158,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
     }
 
     /// Explains an edge that follows from a chosen write order.
-    fn chosen(&self, step: &Step, choice: Choice, from: &str, to: &str) -> Reason {
+    fn chosen(&self, step: &Step, choice: WriterPair, from: &str, to: &str) -> Reason {
         let key = self.history.key_text(choice.key);
         let writer = if choice.one == step.to {
             choice.other

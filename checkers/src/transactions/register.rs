@@ -17,7 +17,7 @@ use super::axioms::View;
 use super::codes::{Code, CodeMap, NIL};
 use super::history::{Mop, MopKind, TxnId};
 use super::inference::{Ambiguous, Case, Inference, Origin, by_txn};
-use super::part::Given;
+use super::part::ValueRef;
 use super::{Datatype, Explain, SerialOrder, Shown};
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Anomaly;
@@ -57,7 +57,7 @@ impl Datatype for Register {
     const SERIAL_ORDER: Option<SerialOrder<Register>> = Some(serial::explained_reads);
     type Results = ();
 
-    fn may_read(_value: Given) -> bool {
+    fn may_read(_value: ValueRef) -> bool {
         true
     }
 

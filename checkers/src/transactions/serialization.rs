@@ -237,14 +237,16 @@ pub(crate) fn search<D: Datatype>(
         recorded: accesses,
         accesses: None,
         units: None,
-        turns: match history.sessions_only {
-            true => turns(history),
-            false => Vec::new(),
+        turns: if history.sessions_only {
+            turns(history)
+        } else {
+            Vec::new()
         },
     };
-    let mut unclaimed = meter.fresh(match is_short(history) {
-        true => STEPS_UNCLAIMED_MAX,
-        false => meter.steps() / STEPS_UNCLAIMED_SHARE,
+    let mut unclaimed = meter.fresh(if is_short(history) {
+        STEPS_UNCLAIMED_MAX
+    } else {
+        meter.steps() / STEPS_UNCLAIMED_SHARE
     });
     let mut is_spent = false;
     for model in order {

@@ -25,7 +25,7 @@ use super::branches::{Branch, BranchRef, Branches};
 use super::codes::Code;
 use super::history::{Mop, MopKind, TxnId};
 use super::inference::{Inference, Origin, Uncommitted, by_txn};
-use super::part::Given;
+use super::part::ValueRef;
 use super::{Datatype, Explain, Results, Shown};
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Anomaly;
@@ -37,7 +37,7 @@ use chain::Chain;
 
 /// A read, with the elements that other transactions added.
 #[derive(Debug, Clone, Copy)]
-struct Seen {
+struct SetRead {
     mop: u32,
     others: BranchRef,
     /// The transaction did not read the key again before it added to it.
@@ -67,7 +67,7 @@ pub(crate) struct Set {
     moved: FxHashMap<BranchRef, Option<u32>>,
     /// Elements of sets that do not fit the chain.
     elsewhere: FxHashSet<Code>,
-    seen: Vec<Seen>,
+    seen: Vec<SetRead>,
     /// Pairs of set size and reader.
     readers: Vec<(u32, TxnId)>,
     /// Transactions that read and then added, with the size they read.
@@ -90,7 +90,7 @@ impl Datatype for Set {
     const EXPLAIN: Explain<Set> = explain::reason;
     type Results = Branches<Chain>;
 
-    fn may_read(value: Given) -> bool {
+    fn may_read(value: ValueRef) -> bool {
         value.is_collection()
     }
 
@@ -211,7 +211,7 @@ impl Set {
                 if added.is_empty() {
                     self.known.insert(mop.stored(), others);
                 }
-                self.seen.push(Seen {
+                self.seen.push(SetRead {
                     mop: number,
                     others,
                     precedes_add: false,
@@ -230,7 +230,7 @@ impl Set {
             .seen
             .iter()
             .filter(|seen| seen.others.branch != self.main);
-        let apart: Vec<Seen> = apart.copied().collect();
+        let apart: Vec<SetRead> = apart.copied().collect();
         for seen in apart {
             if self.moved.contains_key(&seen.others) {
                 continue;
@@ -251,19 +251,20 @@ impl Set {
     }
 
     /// The size of a read in the chain, or `None` if the read does not fit.
-    fn size(&self, seen: &Seen) -> Option<u32> {
-        match seen.others.branch == self.main {
-            true => Some(seen.others.length),
-            false => self.moved.get(&seen.others).copied().flatten(),
+    fn size(&self, seen: &SetRead) -> Option<u32> {
+        if seen.others.branch == self.main {
+            Some(seen.others.length)
+        } else {
+            self.moved.get(&seen.others).copied().flatten()
         }
     }
 
-    fn incompatible(&self, key: u32, seen: Seen, set: &[Code], inference: &mut Inference<Set>) {
+    fn incompatible(&self, key: u32, seen: SetRead, set: &[Code], inference: &mut Inference<Set>) {
         let Some(size) = self.chain().contradicted(set) else {
             return;
         };
         let read = inference.mop(seen.mop);
-        let is_other = |other: &&Seen| self.size(other) == Some(size);
+        let is_other = |other: &&SetRead| self.size(other) == Some(size);
         let other = self
             .seen
             .iter()
@@ -324,7 +325,7 @@ impl Set {
     }
 
     /// Checks that a read returned only committed state.
-    fn origins(&self, seen: &Seen, inference: &mut Inference<Set>) {
+    fn origins(&self, seen: &SetRead, inference: &mut Inference<Set>) {
         let read = inference.mop(seen.mop);
         let codes = &inference.history.codes;
         let size = self.size(seen);

@@ -7,7 +7,7 @@ use clap::Args;
 use super::WORDS;
 use crate::cli::matrix::{self, Files};
 use crate::cli::store_dir::StoreDir;
-use crate::cli::{Ended, Failure};
+use crate::cli::{CommandResult, Failure};
 use crate::gate::journal::Reader;
 use crate::gate::merge::{Part, merge};
 use crate::gate::summary::Summary;
@@ -39,7 +39,7 @@ pub struct MergeArgs {
     json: bool,
 }
 
-pub fn main(args: &MergeArgs) -> Ended {
+pub fn main(args: &MergeArgs) -> CommandResult {
     let parts = args.parts.iter().map(|dir| Part::find(dir));
     let parts: Vec<Part> = parts.collect::<Result<_, _>>().map_err(Failure::usage)?;
     let folder = merge(&parts, &args.store).map_err(Failure::usage)?;

@@ -9,8 +9,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::{Args, ValueEnum};
 
 use super::WORDS;
-use crate::cli::matrix::{self, MatrixOptions, Teller};
-use crate::cli::{Ended, Failure};
+use crate::cli::matrix::{self, MatrixOptions, ProgressPrinter};
+use crate::cli::{CommandResult, Failure};
 use crate::gate::conduct;
 use crate::gate::engine::kubernetes::Kubernetes;
 use crate::gate::engine::slurm::Slurm;
@@ -78,7 +78,7 @@ impl OnOptions {
         file: &Path,
         text: String,
         gate: &Gate,
-    ) -> Ended {
+    ) -> CommandResult {
         let is_endless = gate.cases.iter().any(|case| case.seeds.count().is_none());
         if is_endless && matrix.time_limit.is_none() {
             let problem = "an open-ended gate needs --time-limit when used with --on";
@@ -123,8 +123,8 @@ impl OnOptions {
                  reattach with --resume, or cancel it with `{cancel}`"
             );
         }
-        let mut teller = Teller::new(&WORDS, &gate.cases, matrix.output.quiet);
-        let records = running.follow(&gate.cases, &mut teller)?;
+        let mut printer = ProgressPrinter::new(&WORDS, &gate.cases, matrix.output.quiet);
+        let records = running.follow(&gate.cases, &mut printer)?;
         let summary = Summary::of(&gate.cases, &records);
         matrix.tell(&summary, &WORDS)?;
         running.report_incomplete_shards(&gate.cases, &records, job.resources.count());
@@ -171,7 +171,7 @@ impl<'a> Running<'a> {
     }
 
     /// Reads the workers' journals until the job ends.
-    fn follow(&self, cases: &[Case], teller: &mut Teller) -> Result<Records, Failure> {
+    fn follow(&self, cases: &[Case], printer: &mut ProgressPrinter) -> Result<Records, Failure> {
         let broken = |error| matrix::broken(self.folder, error);
         let mut reader = Reader::new(self.folder);
         let mut records = Records::default();
@@ -184,7 +184,7 @@ impl<'a> Running<'a> {
                 Ok(over)
             });
             for record in reader.new_records().map_err(broken)? {
-                tell(cases, &records, &record, teller);
+                tell(cases, &records, &record, printer);
                 records.add(record);
             }
             match polled {
@@ -209,14 +209,14 @@ fn ended_early(part: &[Case], records: &Records) -> bool {
 }
 
 /// Prints a run's result unless it has already been printed.
-fn tell(cases: &[Case], known: &Records, record: &Record, teller: &mut Teller) {
+fn tell(cases: &[Case], known: &Records, record: &Record, printer: &mut ProgressPrinter) {
     let case = cases
         .iter()
         .find(|case| case.name == record.case && case.args == record.args);
     let case = case.filter(|case| known.get(case, record.seed).is_none());
     if let Some(case) = case {
         let run = RunOutcome::of(case, record);
-        teller.tell(&conduct::Ended::Run {
+        printer.tell(&conduct::GateEvent::Run {
             run: &run,
             again: false,
         });

@@ -7,10 +7,10 @@ use super::PlanOptions;
 
 /// The explicit arguments of `faultbench run`, one string per option. Defaults are omitted.
 #[derive(Clone, Default)]
-pub struct Asked(pub Vec<String>);
+pub struct GivenArgs(pub Vec<String>);
 
 /// Adds no options. It only inspects the other fields of `PlanOptions`.
-impl Args for Asked {
+impl Args for GivenArgs {
     fn augment_args(command: Command) -> Command {
         command
     }
@@ -20,18 +20,20 @@ impl Args for Asked {
     }
 }
 
-impl FromArgMatches for Asked {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Asked, clap::Error> {
+impl FromArgMatches for GivenArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<GivenArgs, clap::Error> {
         let command = PlanOptions::augment_args(Command::new("run"));
         let given = |arg: &&Arg| {
             matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine)
         };
         let options = command.get_arguments().filter(given);
-        Ok(Asked(options.flat_map(|arg| words(arg, matches)).collect()))
+        Ok(GivenArgs(
+            options.flat_map(|arg| words(arg, matches)).collect(),
+        ))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Asked::from_arg_matches(matches)?;
+        *self = GivenArgs::from_arg_matches(matches)?;
         Ok(())
     }
 }

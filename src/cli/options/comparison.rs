@@ -4,7 +4,7 @@ use faultbench_checkers::consistency::{MODELS, Model};
 use faultbench_checkers::registry::{ModelKind, model_named};
 use faultbench_workloads::workload_named;
 
-use super::{Asked, PlanOptions, claimed};
+use super::{GivenArgs, PlanOptions, claimed};
 use crate::cli::Failure;
 use crate::plan::Plan;
 use crate::targets;
@@ -57,12 +57,13 @@ impl PlanOptions {
             workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
         let options = PlanOptions {
             // No `run` command reproduces this plan.
-            asked: Asked::default(),
+            asked: GivenArgs::default(),
             target: name.to_owned(),
             workload: Some(workload.to_owned()),
-            consistency: match self.consistency.is_empty() {
-                true => judged(model),
-                false => self.consistency.clone(),
+            consistency: if self.consistency.is_empty() {
+                judged(model)
+            } else {
+                self.consistency.clone()
             },
             ..self.clone()
         };

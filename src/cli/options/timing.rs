@@ -50,9 +50,10 @@ impl TimingOptions {
         }
         let fault = self.fault_duration.unwrap_or(fault);
         let calm = self.fault_gap.unwrap_or(calm);
-        let load = match notices.is_zero() {
-            true => USUAL.load,
-            false => USUAL.load.max(all(fault, calm)),
+        let load = if notices.is_zero() {
+            USUAL.load
+        } else {
+            USUAL.load.max(all(fault, calm))
         };
         Times {
             fault,

@@ -59,18 +59,18 @@ fn unknown_names_list_the_known_ones() {
 
 #[test]
 fn a_family_goes_through_all_its_variants() {
-    let struck = faults("partition", 5, 6);
-    let struck: BTreeSet<String> = struck
+    let selected = faults("partition", 5, 6);
+    let selected: BTreeSet<String> = selected
         .iter()
         .map(|f| f.on.links(5).len().to_string())
         .collect();
     // The variants are halves, one, leader (no links until resolved), ring, bridge and one-way.
-    assert!(struck.len() >= 4, "{struck:?}");
+    assert!(selected.len() >= 4, "{selected:?}");
     let whole = faults("partition", 5, 6);
     assert_eq!(
         whole
             .iter()
-            .filter(|fault| fault.on == Whom::Leader)
+            .filter(|fault| fault.on == NodeSelector::Leader)
             .count(),
         1
     );
@@ -88,7 +88,7 @@ fn every_partition_cuts_something_and_fits_the_cluster() {
     for nodes in 2..8 {
         for fault in faults("partition", nodes, 60) {
             let links = match &fault.on {
-                Whom::Leader => Whom::Nodes(vec![NodeId(0)]).links(nodes),
+                NodeSelector::Leader => NodeSelector::Nodes(vec![NodeId(0)]).links(nodes),
                 on => on.links(nodes),
             };
             assert!(!links.is_empty(), "{nodes} nodes: {fault}");

@@ -55,7 +55,7 @@ impl Bench {
         folder.prepare(&cases, None, resume).unwrap();
         let (ran, shrunk) = (RefCell::default(), RefCell::default());
         let dir = |seed| self.dir(seed);
-        let summary = Conduct {
+        let summary = GateRun {
             run: &mut |case, seed| {
                 RefCell::<Vec<u64>>::borrow_mut(&ran).push(seed);
                 let exit = exit(seed);

@@ -11,7 +11,7 @@ use nix::unistd::{ForkResult, fork, pipe2};
 
 use super::{Ability, State};
 use crate::host::clock::{Clock, Keeper};
-use crate::host::fabric::{Backend, Choice, Fabric, FabricError};
+use crate::host::fabric::{Backend, Fabric, FabricChoice, FabricError};
 use crate::host::process::{ProcessError, Spawn, try_clock};
 use crate::host::refused::Refused;
 use crate::host::sandbox::{self, Options, SandboxError, user};
@@ -169,7 +169,7 @@ fn fabric(backend: Backend) -> Result<Fabric, Failure> {
     if !user::privileged() {
         user::enter()?;
     }
-    Ok(Fabric::build_on(2, 0, Choice::wanted(backend))?)
+    Ok(Fabric::build_on(2, 0, FabricChoice::wanted(backend))?)
 }
 
 /// Imposes every supported condition, because each needs a different kernel feature.
@@ -184,7 +184,7 @@ fn kernel() -> TrialResult {
 
 /// Starts `true` with its connections diverted through the fabric.
 fn loopback() -> TrialResult {
-    let fabric = Fabric::build_on(2, 0, Choice::wanted(Backend::Loopback))?;
+    let fabric = Fabric::build_on(2, 0, FabricChoice::wanted(Backend::Loopback))?;
     let program = Spawn {
         diversion: fabric.diversion(NodeId(0)),
         ..Spawn::new("true")

@@ -28,12 +28,12 @@ const X32: u32 = 0x4000_0000;
 /// Traps a system call to the shim if all conditions on its arguments hold.
 struct Rule {
     call: libc::c_long,
-    when: &'static [(u32, Is)],
+    when: &'static [(u32, ArgTest)],
 }
 
 /// A condition on an argument. All except `NotNull` test only the low 32 bits.
 #[derive(Clone, Copy)]
-enum Is {
+enum ArgTest {
     Equal(u32),
     Different(u32),
     /// A mask and the expected value of the masked bits.
@@ -41,16 +41,22 @@ enum Is {
     NotNull,
 }
 
-const fn rule(call: libc::c_long, when: &'static [(u32, Is)]) -> Rule {
+const fn rule(call: libc::c_long, when: &'static [(u32, ArgTest)]) -> Rule {
     Rule { call, when }
 }
 
 /// `shim.s` has a branch for each of these calls. The conditions exclude calls that do not need the
 /// shim, such as waits without a wall clock deadline.
 const RULES: &[Rule] = &[
-    rule(libc::SYS_futex, &[(3, Is::NotNull), (1, REALTIME_FUTEX)]),
-    rule(libc::SYS_futex, &[(3, Is::NotNull), (1, LOCK_PI)]),
-    rule(libc::SYS_futex_waitv, &[(3, Is::NotNull), (4, REALTIME)]),
+    rule(
+        libc::SYS_futex,
+        &[(3, ArgTest::NotNull), (1, REALTIME_FUTEX)],
+    ),
+    rule(libc::SYS_futex, &[(3, ArgTest::NotNull), (1, LOCK_PI)]),
+    rule(
+        libc::SYS_futex_waitv,
+        &[(3, ArgTest::NotNull), (4, REALTIME)],
+    ),
     rule(libc::SYS_clock_gettime, &[(0, REALTIME)]),
     rule(libc::SYS_clock_gettime, &[(0, REALTIME_COARSE)]),
     rule(libc::SYS_clock_gettime, &[(0, REALTIME_ALARM)]),
@@ -61,31 +67,37 @@ const RULES: &[Rule] = &[
     rule(libc::SYS_clock_nanosleep, &[(0, TAI), (1, ABSOLUTE)]),
     rule(
         libc::SYS_timerfd_settime,
-        &[(1, ABSOLUTE), (2, Is::NotNull)],
+        &[(1, ABSOLUTE), (2, ArgTest::NotNull)],
     ),
-    rule(libc::SYS_timer_settime, &[(1, ABSOLUTE), (2, Is::NotNull)]),
-    rule(libc::SYS_rt_sigprocmask, &[(0, BLOCKS), (1, Is::NotNull)]),
-    rule(libc::SYS_rt_sigaction, &[(1, Is::NotNull)]),
-    rule(libc::SYS_rt_sigsuspend, &[(0, Is::NotNull)]),
-    rule(libc::SYS_ppoll, &[(3, Is::NotNull)]),
-    rule(libc::SYS_epoll_pwait, &[(4, Is::NotNull)]),
-    rule(libc::SYS_epoll_pwait2, &[(4, Is::NotNull)]),
-    rule(libc::SYS_pselect6, &[(5, Is::NotNull)]),
+    rule(
+        libc::SYS_timer_settime,
+        &[(1, ABSOLUTE), (2, ArgTest::NotNull)],
+    ),
+    rule(
+        libc::SYS_rt_sigprocmask,
+        &[(0, BLOCKS), (1, ArgTest::NotNull)],
+    ),
+    rule(libc::SYS_rt_sigaction, &[(1, ArgTest::NotNull)]),
+    rule(libc::SYS_rt_sigsuspend, &[(0, ArgTest::NotNull)]),
+    rule(libc::SYS_ppoll, &[(3, ArgTest::NotNull)]),
+    rule(libc::SYS_epoll_pwait, &[(4, ArgTest::NotNull)]),
+    rule(libc::SYS_epoll_pwait2, &[(4, ArgTest::NotNull)]),
+    rule(libc::SYS_pselect6, &[(5, ArgTest::NotNull)]),
 ];
 
-const REALTIME: Is = Is::Equal(libc::CLOCK_REALTIME as u32);
-const REALTIME_COARSE: Is = Is::Equal(libc::CLOCK_REALTIME_COARSE as u32);
-const REALTIME_ALARM: Is = Is::Equal(libc::CLOCK_REALTIME_ALARM as u32);
-const TAI: Is = Is::Equal(libc::CLOCK_TAI as u32);
+const REALTIME: ArgTest = ArgTest::Equal(libc::CLOCK_REALTIME as u32);
+const REALTIME_COARSE: ArgTest = ArgTest::Equal(libc::CLOCK_REALTIME_COARSE as u32);
+const REALTIME_ALARM: ArgTest = ArgTest::Equal(libc::CLOCK_REALTIME_ALARM as u32);
+const TAI: ArgTest = ArgTest::Equal(libc::CLOCK_TAI as u32);
 /// TIMER_ABSTIME and TFD_TIMER_ABSTIME are the same bit.
-const ABSOLUTE: Is = Is::Masked(libc::TIMER_ABSTIME as u32, libc::TIMER_ABSTIME as u32);
-const BLOCKS: Is = Is::Different(libc::SIG_UNBLOCK as u32);
-const REALTIME_FUTEX: Is = Is::Masked(
+const ABSOLUTE: ArgTest = ArgTest::Masked(libc::TIMER_ABSTIME as u32, libc::TIMER_ABSTIME as u32);
+const BLOCKS: ArgTest = ArgTest::Different(libc::SIG_UNBLOCK as u32);
+const REALTIME_FUTEX: ArgTest = ArgTest::Masked(
     libc::FUTEX_CLOCK_REALTIME as u32,
     libc::FUTEX_CLOCK_REALTIME as u32,
 );
 /// FUTEX_LOCK_PI implicitly uses the wall clock for its deadline.
-const LOCK_PI: Is = Is::Masked(libc::FUTEX_CMD_MASK as u32, libc::FUTEX_LOCK_PI as u32);
+const LOCK_PI: ArgTest = ArgTest::Masked(libc::FUTEX_CMD_MASK as u32, libc::FUTEX_LOCK_PI as u32);
 
 /// Builds the filter. It also notifies the listener of the system calls in `others`.
 pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
@@ -123,19 +135,19 @@ impl Rule {
             let low = ARGUMENTS + 8 * argument;
             body.push(load(low));
             match is {
-                Is::Equal(value) => body.push(jump(libc::BPF_JEQ, value, 0, 0)),
-                Is::Different(value) => body.push(jump(libc::BPF_JEQ, value, 0, 0)),
-                Is::Masked(mask, value) => {
+                ArgTest::Equal(value) => body.push(jump(libc::BPF_JEQ, value, 0, 0)),
+                ArgTest::Different(value) => body.push(jump(libc::BPF_JEQ, value, 0, 0)),
+                ArgTest::Masked(mask, value) => {
                     body.push(statement(libc::BPF_ALU | libc::BPF_AND, mask));
                     body.push(jump(libc::BPF_JEQ, value, 0, 0));
                 }
-                Is::NotNull => {
+                ArgTest::NotNull => {
                     body.push(jump(libc::BPF_JEQ, 0, 0, 2));
                     body.push(load(low + 4));
                     body.push(jump(libc::BPF_JEQ, 0, 0, 0));
                 }
             }
-            let leaves_if = matches!(is, Is::Different(_) | Is::NotNull);
+            let leaves_if = matches!(is, ArgTest::Different(_) | ArgTest::NotNull);
             exits.push((body.len() - 1, leaves_if));
         }
         body.extend([

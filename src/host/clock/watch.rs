@@ -64,9 +64,10 @@ impl Watch {
     /// Run the installer last in the child, because the filter applies to everything after it.
     /// `self` must outlive that call.
     pub(in crate::host) fn installer(&self) -> Installer {
-        let others: &[_] = match self.diverts {
-            true => &[libc::SYS_connect],
-            false => &[],
+        let others: &[_] = if self.diverts {
+            &[libc::SYS_connect]
+        } else {
+            &[]
         };
         Installer {
             program: filter::program(others),

@@ -18,7 +18,7 @@ use fuser::{FileAttr, FileHandle, INodeNo, Owner};
 use nix::fcntl::{AT_FDCWD, AtFlags};
 use nix::unistd::{Gid, Uid, fchownat};
 
-use super::health::{Ask, Health};
+use super::health::{FileOp, Health};
 use super::names::Names;
 use super::unsynced::Unsynced;
 
@@ -61,7 +61,7 @@ impl Files {
     }
 
     /// Applies any disk fault, then returns the path of the entry to create, rename or remove.
-    fn change(&self, ask: Ask, parent: INodeNo, name: &OsStr) -> io::Result<PathBuf> {
+    fn change(&self, ask: FileOp, parent: INodeNo, name: &OsStr) -> io::Result<PathBuf> {
         self.health.pass(ask)?;
         self.child(parent, name)
     }
@@ -121,14 +121,14 @@ impl Files {
             Some(handle) => self.file(handle)?,
             None => Arc::new(open_for_writing(&self.path(ino)?)?),
         };
-        self.health.pass(Ask::Write)?;
+        self.health.pass(FileOp::Write)?;
         self.unsynced().before_resize(&file, bytes)?;
         file.set_len(bytes)
     }
 
     fn synced(&self, handle: FileHandle) -> io::Result<()> {
         let ino = self.file(handle)?.metadata()?.ino();
-        if self.health.pass(Ask::Sync)? {
+        if self.health.pass(FileOp::Sync)? {
             self.unsynced().synced(ino);
         }
         Ok(())

@@ -4,18 +4,18 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
-use crate::trouble::Trouble;
+use crate::trouble::DiskFault;
 
 /// A disk's active fault, if any.
 #[derive(Debug, Default)]
 pub struct Health {
-    trouble: Mutex<Option<Trouble>>,
+    trouble: Mutex<Option<DiskFault>>,
     met: AtomicU64,
 }
 
 /// A kind of file operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ask {
+pub enum FileOp {
     Read,
     Write,
     /// Creates or renames a directory entry.
@@ -25,7 +25,7 @@ pub enum Ask {
 }
 
 impl Health {
-    pub fn set(&self, trouble: Option<Trouble>) {
+    pub fn set(&self, trouble: Option<DiskFault>) {
         *self.now() = trouble;
     }
 
@@ -38,30 +38,30 @@ impl Health {
         self.met.load(Ordering::Relaxed)
     }
 
-    fn now(&self) -> MutexGuard<'_, Option<Trouble>> {
+    fn now(&self) -> MutexGuard<'_, Option<DiskFault>> {
         self.trouble.lock().expect("no holder of this lock panics")
     }
 
     /// Applies the active fault before an operation. Returns the injected error, or `Ok(false)` if
     /// the operation should silently do nothing.
-    pub fn pass(&self, ask: Ask) -> io::Result<bool> {
+    pub fn pass(&self, ask: FileOp) -> io::Result<bool> {
         let trouble = *self.now();
         let Some(trouble) = trouble else {
             return Ok(true);
         };
-        let needs_room = matches!(ask, Ask::Write | Ask::Name);
-        let of_content = matches!(ask, Ask::Read | Ask::Write | Ask::Sync);
+        let needs_room = matches!(ask, FileOp::Write | FileOp::Name);
+        let of_content = matches!(ask, FileOp::Read | FileOp::Write | FileOp::Sync);
         let result = match trouble {
-            Trouble::Full if needs_room => Err(libc::ENOSPC),
-            Trouble::ReadOnly if needs_room || ask == Ask::Remove => Err(libc::EROFS),
-            Trouble::Errors(share) if of_content && rand::random_bool(share.fraction()) => {
+            DiskFault::Full if needs_room => Err(libc::ENOSPC),
+            DiskFault::ReadOnly if needs_room || ask == FileOp::Remove => Err(libc::EROFS),
+            DiskFault::Errors(share) if of_content && rand::random_bool(share.fraction()) => {
                 Err(libc::EIO)
             }
-            Trouble::Slow(by) if of_content => {
+            DiskFault::Slow(by) if of_content => {
                 std::thread::sleep(by);
                 Ok(true)
             }
-            Trouble::LyingSync if ask == Ask::Sync => Ok(false),
+            DiskFault::LyingSync if ask == FileOp::Sync => Ok(false),
             _ => return Ok(true),
         };
         self.met.fetch_add(1, Ordering::Relaxed);
@@ -76,19 +76,28 @@ mod tests {
     #[test]
     fn each_fault_hits_the_expected_operations() {
         let health = Health::default();
-        let asks = [Ask::Read, Ask::Write, Ask::Name, Ask::Remove, Ask::Sync];
+        let asks = [
+            FileOp::Read,
+            FileOp::Write,
+            FileOp::Name,
+            FileOp::Remove,
+            FileOp::Sync,
+        ];
         let passes = |trouble| {
             health.set(trouble);
             asks.map(|ask| health.pass(ask).ok())
         };
         let well = Some(true);
         assert_eq!(passes(None), [well; 5]);
-        assert_eq!(passes(Some(Trouble::Full)), [well, None, None, well, well]);
-        let read_only = passes(Some(Trouble::ReadOnly));
+        assert_eq!(
+            passes(Some(DiskFault::Full)),
+            [well, None, None, well, well]
+        );
+        let read_only = passes(Some(DiskFault::ReadOnly));
         assert_eq!(read_only, [well, None, None, None, well]);
-        let all = Trouble::Errors("100%".parse().unwrap());
+        let all = DiskFault::Errors("100%".parse().unwrap());
         assert_eq!(passes(Some(all)), [None, None, well, well, None]);
-        let lying = passes(Some(Trouble::LyingSync));
+        let lying = passes(Some(DiskFault::LyingSync));
         assert_eq!(lying, [well, well, well, well, Some(false)]);
         assert_eq!(health.met(), 2 + 3 + 3 + 1);
     }

@@ -282,11 +282,14 @@ impl Change {
 
     fn undo(self) -> io::Result<()> {
         match self {
-            Change::Made(path) => match path.is_dir() {
-                // The directory's contents are lost with it.
-                true => fs::remove_dir_all(path),
-                false => fs::remove_file(path),
-            },
+            Change::Made(path) => {
+                if path.is_dir() {
+                    // The directory's contents are lost with it.
+                    fs::remove_dir_all(path)
+                } else {
+                    fs::remove_file(path)
+                }
+            }
             Change::Removed { path, aside } => fs::rename(aside, path),
             Change::RemovedDir(path) => fs::create_dir(path),
             Change::Renamed { from, to, replaced } => {

@@ -91,23 +91,23 @@ impl Backend {
 
 /// A backend and the reason for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Choice {
+pub struct FabricChoice {
     pub backend: Backend,
     pub why: String,
 }
 
-impl Choice {
+impl FabricChoice {
     /// Prefers the faster TUN backend if its device can be opened.
-    pub fn of_host() -> Choice {
+    pub fn of_host() -> FabricChoice {
         match OpenOptions::new().read(true).write(true).open(tun::DEVICE) {
-            Ok(_) => Choice {
+            Ok(_) => FabricChoice {
                 backend: Backend::Tun,
                 why: format!(
                     "{} can be opened, and TUN is the faster backend",
                     tun::DEVICE
                 ),
             },
-            Err(error) => Choice {
+            Err(error) => FabricChoice {
                 backend: Backend::PacketSocket,
                 why: format!("{} cannot be opened: {error}", tun::DEVICE),
             },
@@ -115,8 +115,8 @@ impl Choice {
     }
 
     /// An explicitly requested backend.
-    pub fn wanted(backend: Backend) -> Choice {
-        Choice {
+    pub fn wanted(backend: Backend) -> FabricChoice {
+        FabricChoice {
             backend,
             why: "it was requested".to_owned(),
         }

@@ -7,13 +7,13 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use super::capture::Capture;
 use crate::host::refused::Refused;
-use crate::link::impositions::Impositions;
+use crate::link::impositions::ActiveConditions;
 
 /// State shared with the forwarding thread. The thread checks `version` before each packet and
 /// takes the locks only if it has changed.
 pub(super) struct Control {
     version: AtomicU64,
-    impositions: Mutex<Impositions>,
+    impositions: Mutex<ActiveConditions>,
     /// A new capture for the thread to pick up.
     capture: Mutex<Option<Capture>>,
     stopped: AtomicBool,
@@ -28,7 +28,7 @@ impl Control {
             .map_err(|errno| Refused::new("eventfd", errno, "cannot set up the fabric"))?;
         Ok(Control {
             version: AtomicU64::new(0),
-            impositions: Mutex::new(Impositions::new(nodes)),
+            impositions: Mutex::new(ActiveConditions::new(nodes)),
             capture: Mutex::new(None),
             stopped: AtomicBool::new(false),
             wake,
@@ -39,12 +39,12 @@ impl Control {
         self.version.load(Ordering::Acquire)
     }
 
-    pub(super) fn impositions(&self) -> MutexGuard<'_, Impositions> {
+    pub(super) fn impositions(&self) -> MutexGuard<'_, ActiveConditions> {
         lock(&self.impositions)
     }
 
     /// Changes all links atomically. The change applies to every packet read after this returns.
-    pub(super) fn change<T>(&self, change: impl FnOnce(&mut Impositions) -> T) -> T {
+    pub(super) fn change<T>(&self, change: impl FnOnce(&mut ActiveConditions) -> T) -> T {
         let changed = change(&mut self.impositions());
         self.notify();
         changed

@@ -19,7 +19,7 @@ use crate::host::refused::Refused;
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
-use crate::link::impositions::Impositions;
+use crate::link::impositions::ActiveConditions;
 use lines::Lines;
 use rules::Rules;
 
@@ -84,7 +84,7 @@ impl Kernel {
     fn update_offloads(
         &self,
         offload_disabled: &mut [bool],
-        impositions: &Impositions,
+        impositions: &ActiveConditions,
     ) -> Result<(), Refused> {
         let mut wanted = vec![false; offload_disabled.len()];
         for (link, conditions) in impositions.all() {

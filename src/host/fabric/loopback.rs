@@ -33,7 +33,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LiveCounters;
 use crate::node::NodeId;
-use gate::{Gate, Way};
+use gate::{ProxyListener, Way};
 
 /// Second octets of the available subnets. A run reserves a subnet by binding `NET_PORT` in it.
 const NETS: std::ops::RangeInclusive<u8> = 77..=126;
@@ -54,7 +54,7 @@ pub(super) struct Network {
     control: Arc<Control>,
     seed: u64,
     carriers: Handle,
-    gates: Mutex<BTreeMap<Way, Arc<Gate>>>,
+    gates: Mutex<BTreeMap<Way, Arc<ProxyListener>>>,
     /// Notifies lanes when conditions change.
     changed: watch::Sender<()>,
 }
@@ -173,12 +173,12 @@ impl Network {
         Ok(gate.address)
     }
 
-    fn gate(self: &Arc<Network>, way: Way) -> io::Result<Arc<Gate>> {
+    fn gate(self: &Arc<Network>, way: Way) -> io::Result<Arc<ProxyListener>> {
         let mut gates = lock(&self.gates);
         if let Some(gate) = gates.get(&way) {
             return Ok(Arc::clone(gate));
         }
-        let gate = Gate::open(way, self)?;
+        let gate = ProxyListener::open(way, self)?;
         gates.insert(way, Arc::clone(&gate));
         Ok(gate)
     }

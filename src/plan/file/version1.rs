@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use crate::faults::Fault;
 use crate::faults::request::Request;
-use crate::faults::whom::Whom;
+use crate::faults::whom::NodeSelector;
 use crate::link::{Link, between};
 use crate::node::NodeId;
 use crate::plan::schedule::PlannedFault;
@@ -91,31 +91,32 @@ impl OldFault {
 }
 
 impl Victims {
-    fn whom(self) -> Whom {
+    fn whom(self) -> NodeSelector {
         match self {
-            Victims::Nodes(nodes) => Whom::Nodes(nodes),
-            Victims::Role(Role::Leader) => Whom::Leader,
-            Victims::Role(Role::MajoritySide) => Whom::MajoritySide,
+            Victims::Nodes(nodes) => NodeSelector::Nodes(nodes),
+            Victims::Role(Role::Leader) => NodeSelector::Leader,
+            Victims::Role(Role::MajoritySide) => NodeSelector::MajoritySide,
         }
     }
 }
 
 impl Partition {
-    fn links(self, nodes: usize) -> Whom {
+    fn links(self, nodes: usize) -> NodeSelector {
         match self {
             // The two sides cover all nodes unless the file was edited.
             Partition::Halves { sides: [a, b] } => {
-                match NodeId::all(nodes).all(|node| a.contains(&node) != b.contains(&node)) {
-                    true => Whom::Nodes(a),
-                    false => Whom::Links(between(&a, &b)),
+                if NodeId::all(nodes).all(|node| a.contains(&node) != b.contains(&node)) {
+                    NodeSelector::Nodes(a)
+                } else {
+                    NodeSelector::Links(between(&a, &b))
                 }
             }
-            Partition::One { node } => Whom::Nodes(vec![node]),
-            Partition::Leader => Whom::Leader,
-            Partition::MajorityRing { ring } => Whom::MajorityRing(ring),
-            Partition::Bridge { bridge, sides } => Whom::Bridge { bridge, sides },
-            Partition::OneWay { from, to } => Whom::OneWay { from, to },
-            Partition::Grudge { cut } => Whom::Links(cut),
+            Partition::One { node } => NodeSelector::Nodes(vec![node]),
+            Partition::Leader => NodeSelector::Leader,
+            Partition::MajorityRing { ring } => NodeSelector::MajorityRing(ring),
+            Partition::Bridge { bridge, sides } => NodeSelector::Bridge { bridge, sides },
+            Partition::OneWay { from, to } => NodeSelector::OneWay { from, to },
+            Partition::Grudge { cut } => NodeSelector::Links(cut),
         }
     }
 }

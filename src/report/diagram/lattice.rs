@@ -208,12 +208,12 @@ impl Standing {
             let middle = |model: Model| {
                 let above = self.drawn.iter();
                 let above = above.filter(|other| self.weaker(*other).any(|m| m == model));
-                let neighbours: Vec<f64> = match downwards {
-                    true => above.map(|other| place[other as usize]).collect(),
-                    false => self
-                        .weaker(model)
+                let neighbours: Vec<f64> = if downwards {
+                    above.map(|other| place[other as usize]).collect()
+                } else {
+                    self.weaker(model)
                         .map(|other| place[other as usize])
-                        .collect(),
+                        .collect()
                 };
                 match neighbours.len() {
                     0 => place[model as usize],

@@ -137,17 +137,19 @@ impl Collector {
             }
         };
         // Faults and phases have only times, so they cannot be placed on an index axis.
-        let (clock, faults, phases) = match is_untimed {
-            true => (Clock::Indices, Vec::new(), Vec::new()),
-            false => (Clock::Nanoseconds, faults(timeline), phases(timeline)),
+        let (clock, faults, phases) = if is_untimed {
+            (Clock::Indices, Vec::new(), Vec::new())
+        } else {
+            (Clock::Nanoseconds, faults(timeline), phases(timeline))
         };
         let lanes = lanes::assign(&mut self.bars, &self.texts);
         let failures = report.map(|report| failures::of(report, &self.bars));
         let linearizations = report.map(|report| linearizations::of(report, &self.bars));
         // Call numbers equal bar positions only if every call was collected.
-        let telling = match self.bars.len() == calls.len() && !is_untimed {
-            true => self.survey.telling(),
-            false => Vec::new(),
+        let telling = if self.bars.len() == calls.len() && !is_untimed {
+            self.survey.telling()
+        } else {
+            Vec::new()
         };
         Picture {
             clock,

@@ -2,7 +2,7 @@
 
 use faultbench_checkers::statistics::outages::Outages;
 
-use super::sightings::{ClockReading, Reign};
+use super::sightings::{ClockReading, LeaderInterval};
 use super::texts::{TextId, Texts};
 use super::tracks::Tracks;
 
@@ -22,7 +22,7 @@ pub struct Picture {
     pub faults: Vec<Fault>,
     pub phases: Vec<Band>,
     /// Intervals in which a node considered itself leader.
-    pub leaders: Vec<Reign>,
+    pub leaders: Vec<LeaderInterval>,
     pub clocks: Vec<ClockReading>,
     /// `None` if the history has no times.
     pub tracks: Option<Tracks>,
@@ -104,9 +104,10 @@ pub struct Band {
 impl Band {
     /// The description, prefixed with the family unless it already names the family.
     pub fn name(&self) -> String {
-        match self.what.contains(&self.family) {
-            true => self.what.clone(),
-            false => format!("{} {}", self.family, self.what),
+        if self.what.contains(&self.family) {
+            self.what.clone()
+        } else {
+            format!("{} {}", self.family, self.what)
         }
     }
 }

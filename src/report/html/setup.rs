@@ -82,9 +82,10 @@ fn workload(setting: &Setting) -> String {
 
 fn faults(setting: &Setting) -> String {
     let kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
-    match kinds.is_empty() {
-        true => "none".to_owned(),
-        false => kinds.join(", "),
+    if kinds.is_empty() {
+        "none".to_owned()
+    } else {
+        kinds.join(", ")
     }
 }
 

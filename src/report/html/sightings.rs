@@ -12,7 +12,7 @@ const READINGS_MAX: usize = 20_000;
 
 /// An interval in which a node considered itself leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reign {
+pub struct LeaderInterval {
     pub node: String,
     pub begin: i64,
     /// `None` if the node was still leader at the end.
@@ -29,12 +29,12 @@ pub struct ClockReading {
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Sightings {
-    pub leaders: Vec<Reign>,
+pub struct HarnessEvents {
+    pub leaders: Vec<LeaderInterval>,
     pub clocks: Vec<ClockReading>,
 }
 
-impl Sightings {
+impl HarnessEvents {
     pub fn push(&mut self, op: &Op) {
         let is_harness = matches!(&op.process, Process::Named(name) if name == HARNESS);
         let Some(time) = op.time.filter(|_| is_harness) else {
@@ -60,13 +60,13 @@ impl Sightings {
         let Some(node) = node.map(|node| clipped(&node, BAND_CHARS_MAX)) else {
             return;
         };
-        let is_on = |reign: &&mut Reign| reign.node == node && reign.end.is_none();
+        let is_on = |reign: &&mut LeaderInterval| reign.node == node && reign.end.is_none();
         if let Some(reign) = self.leaders.iter_mut().rev().find(is_on) {
             reign.end = Some(time);
         }
         let leads = value.get("leads") == Some(&Value::Bool(true));
         if leads && self.leaders.len() < BANDS_MAX {
-            self.leaders.push(Reign {
+            self.leaders.push(LeaderInterval {
                 node,
                 begin: time,
                 end: None,
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn two_may_lead_at_once() {
-        let mut sightings = Sightings::default();
+        let mut sightings = HarnessEvents::default();
         for op in [
             leads(1, "n1", true),
             leads(5, "n2", true),

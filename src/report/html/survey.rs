@@ -8,7 +8,7 @@ use faultbench_checkers::history::{Paired, Pairing};
 use faultbench_checkers::statistics::availability::is_served;
 use faultbench_checkers::{Op, OpType};
 
-use super::sightings::Sightings;
+use super::sightings::HarnessEvents;
 
 /// Functions beyond this limit are counted together.
 pub const FUNCTIONS_MAX: usize = 8;
@@ -69,7 +69,7 @@ pub struct Survey {
     /// The first [`FUNCTIONS_MAX`] distinct functions.
     pub functions: Vec<String>,
     pub timeline: Timeline,
-    pub sightings: Sightings,
+    pub sightings: HarnessEvents,
     /// Some operation of a client has no time.
     pub lacks_times: bool,
 }
@@ -82,7 +82,7 @@ impl Default for Survey {
             end: i64::MIN,
             functions: Vec::new(),
             timeline: Timeline::default(),
-            sightings: Sightings::default(),
+            sightings: HarnessEvents::default(),
             lacks_times: false,
         }
     }

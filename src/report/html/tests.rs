@@ -11,7 +11,7 @@ use super::collect::Collector;
 use super::picture::{Bar, Lane, Outcome, Step};
 use super::survey::Survey;
 use super::*;
-use crate::verdict::{Findings, judge};
+use crate::verdict::{VerdictInputs, judge};
 
 const HOSTILE: &str = "</script><img src=x onerror=alert(1)>{{data}}\u{202e}";
 
@@ -67,13 +67,13 @@ fn collected(calls: u64, text: &str) -> Collector {
 }
 
 fn html(report: &Report, picture: &Picture, calls_max: usize, bytes_max: usize) -> String {
-    let verdict = judge(&Findings {
+    let verdict = judge(&VerdictInputs {
         report: Some(report),
         ok_ops: 1,
-        ..Findings::default()
+        ..VerdictInputs::default()
     });
     let warnings = [HOSTILE.to_owned()];
-    let story = Story {
+    let story = PageContent {
         title: HOSTILE,
         sentence: HOSTILE,
         verdict: Some(&verdict),

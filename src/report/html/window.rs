@@ -15,7 +15,7 @@ pub struct Window {
 impl Window {
     /// Selects the failing and notable bars, even beyond `bars_max`, plus as many neighbours as
     /// fit. If there are no such bars, selects the start of the history.
-    pub fn around_telling(picture: &Picture, bars_max: usize) -> Window {
+    pub fn around_notable(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
         let telling = telling(picture, bars_max);
         if picture.ops.len() <= bars_max || telling.is_empty() {
@@ -111,7 +111,7 @@ mod tests {
     }
 
     fn rows(count: usize, failing: &[u32], bars_max: usize) -> Vec<(u32, u32)> {
-        let window = Window::around_telling(&picture(count, failing), bars_max);
+        let window = Window::around_notable(&picture(count, failing), bars_max);
         let ranges = window.rows.iter().map(|range| (range.start, range.end));
         ranges.collect()
     }
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn failing_bars_are_kept_beyond_the_limit() {
-        let window = Window::around_telling(&picture(100, &[10, 50, 90]), 1);
+        let window = Window::around_notable(&picture(100, &[10, 50, 90]), 1);
         assert_eq!(window.rows, [10..11, 50..51, 90..91]);
         assert_eq!(window.left_out, 97);
     }

@@ -152,9 +152,10 @@ pub fn notes(class: &str, notes: &[String]) -> String {
         format!("<li>{note}</li>\n")
     });
     let items: String = items.collect();
-    match items.is_empty() {
-        true => items,
-        false => format!("<ul class=\"{class}\">\n{items}</ul>\n"),
+    if items.is_empty() {
+        items
+    } else {
+        format!("<ul class=\"{class}\">\n{items}</ul>\n")
     }
 }
 

@@ -58,7 +58,7 @@ impl Failing {
 
 impl Worker {
     /// Replaces and reports the client if it keeps failing while a new client is served.
-    pub(super) async fn doubt_client(&mut self) {
+    pub(super) async fn replace_if_stuck(&mut self) {
         let Some(failing) = self.failing else {
             return;
         };
@@ -71,23 +71,23 @@ impl Worker {
             return;
         }
         let node = self.caller.node;
-        if !self.scene.trouble.may_compare(node, COMPARE_AFTER) {
+        if !self.context.trouble.may_compare(node, COMPARE_AFTER) {
             return;
         }
-        let call = self.scene.workload.probe();
-        let mut fresh = Worker::new(node, &self.scene);
+        let call = self.context.workload.probe();
+        let mut fresh = Worker::new(node, &self.context);
         let before = Service::of(&fresh.call(&call).await);
         if before <= failing.service {
             return;
         }
         // The node has just served a call, so its other clients can be compared immediately.
-        self.scene.trouble.compare_at_once(node);
+        self.context.trouble.compare_at_once(node);
         let process = self.caller.process;
         let own = Service::of(&self.call(&call).await);
         let after = Service::of(&fresh.call(&call).await);
         // A client that timed out has already been replaced.
         if own < before.min(after) && process == self.caller.process {
-            self.scene.trouble.stuck(node);
+            self.context.trouble.stuck(node);
             *self = fresh;
         }
     }

@@ -12,7 +12,7 @@ use crate::targets::template::Template;
 /// Where clients are attached to the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Seating {
+pub enum ClientPlacement {
     /// On a separate network. Each client talks to one node and reaches it during any partition.
     #[default]
     Outside,
@@ -22,9 +22,9 @@ pub enum Seating {
     Moving,
 }
 
-impl Seating {
+impl ClientPlacement {
     pub fn moves(self) -> bool {
-        self == Seating::Moving
+        self == ClientPlacement::Moving
     }
 }
 

@@ -26,7 +26,7 @@ fn the_smallest_file_is_enough() {
     let description = parse(SMALLEST).unwrap();
     assert_eq!(description.name, "mystore");
     assert_eq!(description.nodes.default, 3);
-    assert_eq!(description.clients, Seating::Outside);
+    assert_eq!(description.clients, ClientPlacement::Outside);
     assert!(description.process[0].ready.is_none());
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 
 use crate::targets::http::{Http, HttpError};
 use crate::targets::outcomes::{in_doubt, unavailable};
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 
 /// A client of one etcd node.
 pub struct Gateway {
@@ -19,50 +19,51 @@ pub struct Gateway {
 
 /// Why a request failed.
 #[derive(Debug)]
-pub enum Refusal {
+pub enum GatewayError {
     /// The request was never sent.
     NotSent(String),
     /// The request may have taken effect.
     InDoubt(String),
 }
 
-impl Refusal {
+impl GatewayError {
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
-            Refusal::NotSent(reason) => unavailable(reason),
-            Refusal::InDoubt(reason) => in_doubt(call, reason),
+            GatewayError::NotSent(reason) => unavailable(reason),
+            GatewayError::InDoubt(reason) => in_doubt(call, reason),
         }
     }
 
     pub fn reason(self) -> String {
         match self {
-            Refusal::NotSent(reason) | Refusal::InDoubt(reason) => reason,
+            GatewayError::NotSent(reason) | GatewayError::InDoubt(reason) => reason,
         }
     }
 }
 
 impl Gateway {
-    pub fn new(seat: Seat, server: SocketAddr) -> Gateway {
+    pub fn new(seat: ClientLocation, server: SocketAddr) -> Gateway {
         Gateway {
             http: Http::new(seat, server),
         }
     }
 
     /// Sends a request and returns the JSON response.
-    pub async fn ask(&mut self, path: &str, request: &Json) -> Result<Json, Refusal> {
+    pub async fn ask(&mut self, path: &str, request: &Json) -> Result<Json, GatewayError> {
         let body = request.to_string().into_bytes();
         let answer = self.http.ask(Method::POST, path, body).await;
         let answer = answer.map_err(|error| match error {
-            HttpError::NotSent(reason) => Refusal::NotSent(reason),
-            HttpError::InDoubt(reason) => Refusal::InDoubt(reason),
+            HttpError::NotSent(reason) => GatewayError::NotSent(reason),
+            HttpError::InDoubt(reason) => GatewayError::InDoubt(reason),
         })?;
-        let document: Json = serde_json::from_slice(&answer.body)
-            .map_err(|error| Refusal::InDoubt(format!("{path} returned invalid JSON: {error}")))?;
+        let document: Json = serde_json::from_slice(&answer.body).map_err(|error| {
+            GatewayError::InDoubt(format!("{path} returned invalid JSON: {error}"))
+        })?;
         if answer.status.is_success() {
             return Ok(document);
         }
         let error = reason(&document).unwrap_or("no reason given");
-        Err(Refusal::InDoubt(format!("{}: {error}", answer.status)))
+        Err(GatewayError::InDoubt(format!("{}: {error}", answer.status)))
     }
 }
 

@@ -9,7 +9,7 @@ use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 use serde_json::{Value as Json, json};
 
-use super::gateway::{self, Found, Gateway, Refusal};
+use super::gateway::{self, Found, Gateway, GatewayError};
 use crate::targets::optimistic::{Lists, TRIES_MAX, apply, contended};
 use crate::targets::outcomes::{declined, unavailable, unsupported};
 
@@ -154,7 +154,7 @@ impl Kv {
         contended()
     }
 
-    async fn range(&mut self, request: &Json) -> Result<Vec<Found>, Refusal> {
+    async fn range(&mut self, request: &Json) -> Result<Vec<Found>, GatewayError> {
         let range = self.gateway.ask("/v3/kv/range", request).await?;
         Ok(gateway::found(&range))
     }
@@ -175,7 +175,7 @@ impl Kv {
         &mut self,
         keys: &[String],
         serializable: bool,
-    ) -> Result<BTreeMap<String, Found>, Refusal> {
+    ) -> Result<BTreeMap<String, Found>, GatewayError> {
         let get = |key: &String| json!({ "request_range": gateway::get(key, serializable) });
         let gets: Vec<Json> = keys.iter().map(get).collect();
         let answer = self
@@ -188,7 +188,11 @@ impl Kv {
     }
 
     /// Writes if the conditions hold. Returns whether they held.
-    async fn commit(&mut self, conditions: Vec<Json>, puts: Vec<Json>) -> Result<bool, Refusal> {
+    async fn commit(
+        &mut self,
+        conditions: Vec<Json>,
+        puts: Vec<Json>,
+    ) -> Result<bool, GatewayError> {
         let puts: Vec<Json> = puts
             .into_iter()
             .map(|put| json!({ "request_put": put }))

@@ -11,7 +11,7 @@ use faultbench_checkers::Value;
 use faultbench_workloads::Outcome;
 use serde_json::json;
 
-use super::gateway::{self, Gateway, Refusal};
+use super::gateway::{self, Gateway, GatewayError};
 use crate::targets::outcomes::unavailable;
 
 /// The id that etcd reports if there is no leader.
@@ -29,7 +29,7 @@ pub struct Leadership {
 
 impl Leadership {
     /// Fetches the node's unconfirmed view.
-    pub async fn said(gateway: &mut Gateway) -> Result<Leadership, Refusal> {
+    pub async fn said(gateway: &mut Gateway) -> Result<Leadership, GatewayError> {
         let status = gateway.ask("/v3/maintenance/status", &json!({})).await?;
         let leader = status["leader"].as_str().filter(|id| *id != NO_LEADER);
         Ok(Leadership {
@@ -57,7 +57,7 @@ impl Leadership {
             }
         };
         match tokio::time::timeout(within, confirm).await {
-            Ok(confirmed) => confirmed.map_err(Refusal::reason),
+            Ok(confirmed) => confirmed.map_err(GatewayError::reason),
             Err(_) => Err(format!("the read timed out after {within:?}")),
         }
     }

@@ -17,11 +17,11 @@ use futures_util::future::BoxFuture;
 use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
-use super::gateway::{self, Gateway, Refusal};
+use super::gateway::{self, Gateway, GatewayError};
 use super::{Choices, server};
-use crate::targets::lease::{Habits, Lease, Renew, Renewal};
+use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
 use crate::targets::outcomes::{declined, unavailable};
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 
 /// How long a client queues for the lock. Shorter than the operation timeout.
 const QUEUE_FOR: Duration = Duration::from_millis(400);
@@ -31,7 +31,7 @@ const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A lock client. It holds at most one lock at a time.
 pub struct Lock {
-    seat: Seat,
+    seat: ClientLocation,
     gateway: Gateway,
     choices: Choices,
     held: Option<Held>,
@@ -51,7 +51,7 @@ struct Session {
 }
 
 impl Lock {
-    pub fn new(seat: Seat, choices: Choices) -> Lock {
+    pub fn new(seat: ClientLocation, choices: Choices) -> Lock {
         Lock {
             gateway: gateway_of(&seat),
             seat,
@@ -71,8 +71,8 @@ impl Lock {
         match tokio::time::timeout(QUEUE_FOR, locked).await {
             Ok(Ok(_)) if session.lease.is_lost() => declined("its lease ended meanwhile"),
             Ok(Ok(answer)) => self.locked(lock, session, &answer),
-            Ok(Err(Refusal::NotSent(reason))) => unavailable(reason),
-            Ok(Err(Refusal::InDoubt(reason))) => Outcome::Info(reason),
+            Ok(Err(GatewayError::NotSent(reason))) => unavailable(reason),
+            Ok(Err(GatewayError::InDoubt(reason))) => Outcome::Info(reason),
             Err(_) => self.give_up(session).await,
         }
     }
@@ -84,9 +84,10 @@ impl Lock {
             key: answer["key"].clone(),
             session,
         });
-        Outcome::Ok(Some(match self.choices.fencing {
-            true => token.unwrap_or_default(),
-            false => Value::Nil,
+        Outcome::Ok(Some(if self.choices.fencing {
+            token.unwrap_or_default()
+        } else {
+            Value::Nil
         }))
     }
 
@@ -116,7 +117,9 @@ impl Lock {
                 let _ = self.gateway.ask("/v3/lease/revoke", &revoke).await;
                 Outcome::Ok(None)
             }
-            Err(Refusal::NotSent(reason) | Refusal::InDoubt(reason)) => Outcome::Info(reason),
+            Err(GatewayError::NotSent(reason) | GatewayError::InDoubt(reason)) => {
+                Outcome::Info(reason)
+            }
         }
     }
 
@@ -146,14 +149,14 @@ impl Lock {
         self.held = None;
     }
 
-    async fn grant(&mut self) -> Result<Session, Refusal> {
+    async fn grant(&mut self) -> Result<Session, GatewayError> {
         let seconds = self.choices.lease.as_secs();
         let granted = self
             .gateway
             .ask("/v3/lease/grant", &json!({ "TTL": seconds }))
             .await?;
         let id = granted["ID"].as_str().unwrap_or_default().to_owned();
-        let habits = Habits {
+        let habits = LeaseTiming {
             renews_every: self.choices.lease / RENEWALS_PER_LEASE,
             looks_every: EXPIRY_CHECK_INTERVAL,
         };
@@ -176,7 +179,7 @@ async fn until_lost(held: Option<&Held>) {
     }
 }
 
-fn gateway_of(seat: &Seat) -> Gateway {
+fn gateway_of(seat: &ClientLocation) -> Gateway {
     Gateway::new(seat.clone(), server(seat.address()))
 }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 
-use crate::targets::seat::{Seat, connected};
+use crate::targets::seat::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// The longest line is the server's greeting, which lists all members.
@@ -44,7 +44,7 @@ pub struct Message {
 
 impl Wire {
     /// Connects to `server`. On failure, no request was sent.
-    pub async fn open(seat: &Seat, server: SocketAddr) -> Result<Wire, String> {
+    pub async fn open(seat: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
             let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
             let client = CLIENTS.fetch_add(1, Ordering::Relaxed);

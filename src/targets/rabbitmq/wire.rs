@@ -10,7 +10,7 @@ use bytes::{Buf, BufMut, TryGetError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 
-use crate::targets::seat::{Seat, connected};
+use crate::targets::seat::{ClientLocation, connected};
 
 /// Must match the target file.
 const PORT: u16 = 5672;
@@ -87,12 +87,12 @@ pub struct Channel {
 
 impl Channel {
     /// Connects to the seat's node. On failure, no request was sent.
-    pub async fn open(seat: &Seat) -> Result<Channel, String> {
+    pub async fn open(seat: &ClientLocation) -> Result<Channel, String> {
         let server = SocketAddr::from((seat.address(), PORT));
         connected(server, CONNECT_WITHIN, Channel::greet(seat, server)).await
     }
 
-    async fn greet(seat: &Seat, server: SocketAddr) -> Result<Channel, String> {
+    async fn greet(seat: &ClientLocation, server: SocketAddr) -> Result<Channel, String> {
         let stream = seat.dial(server).await.map_err(error_text)?;
         let mut channel = Channel {
             stream: BufStream::new(stream),
@@ -232,9 +232,10 @@ impl Channel {
 
     async fn expect(&mut self, name: Name) -> Result<Received, String> {
         let method = self.receive().await?;
-        match method.name == name {
-            true => Ok(method),
-            false => Err(unexpected(method.name)),
+        if method.name == name {
+            Ok(method)
+        } else {
+            Err(unexpected(method.name))
         }
     }
 

@@ -17,7 +17,7 @@ use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use crate::targets::outcomes::unavailable;
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 use crate::targets::{Driver, NodeStatus, Options};
 
 /// The redirect limit per operation. More redirects mean that the nodes disagree on the owner.
@@ -34,7 +34,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for Cluster {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(ClusterClient {
             durability: self.durability,
             seat,
@@ -47,7 +47,7 @@ impl Driver for Cluster {
     }
 
     /// Reports the primary that owns the keys, according to the seat's node.
-    fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut node = Wire::open(seat, server(seat.address())).await.ok()?;
             let slot = node.ask(&[&"CLUSTER", &"KEYSLOT", &TAG]).await.ok()?;
@@ -83,7 +83,7 @@ fn primary_of(slot: u16, nodes: &str) -> Option<(String, u64)> {
 
 struct ClusterClient {
     durability: Durability,
-    seat: Seat,
+    seat: ClientLocation,
     /// The connection to the last known owner of the keys.
     owner: Option<Wire>,
 }

@@ -3,7 +3,7 @@
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 
-use super::wire::{Reply, Trouble, Wire, command};
+use super::wire::{Reply, Wire, WireError, command};
 use crate::targets::outcomes::{declined, in_doubt, unsupported};
 
 /// Compares and sets in one step, as the manual of `SET` advises.
@@ -33,8 +33,8 @@ pub enum Done {
 pub async fn perform(redis: &mut Wire, call: &Call, durability: Durability) -> Done {
     let outcome = match make(redis, call).await {
         Ok(outcome) => outcome,
-        Err(Trouble::Refused(why)) => return Done::Refused(why),
-        Err(Trouble::Unclear(why)) => in_doubt(call, why),
+        Err(WireError::Refused(why)) => return Done::Refused(why),
+        Err(WireError::Unclear(why)) => in_doubt(call, why),
     };
     let wrote = matches!(outcome, Outcome::Ok(_)) && !call.is_read();
     if wrote && durability.wait_replicas > 0 {
@@ -53,11 +53,11 @@ async fn wait(redis: &mut Wire, durability: Durability, outcome: Outcome) -> Out
             let replicas = replicas.unwrap_or(0);
             Outcome::Info(format!("{replicas} of {wanted} replicas have it"))
         }
-        Err(Trouble::Refused(why) | Trouble::Unclear(why)) => Outcome::Info(why),
+        Err(WireError::Refused(why) | WireError::Unclear(why)) => Outcome::Info(why),
     }
 }
 
-async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, Trouble> {
+async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
     let number = |number: Option<i64>| Some(number.map_or(Value::Nil, Value::Int));
     let value = match call {
         Call::Read { key } => number(redis.ask(&[&"GET", &register(*key)]).await?.int()?),
@@ -108,7 +108,11 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, Trouble> {
 }
 
 /// Runs a transaction over lists or registers and returns the values read.
-async fn transact(redis: &mut Wire, call: &Call, steps: &[Step]) -> Result<Option<Value>, Trouble> {
+async fn transact(
+    redis: &mut Wire,
+    call: &Call,
+    steps: &[Step],
+) -> Result<Option<Value>, WireError> {
     let of_step = |step: &Step| {
         let list = key(&format!("list:{}", step.key()));
         match step {

@@ -12,10 +12,10 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::commands::TAG;
-use super::wire::{Reply, Trouble, Wire, Word};
-use crate::targets::lease::{Habits, Lease, Renew, Renewal};
+use super::wire::{Reply, Wire, WireError, Word};
+use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
 use crate::targets::outcomes::{declined, in_doubt, unavailable, unsupported};
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 
 /// Scripts that delete or extend the key only if the caller still owns it.
 const RELEASE: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
@@ -52,7 +52,7 @@ impl Locks {
     }
 
     /// Acquires or releases a lock.
-    pub async fn call(&mut self, seat: &Seat, redis: &mut Wire, call: &Call) -> Outcome {
+    pub async fn call(&mut self, seat: &ClientLocation, redis: &mut Wire, call: &Call) -> Outcome {
         let made = match call {
             Call::Acquire { lock } => self.acquire(seat, redis, *lock).await,
             Call::Release { lock } => {
@@ -80,8 +80,8 @@ impl Locks {
         };
         match made {
             Ok(outcome) => outcome,
-            Err(Trouble::Refused(why)) => unavailable(why),
-            Err(Trouble::Unclear(why)) => in_doubt(call, why),
+            Err(WireError::Refused(why)) => unavailable(why),
+            Err(WireError::Unclear(why)) => in_doubt(call, why),
         }
     }
 
@@ -93,17 +93,17 @@ impl Locks {
 
     async fn acquire(
         &mut self,
-        seat: &Seat,
+        seat: &ClientLocation,
         redis: &mut Wire,
         lock: i64,
-    ) -> Result<Outcome, Trouble> {
+    ) -> Result<Outcome, WireError> {
         let (key, lease) = (key(lock), self.lease.as_millis());
         let asked = Instant::now();
         let set = [&"SET" as Word, &key, &self.token, &"NX", &"PX", &lease];
         if redis.ask(&set).await? == Reply::Nil {
             return Ok(declined("somebody else holds it"));
         }
-        let habits = Habits {
+        let habits = LeaseTiming {
             renews_every: self.lease / RENEWALS_PER_LEASE,
             looks_every: Duration::ZERO,
         };
@@ -121,7 +121,7 @@ impl Locks {
         Ok(Outcome::Ok(None))
     }
 
-    async fn release(&self, redis: &mut Wire, lock: i64) -> Result<Outcome, Trouble> {
+    async fn release(&self, redis: &mut Wire, lock: i64) -> Result<Outcome, WireError> {
         let key = key(lock);
         let released = redis
             .ask(&[&"EVAL", &RELEASE, &1, &key, &self.token])
@@ -147,7 +147,7 @@ async fn until_lost(held: Option<&Held>) {
 
 /// Renews one lock.
 struct Keeper {
-    seat: Seat,
+    seat: ClientLocation,
     server: SocketAddr,
     key: String,
     token: u64,

@@ -7,17 +7,17 @@ use super::commands::{Done, Durability, perform};
 use super::wire::Wire;
 use crate::runner::client::Client;
 use crate::targets::outcomes::unavailable;
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 
-pub struct OwnNode {
-    seat: Seat,
+pub struct RespClient {
+    seat: ClientLocation,
     port: u16,
     open: Option<Wire>,
 }
 
-impl OwnNode {
-    pub fn new(seat: Seat, port: u16) -> OwnNode {
-        OwnNode {
+impl RespClient {
+    pub fn new(seat: ClientLocation, port: u16) -> RespClient {
+        RespClient {
             seat,
             port,
             open: None,
@@ -47,7 +47,7 @@ impl OwnNode {
     }
 }
 
-impl Client for OwnNode {
+impl Client for RespClient {
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
     }

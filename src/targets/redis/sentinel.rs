@@ -13,12 +13,12 @@ use faultbench_workloads::{Call, Outcome};
 use super::commands::{Done, Durability, perform};
 use super::lock::Locks;
 use super::server;
-use super::wire::{Reply, Trouble, Wire, Word};
+use super::wire::{Reply, Wire, WireError, Word};
 use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use crate::targets::outcomes::unavailable;
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 use crate::targets::{Driver, NodeStatus, Options};
 
 const SENTINEL_PORT: u16 = 26379;
@@ -55,7 +55,7 @@ fn number(options: &Options, name: &str) -> Result<u32, String> {
 }
 
 impl Driver for Sentinel {
-    fn connect(&self, seat: Seat) -> Box<dyn Client> {
+    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(SentinelClient {
             durability: self.durability,
             locks: Locks::new(self.lease),
@@ -69,7 +69,7 @@ impl Driver for Sentinel {
     }
 
     /// Reports the primary that the node's sentinel names, if the node's server agrees.
-    fn status<'a>(&'a self, seat: &'a Seat) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut sentinel = Wire::open(seat, sentinel(seat.address())).await.ok()?;
             let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &WATCHED]).await;
@@ -102,7 +102,7 @@ fn sentinel(address: Ipv4Addr) -> SocketAddr {
 struct Role(Vec<Reply>);
 
 impl Role {
-    async fn of(redis: &mut Wire) -> Result<Role, Trouble> {
+    async fn of(redis: &mut Wire) -> Result<Role, WireError> {
         redis.ask(&[&"ROLE"]).await?.list().map(Role)
     }
 
@@ -115,7 +115,7 @@ impl Role {
     }
 
     /// Whether the seat's node has the role it should have when `leader` is the primary.
-    fn fits(&self, leader: NodeId, address: &str, seat: &Seat) -> bool {
+    fn fits(&self, leader: NodeId, address: &str, seat: &ClientLocation) -> bool {
         if leader == seat.node {
             return self.is_primary();
         }
@@ -127,7 +127,7 @@ impl Role {
 struct SentinelClient {
     durability: Durability,
     locks: Locks,
-    seat: Seat,
+    seat: ClientLocation,
     primary: Option<Wire>,
 }
 
@@ -173,7 +173,7 @@ impl SentinelClient {
             Ok(_) => Err(format!(
                 "a sentinel named {address}, which is not a primary"
             )),
-            Err(Trouble::Refused(why) | Trouble::Unclear(why)) => Err(why),
+            Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why),
         }
     }
 
@@ -202,7 +202,7 @@ impl SentinelClient {
                 address.ok_or_else(|| "the sentinel returned an invalid address".to_owned())
             }
             Ok(_) => Err("the sentinel knows no primary".to_owned()),
-            Err(Trouble::Refused(why) | Trouble::Unclear(why)) => Err(why.clone()),
+            Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why.clone()),
         }
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 
-use crate::targets::seat::{Seat, connected};
+use crate::targets::seat::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// The limit for single-line replies, such as errors and integers.
@@ -46,7 +46,7 @@ pub struct Wire {
 
 /// Why a command failed.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum WireError {
     /// The command definitely had no effect.
     Refused(String),
     /// The command may have taken effect.
@@ -76,7 +76,7 @@ pub fn command(words: &[Word<'_>]) -> String {
 
 impl Wire {
     /// Connects to `server`. On failure, no request was sent.
-    pub async fn open(seat: &Seat, server: SocketAddr) -> Result<Wire, String> {
+    pub async fn open(seat: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
             let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
             let stream = BufStream::new(stream);
@@ -86,29 +86,29 @@ impl Wire {
     }
 
     /// Sends a command and waits for the reply.
-    pub async fn ask(&mut self, words: &[Word<'_>]) -> Result<Reply, Trouble> {
+    pub async fn ask(&mut self, words: &[Word<'_>]) -> Result<Reply, WireError> {
         self.send(command(words)).await?;
         self.reply().await
     }
 
     /// Runs [`command`]s between `MULTI` and `EXEC`, and returns their replies.
-    pub async fn transact(&mut self, commands: &[String]) -> Result<Vec<Reply>, Trouble> {
+    pub async fn transact(&mut self, commands: &[String]) -> Result<Vec<Reply>, WireError> {
         let [begin, end] = [command(&[&"MULTI"]), command(&[&"EXEC"])];
         self.send(begin + &commands.concat() + &end).await?;
         let mut first = None;
         for _ in 0..=commands.len() {
-            if let Err(Trouble::Refused(why) | Trouble::Unclear(why)) = self.reply().await {
+            if let Err(WireError::Refused(why) | WireError::Unclear(why)) = self.reply().await {
                 first.get_or_insert(why);
             }
         }
         match self.reply().await {
             // Report the error of the command that aborted the transaction.
-            Err(Trouble::Refused(aborted)) => Err(Trouble::Refused(first.unwrap_or(aborted))),
+            Err(WireError::Refused(aborted)) => Err(WireError::Refused(first.unwrap_or(aborted))),
             reply => reply?.list(),
         }
     }
 
-    async fn send(&mut self, commands: String) -> Result<(), Trouble> {
+    async fn send(&mut self, commands: String) -> Result<(), WireError> {
         let sent = async {
             self.stream.write_all(commands.as_bytes()).await?;
             self.stream.flush().await
@@ -116,13 +116,13 @@ impl Wire {
         sent.await.map_err(unclear)
     }
 
-    async fn reply(&mut self) -> Result<Reply, Trouble> {
+    async fn reply(&mut self) -> Result<Reply, WireError> {
         // The incomplete arrays, each with its number of missing elements.
         let mut open: Vec<(usize, Vec<Reply>)> = Vec::new();
         loop {
             let mut reply = match self.item().await {
                 // An error inside an array means that other commands may have run.
-                Err(Trouble::Refused(why)) if !open.is_empty() => Err(Trouble::Unclear(why)),
+                Err(WireError::Refused(why)) if !open.is_empty() => Err(WireError::Unclear(why)),
                 Ok(Item::List(0)) => Ok(Reply::List(Vec::new())),
                 Ok(Item::List(members)) if open.len() < DEPTH_MAX => {
                     open.push((members, Vec::new()));
@@ -146,7 +146,7 @@ impl Wire {
         }
     }
 
-    async fn item(&mut self) -> Result<Item, Trouble> {
+    async fn item(&mut self) -> Result<Item, WireError> {
         let line = self.line().await?;
         let odd = || unclear(format!("the server answered {line:?}, which is not RESP"));
         let (kind, rest) = line.split_at_checked(1).ok_or_else(odd)?;
@@ -154,7 +154,7 @@ impl Wire {
         Ok(match kind {
             "+" => Item::Whole(Reply::Text(rest.to_owned())),
             "-" if REFUSALS.contains(&rest.split(' ').next().unwrap_or(rest)) => {
-                return Err(Trouble::Refused(rest.to_owned()));
+                return Err(WireError::Refused(rest.to_owned()));
             }
             "-" => return Err(unclear(rest)),
             ":" => Item::Whole(Reply::Int(rest.parse().map_err(|_| odd())?)),
@@ -165,7 +165,7 @@ impl Wire {
         })
     }
 
-    async fn text(&mut self, length: usize) -> Result<String, Trouble> {
+    async fn text(&mut self, length: usize) -> Result<String, WireError> {
         if length > TEXT_BYTES_MAX {
             return Err(unclear(format!("the server answered {length} bytes")));
         }
@@ -175,7 +175,7 @@ impl Wire {
         String::from_utf8(bytes).map_err(unclear)
     }
 
-    async fn line(&mut self) -> Result<String, Trouble> {
+    async fn line(&mut self) -> Result<String, WireError> {
         let mut line = String::new();
         let mut limited = (&mut self.stream).take(LINE_BYTES_MAX);
         limited.read_line(&mut line).await.map_err(unclear)?;
@@ -193,13 +193,13 @@ enum Item {
     List(usize),
 }
 
-fn unclear(why: impl ToString) -> Trouble {
-    Trouble::Unclear(why.to_string())
+fn unclear(why: impl ToString) -> WireError {
+    WireError::Unclear(why.to_string())
 }
 
 impl Reply {
     /// Parses an integer or a numeric string. Nil becomes `None`.
-    pub fn int(&self) -> Result<Option<i64>, Trouble> {
+    pub fn int(&self) -> Result<Option<i64>, WireError> {
         match self {
             Reply::Nil => Ok(None),
             Reply::Int(int) => Ok(Some(*int)),
@@ -211,7 +211,7 @@ impl Reply {
     }
 
     /// Parses an array of integers.
-    pub fn ints(self) -> Result<Vec<i64>, Trouble> {
+    pub fn ints(self) -> Result<Vec<i64>, WireError> {
         let members = self.list()?.into_iter();
         let number = |member: Reply| {
             member
@@ -228,14 +228,14 @@ impl Reply {
         }
     }
 
-    pub fn list(self) -> Result<Vec<Reply>, Trouble> {
+    pub fn list(self) -> Result<Vec<Reply>, WireError> {
         match self {
             Reply::List(members) => Ok(members),
             other => Err(other.instead_of("a list")),
         }
     }
 
-    fn instead_of(&self, expected: &str) -> Trouble {
+    fn instead_of(&self, expected: &str) -> WireError {
         unclear(format!(
             "the server answered {self:?} instead of {expected}"
         ))
@@ -249,7 +249,7 @@ mod tests {
     /// Parses `bytes` twice: as a single reply and as the result of a transaction.
     async fn answered(
         bytes: &'static str,
-    ) -> (Result<Reply, Trouble>, Result<Vec<Reply>, Trouble>) {
+    ) -> (Result<Reply, WireError>, Result<Vec<Reply>, WireError>) {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = listener.local_addr().unwrap();
         let serve = async {
@@ -273,7 +273,7 @@ mod tests {
     #[tokio::test]
     async fn replies_are_read() {
         let text = |text: &str| Reply::Text(text.to_owned());
-        let unclear = |why: &str| Err(Trouble::Unclear(why.to_owned()));
+        let unclear = |why: &str| Err(WireError::Unclear(why.to_owned()));
         let closed = || unclear("the server closed the connection");
         for (bytes, expected) in [
             ("+OK\r\n", Ok(text("OK"))),
@@ -291,7 +291,7 @@ mod tests {
             ),
             (
                 "-MOVED 5 10.0.0.1:6379\r\n",
-                Err(Trouble::Refused("MOVED 5 10.0.0.1:6379".to_owned())),
+                Err(WireError::Refused("MOVED 5 10.0.0.1:6379".to_owned())),
             ),
             ("-ERR no\r\n", unclear("ERR no")),
             ("*2\r\n:1\r\n-OOM now\r\n", unclear("OOM now")),
@@ -320,9 +320,9 @@ mod tests {
             Ok(vec![Reply::Text("7".to_owned())])
         );
         let moved = "+OK\r\n-MOVED 5 a:1\r\n-EXECABORT discarded\r\n";
-        let refused = Err(Trouble::Refused("MOVED 5 a:1".to_owned()));
+        let refused = Err(WireError::Refused("MOVED 5 a:1".to_owned()));
         assert_eq!(answered(moved).await.1, refused);
         let lost = answered("+OK\r\n-OOM now\r\n").await.1;
-        assert!(matches!(lost, Err(Trouble::Unclear(_))));
+        assert!(matches!(lost, Err(WireError::Unclear(_))));
     }
 }

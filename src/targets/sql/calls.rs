@@ -142,12 +142,11 @@ impl Calls<'_> {
     async fn transfer(&mut self, from: i64, to: i64, amount: i64) -> Result<Outcome, SqlError> {
         self.begin().await?;
         let moved = self.move_money(from, to, amount).await;
-        match moved.map_err(SqlError::before_commit)? {
-            true => self.run("COMMIT").await.map(|_| Outcome::Ok(None)),
-            false => {
-                let ended = self.run("ROLLBACK").await.map_err(SqlError::before_commit);
-                ended.map(|_| declined("too little money"))
-            }
+        if moved.map_err(SqlError::before_commit)? {
+            self.run("COMMIT").await.map(|_| Outcome::Ok(None))
+        } else {
+            let ended = self.run("ROLLBACK").await.map_err(SqlError::before_commit);
+            ended.map(|_| declined("too little money"))
         }
     }
 

@@ -6,15 +6,15 @@ use faultbench_workloads::{Call, Outcome};
 
 use super::calls::Calls;
 use super::error::SqlError;
-use super::tables::{CREATE, LOOK, MARKS};
+use super::tables::{CREATE, MARKS, READ_MARKER};
 use super::{Connection, Dialect};
 use crate::runner::client::Client;
 use crate::targets::description::Database;
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 use crate::targets::template::Template;
 
 pub struct SqlClient {
-    seat: Seat,
+    seat: ClientLocation,
     dialect: &'static dyn Dialect,
     settings: Result<Settings, String>,
     /// The open connections, indexed by `ALL` and `READS`. `READS` is used only if reads have a
@@ -35,7 +35,7 @@ const READS: usize = 1;
 impl SqlClient {
     /// `render` expands the placeholders. If the result is invalid, every operation fails.
     pub fn new(
-        seat: Seat,
+        seat: ClientLocation,
         dialect: &'static dyn Dialect,
         database: &Database,
         render: impl Fn(&Template) -> String,
@@ -52,14 +52,19 @@ impl SqlClient {
     /// `Misconfigured` is worth retrying.
     pub async fn prepare(&mut self) -> Result<(), SqlError> {
         let connection = self.connection(ALL).await?;
-        if connection.run(LOOK).await.is_err() {
+        if connection.run(READ_MARKER).await.is_err() {
             for table in CREATE {
                 connection.run(table).await?;
             }
         }
-        match self.reads_elsewhere() {
-            true => self.connection(READS).await?.run(LOOK).await.map(drop),
-            false => Ok(()),
+        if self.reads_elsewhere() {
+            self.connection(READS)
+                .await?
+                .run(READ_MARKER)
+                .await
+                .map(drop)
+        } else {
+            Ok(())
         }
     }
 
@@ -73,12 +78,17 @@ impl SqlClient {
         let mark = format!("INSERT INTO {MARKS} VALUES (0, 0) {or_update} v = {MARKS}.v + 1");
         let connection = self.connection(ALL).await?;
         connection.run(&mark).await?;
-        let made = connection.run(LOOK).await?.numbers(0)?;
+        let made = connection.run(READ_MARKER).await?.numbers(0)?;
         if !self.reads_elsewhere() {
             return Ok(true);
         }
         loop {
-            let seen = self.connection(READS).await?.run(LOOK).await?.numbers(0)?;
+            let seen = self
+                .connection(READS)
+                .await?
+                .run(READ_MARKER)
+                .await?
+                .numbers(0)?;
             if seen >= made {
                 return Ok(true);
             }
@@ -111,9 +121,10 @@ impl SqlClient {
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
-        let purpose = match call.is_read() && self.reads_elsewhere() {
-            true => READS,
-            false => ALL,
+        let purpose = if call.is_read() && self.reads_elsewhere() {
+            READS
+        } else {
+            ALL
         };
         if let Err(error) = self.connection(purpose).await {
             return error.outcome(call);
@@ -173,11 +184,12 @@ impl Settings {
 fn level(value: &str) -> Result<String, String> {
     let level = value.to_ascii_uppercase().replace('-', " ");
     let is_word = |c: char| c.is_ascii_uppercase() || c == ' ';
-    match !level.is_empty() && level.chars().all(is_word) {
-        true => Ok(level),
-        false => Err(format!(
+    if !level.is_empty() && level.chars().all(is_word) {
+        Ok(level)
+    } else {
+        Err(format!(
             "invalid isolation {value:?}: use read-committed, repeatable-read or serializable"
-        )),
+        ))
     }
 }
 

@@ -9,7 +9,7 @@ use mysql_async::{Conn, Error, Opts, OptsBuilder, Row, Value};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
@@ -51,7 +51,7 @@ impl Dialect for Mysql {
     /// Ignores the seat, because MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
-        _seat: &'a Seat,
+        _seat: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         Box::pin(async move {

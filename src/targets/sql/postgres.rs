@@ -11,7 +11,7 @@ use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
-use crate::targets::seat::Seat;
+use crate::targets::seat::ClientLocation;
 
 /// The default port.
 const PORT: u16 = 5432;
@@ -56,7 +56,7 @@ impl Dialect for Postgres {
 
     fn connect<'a>(
         &'a self,
-        seat: &'a Seat,
+        seat: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         Box::pin(async move {
@@ -80,7 +80,7 @@ impl Drop for Open {
 }
 
 impl Open {
-    async fn new(seat: &Seat, url: &str) -> Result<Open, SqlError> {
+    async fn new(seat: &ClientLocation, url: &str) -> Result<Open, SqlError> {
         let (config, server) = server(url).map_err(SqlError::Misconfigured)?;
         let refused = |error: std::io::Error| {
             SqlError::Refused(format!("cannot connect to {server}: {error}"))

@@ -18,4 +18,4 @@ pub const CREATE: &[&str] = &[
 ];
 
 /// Reads the marker. Its table is created last, so success means that all tables exist.
-pub const LOOK: &str = "SELECT v FROM faultbench_marks WHERE k = 0";
+pub const READ_MARKER: &str = "SELECT v FROM faultbench_marks WHERE k = 0";

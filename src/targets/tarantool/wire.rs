@@ -2,7 +2,7 @@
 //! length-prefixed MessagePack (`tarantool.io/en/doc/latest/reference`, "Binary protocol").
 //!
 //! The `tarantool-rs` crate (0.0.10) is not used because it requires Tarantool 2.10 and opens its
-//! own sockets, so it cannot connect from a node's side of a partition as [`Seat::dial`] does.
+//! own sockets, so it cannot connect from a node's side of a partition as [`ClientLocation::dial`] does.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use futures_util::TryFutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::targets::seat::{Seat, connected};
+use crate::targets::seat::{ClientLocation, connected};
 
 /// Must match the target file.
 const PORT: u16 = 3301;
@@ -57,7 +57,7 @@ pub struct Wire(TcpStream);
 
 impl Wire {
     /// Connects to `address`. On failure, no request was sent.
-    pub async fn open(seat: &Seat, address: Ipv4Addr) -> Result<Wire, String> {
+    pub async fn open(seat: &ClientLocation, address: Ipv4Addr) -> Result<Wire, String> {
         let server = SocketAddr::from((address, PORT));
         let open = async {
             let mut stream = seat.dial(server).await?;

@@ -6,7 +6,7 @@ use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 use serde_json::json;
 
-use super::wire::{ANY, BAD_VERSION, Held, NO_NODE, NODE_EXISTS, Problem, Request, Session};
+use super::wire::{ANY, BAD_VERSION, NO_NODE, NODE_EXISTS, Problem, Request, Session, Znode};
 use crate::targets::optimistic::{TRIES_MAX, apply, contended};
 use crate::targets::outcomes::{declined, unavailable, unsupported};
 
@@ -51,9 +51,10 @@ impl Tree {
     }
 
     async fn catch_up(&mut self, path: &str) -> Result<(), Problem> {
-        match self.sync {
-            true => self.session.ask(&Request::Sync { path }).await.map(drop),
-            false => Ok(()),
+        if self.sync {
+            self.session.ask(&Request::Sync { path }).await.map(drop)
+        } else {
+            Ok(())
         }
     }
 
@@ -111,7 +112,7 @@ impl Tree {
                 .iter()
                 .map(|(path, (_, version))| part(path, *version, changed.get(path)))
                 .collect();
-            match self.session.together(&parts).await {
+            match self.session.multi(&parts).await {
                 Err(Problem::Code(BAD_VERSION)) => {}
                 done => {
                     let value = call.txn_value(found.iter().map(Option::as_deref));
@@ -140,10 +141,10 @@ impl Tree {
         Ok(read)
     }
 
-    async fn make_empty(&mut self, path: &str) -> Result<Held, Problem> {
+    async fn make_empty(&mut self, path: &str) -> Result<Znode, Problem> {
         match self.create(path, EMPTY.to_owned()).await {
             // If another client has already written to the list, the version check will fail.
-            Ok(()) | Err(Problem::Code(NODE_EXISTS)) => Ok(Held {
+            Ok(()) | Err(Problem::Code(NODE_EXISTS)) => Ok(Znode {
                 data: EMPTY.to_owned(),
                 version: 0,
             }),
@@ -177,7 +178,7 @@ fn list(key: i64) -> String {
     format!("/list-{key}")
 }
 
-fn number(held: &Held) -> Result<i64, Problem> {
+fn number(held: &Znode) -> Result<i64, Problem> {
     held.data.parse().map_err(|_| unreadable(&held.data))
 }
 

@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::targets::outcomes::{declined, in_doubt, unavailable};
-use crate::targets::seat::{Seat, connected};
+use crate::targets::seat::{ClientLocation, connected};
 
 /// Must match the target file.
 const PORT: u16 = 2181;
@@ -165,7 +165,7 @@ impl Request<'_> {
 
 /// The contents of a znode.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
+pub struct Znode {
     pub data: String,
     /// The number of times the data was set.
     pub version: i32,
@@ -181,13 +181,13 @@ pub struct Session {
 
 impl Session {
     /// Opens a session with the seat's node. On failure, no request was sent.
-    pub async fn open(seat: &Seat) -> Result<Session, String> {
+    pub async fn open(seat: &ClientLocation) -> Result<Session, String> {
         let server = server(seat.address());
         let greetings = Session::greet(seat, server).map_err(|problem| problem.reason());
         connected(server, OPEN_WITHIN, greetings).await
     }
 
-    async fn greet(seat: &Seat, server: SocketAddr) -> Result<Session, Problem> {
+    async fn greet(seat: &ClientLocation, server: SocketAddr) -> Result<Session, Problem> {
         let stream = seat.dial(server).await?;
         let mut session = Session {
             stream,
@@ -218,7 +218,7 @@ impl Session {
     }
 
     /// Reads a znode. `None` if it does not exist.
-    pub async fn get(&mut self, path: &str) -> Result<Option<Held>, Problem> {
+    pub async fn get(&mut self, path: &str) -> Result<Option<Znode>, Problem> {
         let answer = match self.ask(&Request::Get { path }).await {
             Ok(answer) => answer,
             Err(Problem::Code(NO_NODE)) => return Ok(None),
@@ -231,7 +231,7 @@ impl Session {
             answer.try_get_i64()?;
         }
         let version = answer.try_get_i32()?;
-        Ok(Some(Held { data, version }))
+        Ok(Some(Znode { data, version }))
     }
 
     /// The names of a znode's children.
@@ -243,7 +243,7 @@ impl Session {
     }
 
     /// Runs the requests atomically as a `multi`. If a request fails, returns its error code.
-    pub async fn together(&mut self, requests: &[Request<'_>]) -> Result<(), Problem> {
+    pub async fn multi(&mut self, requests: &[Request<'_>]) -> Result<(), Problem> {
         const MULTI: i32 = 14;
         let mut body = Vec::new();
         for request in requests {
@@ -315,7 +315,7 @@ fn server(address: Ipv4Addr) -> SocketAddr {
 }
 
 /// The output of the `srvr` command. `None` if the server does not answer.
-pub async fn about(seat: &Seat, address: Ipv4Addr) -> Option<String> {
+pub async fn about(seat: &ClientLocation, address: Ipv4Addr) -> Option<String> {
     let mut stream = seat.dial(server(address)).await.ok()?;
     stream.write_all(b"srvr").await.ok()?;
     let mut text = String::new();

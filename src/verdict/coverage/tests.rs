@@ -78,12 +78,12 @@ impl History {
             faults: vec![fault],
             ..RunFacts::default()
         };
-        problems(&Findings {
+        problems(&VerdictInputs {
             ok_ops: 1,
             facts: Some(&facts),
             statistics: Some(&self.statistics()),
             setting: Some(&setting()),
-            ..Findings::default()
+            ..VerdictInputs::default()
         })
     }
 }
@@ -143,11 +143,11 @@ fn explicit_call_lists_have_no_minimum() {
         time_limit_ms: crate::plan::TIME_MS_MAX,
         ..setting()
     };
-    let problems = problems(&Findings {
+    let problems = problems(&VerdictInputs {
         ok_ops: 2,
         statistics: Some(&history.statistics()),
         setting: Some(&written),
-        ..Findings::default()
+        ..VerdictInputs::default()
     });
     assert_eq!(problems, [""; 0]);
 }

@@ -6,7 +6,7 @@ use std::net::{TcpStream, UdpSocket};
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-use faultbench::host::fabric::{Backend, Choice, Fabric};
+use faultbench::host::fabric::{Backend, Fabric, FabricChoice};
 use faultbench::link::conditions::Conditions;
 use faultbench::link::counters::LinkCounters;
 
@@ -38,7 +38,7 @@ const END: &[u8] = b"end";
 
 fn on(backend: Backend) -> i32 {
     harness::enter();
-    let host = Choice::of_host();
+    let host = FabricChoice::of_host();
     if backend == Backend::Tun && host.backend != Backend::Tun {
         eprint!("{}", host.why);
         return harness::EXIT_REFUSED;
@@ -47,7 +47,7 @@ fn on(backend: Backend) -> i32 {
         Ends::of(harness::built(Fabric::build_on(
             2,
             seed,
-            Choice::wanted(backend),
+            FabricChoice::wanted(backend),
         )))
     };
     let ends = build(SEED);
@@ -66,7 +66,7 @@ fn on(backend: Backend) -> i32 {
 
 fn in_the_kernel() -> i32 {
     harness::enter();
-    let kernel = Choice::wanted(Backend::Kernel);
+    let kernel = FabricChoice::wanted(Backend::Kernel);
     let ends = Ends::of(harness::built(Fabric::build_on(2, SEED, kernel)));
     ends.loses("loss=10%", 160..=240);
     ends.loses("loss=100%", 2_000..=2_000);

@@ -20,10 +20,7 @@ const INT_BYTES: usize = 8;
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, 2)?;
     let is_log = <[u8; 2]>::try_from(head).is_ok_and(begins);
-    Ok(match is_log {
-        true => sessions(vec![whole]),
-        false => whole,
-    })
+    Ok(if is_log { sessions(vec![whole]) } else { whole })
 }
 
 /// Whether a Cobra log can start with these bytes.

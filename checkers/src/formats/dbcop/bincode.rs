@@ -31,13 +31,14 @@ pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn
         }
         _ => false,
     };
-    Ok(match is_history {
-        true => joined(Sessions {
+    Ok(if is_history {
+        joined(Sessions {
             input: whole,
             place: Place::Head,
             left: [0; 3],
-        }),
-        false => whole,
+        })
+    } else {
+        whole
     })
 }
 

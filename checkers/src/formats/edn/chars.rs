@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::formats::error::{Fault, Parsed};
+use crate::formats::error::{ParseError, Parsed};
 use crate::formats::quoted::Quoting;
 use crate::formats::scan::{Cursor, edn_plain_length};
 
@@ -34,7 +34,7 @@ impl Quoting for Quoted {
         }
         match u8::try_from(code) {
             Ok(byte) => Ok(char::from(byte)),
-            Err(_) => Err(Fault::bad(at, "an octal escape of at most \\377")),
+            Err(_) => Err(ParseError::bad(at, "an octal escape of at most \\377")),
         }
     }
 }
@@ -77,6 +77,6 @@ impl<'t> Edn<'t> {
             .filter(|digits| digits.len() == 4 && digits.bytes().all(|b| b.is_ascii_hexdigit()))
             .and_then(|digits| u32::from_str_radix(digits, 16).ok())
             .and_then(char::from_u32);
-        by_code.ok_or_else(|| Fault::bad(at, EXPECTED))
+        by_code.ok_or_else(|| ParseError::bad(at, EXPECTED))
     }
 }

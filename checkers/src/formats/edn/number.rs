@@ -24,9 +24,10 @@ pub(super) fn number(token: &str) -> Result<Value, &'static str> {
     }
     if let Some((numerator, denominator)) = magnitude.split_once('/') {
         let zero = denominator.bytes().all(|b| b == b'0');
-        return match is_integer(numerator) && is_integer(denominator) && !zero {
-            true => Ok(Value::BigNumber(token.into())),
-            false => Err("a ratio of two integers, the second not zero"),
+        return if is_integer(numerator) && is_integer(denominator) && !zero {
+            Ok(Value::BigNumber(token.into()))
+        } else {
+            Err("a ratio of two integers, the second not zero")
         };
     }
     if let Some(digits) = magnitude.strip_suffix('N') {

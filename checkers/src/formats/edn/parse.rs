@@ -1,6 +1,6 @@
 //! A pull parser for EDN: from text straight to values and operations.
 
-use crate::formats::error::{Fault, Parsed};
+use crate::formats::error::{ParseError, Parsed};
 use crate::formats::fields::{Context, Field, Fields};
 use crate::formats::outline::Maps;
 use crate::formats::packing::InEdn;
@@ -76,7 +76,7 @@ impl<'t> Edn<'t> {
         self.token_end(OPERATION)?;
         let tag = &self.cursor.text[at + 1..self.cursor.at];
         if tag != "op" && tag.rsplit(['.', '/']).next() != Some("Op") {
-            return Err(Fault::bad(at, OPERATION));
+            return Err(ParseError::bad(at, OPERATION));
         }
         self.space()
     }
@@ -229,9 +229,10 @@ impl<'t> Edn<'t> {
             }
             self.cursor.at += 1;
         }
-        match self.text_is_whole {
-            true => Ok(()),
-            false => Err(self.cursor.unexpected(expected)),
+        if self.text_is_whole {
+            Ok(())
+        } else {
+            Err(self.cursor.unexpected(expected))
         }
     }
 
@@ -243,7 +244,7 @@ impl<'t> Edn<'t> {
         self.token_end(KEYWORD)?;
         let name = &self.cursor.text[at + 1..self.cursor.at];
         if name.is_empty() || name.starts_with(':') {
-            return Err(Fault::bad(at, KEYWORD));
+            return Err(ParseError::bad(at, KEYWORD));
         }
         Ok(name)
     }
@@ -259,7 +260,7 @@ impl<'t> Edn<'t> {
             .trim_start_matches(['+', '-'])
             .starts_with(|c: char| c.is_ascii_digit())
         {
-            return number(token).map_err(|expected| Fault::bad(at, expected));
+            return number(token).map_err(|expected| ParseError::bad(at, expected));
         }
         Ok(Value::Symbol(token.into()))
     }
@@ -268,7 +269,7 @@ impl<'t> Edn<'t> {
         let at = self.cursor.at;
         self.token_end("a symbol")?;
         Ok(match &self.cursor.text[at..self.cursor.at] {
-            "" => return Err(Fault::bad(at, VALUE)),
+            "" => return Err(ParseError::bad(at, VALUE)),
             "nil" => Value::Nil,
             "true" => Value::Bool(true),
             "false" => Value::Bool(false),
@@ -279,7 +280,7 @@ impl<'t> Edn<'t> {
     fn map(&mut self) -> Parsed<Vec<(Value, Value)>> {
         let members = self.members_until(b'}')?;
         if members.len() % 2 == 1 {
-            return Err(Fault::bad(
+            return Err(ParseError::bad(
                 self.cursor.at - 1,
                 "a value for the last key of the map",
             ));
@@ -299,7 +300,7 @@ impl<'t> Edn<'t> {
                 Some(byte) if byte == close => break,
                 Some(b')' | b']' | b'}') => {
                     let expected = format!("`{}` or another member", char::from(close));
-                    return Err(Fault::bad(self.cursor.at, expected));
+                    return Err(ParseError::bad(self.cursor.at, expected));
                 }
                 _ => {}
             }
@@ -315,7 +316,7 @@ impl<'t> Edn<'t> {
     /// Parses a form that starts with `#`.
     fn dispatch(&mut self) -> Parsed<Value> {
         match self.cursor.peek_second() {
-            None => Err(Fault::cut(self.cursor.text.len(), TAG)),
+            None => Err(ParseError::cut(self.cursor.text.len(), TAG)),
             Some(b'{') => {
                 self.cursor.at += 1;
                 self.members_until(b'}').map(Value::Set)
@@ -323,7 +324,7 @@ impl<'t> Edn<'t> {
             Some(b'#') => self.symbolic_number(),
             Some(b':') => self.namespaced_map(),
             Some(byte) if byte.is_ascii_alphabetic() || byte >= 0x80 => self.tagged(),
-            Some(_) => Err(Fault::bad(self.cursor.at, TAG)),
+            Some(_) => Err(ParseError::bad(self.cursor.at, TAG)),
         }
     }
 
@@ -337,7 +338,7 @@ impl<'t> Edn<'t> {
             "##NaN" => f64::NAN,
             "##Inf" => f64::INFINITY,
             "##-Inf" => f64::NEG_INFINITY,
-            _ => return Err(Fault::bad(at, EXPECTED)),
+            _ => return Err(ParseError::bad(at, EXPECTED)),
         }))
     }
 
@@ -351,7 +352,7 @@ impl<'t> Edn<'t> {
             return Err(self.cursor.unexpected("the map of the namespace"));
         }
         if namespace.contains('/') {
-            return Err(Fault::bad(at, "a namespace without `/`"));
+            return Err(ParseError::bad(at, "a namespace without `/`"));
         }
         let qualify = |name: Text| -> Text {
             match name.split_once('/') {

@@ -14,14 +14,14 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::formats::error::{Fault, Parsed};
+use crate::formats::error::{ParseError, Parsed};
 use crate::formats::json::Json;
 use crate::history::{OpType, Value};
 
 pub(super) fn int(json: &mut Json<'_>) -> Parsed<i64> {
     let at = json.cursor.at;
     let int = json.value()?.as_int();
-    int.ok_or_else(|| Fault::bad(at, "an integer"))
+    int.ok_or_else(|| ParseError::bad(at, "an integer"))
 }
 
 /// Drops spare capacity, because the whole report stays in memory until it is sorted.
@@ -97,7 +97,7 @@ pub(super) fn request(json: &mut Json<'_>) -> Parsed<(Cow<'static, str>, Value)>
         _ => {
             const KINDS: &str = "a request of txn, range, leaseGrant, leaseRevoke, defragment or \
                                  compact";
-            return Err(Fault::bad(0, KINDS));
+            return Err(ParseError::bad(0, KINDS));
         }
     };
     Ok((Cow::Borrowed(f), argument))
@@ -179,7 +179,7 @@ fn action(json: &mut Json<'_>) -> Parsed<Value> {
         "put" => told("put", &put),
         "range" => range(asked),
         "delete" => told("delete", &[deleted]),
-        _ => return Err(Fault::bad(at, "a put, a delete or a range")),
+        _ => return Err(ParseError::bad(at, "a put, a delete or a range")),
     })
 }
 
@@ -242,9 +242,10 @@ pub(super) fn response(json: &mut Json<'_>) -> Parsed<Response> {
         }
         Ok(true)
     })?;
-    response.value = Value::List(match is_partial {
-        true => vec![revision],
-        false => vec![revision, failed, list(results)],
+    response.value = Value::List(if is_partial {
+        vec![revision]
+    } else {
+        vec![revision, failed, list(results)]
     });
     Ok(response)
 }

@@ -3,7 +3,7 @@
 //! Names are [normalized](other_names::plain) before comparison. The standard name always wins.
 //! Among aliases, the first with a value of the right type wins.
 
-use crate::formats::outcome::{self, Outcome};
+use crate::formats::outcome::{self, OutcomeClues};
 use crate::formats::{other_names, times};
 use crate::history::{OpType, Process, Value};
 
@@ -12,7 +12,7 @@ use super::{Field, Fields};
 /// Extra state for an operation with non-standard fields.
 #[derive(Debug, Default)]
 pub(super) struct Guessed {
-    outcome: Outcome,
+    outcome: OutcomeClues,
     /// The type marks a completion but does not give the outcome.
     has_just_ended: bool,
     /// Named arguments.
@@ -91,7 +91,7 @@ fn is_envelope(name: &str, value: &Value) -> bool {
         name.as_name().is_some_and(|name| {
             let name = other_names::plain(name);
             Field::from_plain_name(&name).is_some()
-                || outcome::is_told_by(&name)
+                || outcome::describes_outcome(&name)
                 || is_argument(&name)
         })
     };

@@ -62,10 +62,10 @@ impl OpWriter for Lines {
 }
 
 /// A write flag, a key and a value. The value is `None` for a read of nil.
-type Parts = (bool, i64, Option<i64>);
+type Access = (bool, i64, Option<i64>);
 
 /// The micro-operations of a transaction, with `None` for each that Plume cannot express.
-fn micro_ops(op: &Op) -> Option<Vec<Option<Parts>>> {
+fn micro_ops(op: &Op) -> Option<Vec<Option<Access>>> {
     if let Some(key) = &op.key {
         return Some(vec![parts(&op.f, key, &op.value)]);
     }
@@ -77,7 +77,7 @@ fn micro_ops(op: &Op) -> Option<Vec<Option<Parts>>> {
     Some(items.map(micro_op).collect())
 }
 
-fn parts(f: &str, key: &Value, value: &Value) -> Option<Parts> {
+fn parts(f: &str, key: &Value, value: &Value) -> Option<Access> {
     let writes = match f {
         "r" | "read" => false,
         "w" | "write" => true,

@@ -105,18 +105,8 @@ fn packing_works_across_chunk_boundaries() {
 
 /// Pieces that make transactions, near-transactions and nonsense.
 fn pieces(json: bool) -> impl Strategy<Value = String> {
-    let usual: Vec<&'static str> = match json {
-        false => vec![
-            "[:r 1 nil]",
-            "[:r 12 [1 2 3]]",
-            "[:append 3 4]",
-            "[:w 5 6]",
-            "[:r 0 []]",
-            " ",
-            " ",
-            " ",
-        ],
-        true => vec![
+    let usual: Vec<&'static str> = if json {
+        vec![
             r#"["r",1,null]"#,
             r#"["r",12,[1,2,3]]"#,
             r#"["append",3,4]"#,
@@ -125,7 +115,18 @@ fn pieces(json: bool) -> impl Strategy<Value = String> {
             ",",
             ",",
             ",",
-        ],
+        ]
+    } else {
+        vec![
+            "[:r 1 nil]",
+            "[:r 12 [1 2 3]]",
+            "[:append 3 4]",
+            "[:w 5 6]",
+            "[:r 0 []]",
+            " ",
+            " ",
+            " ",
+        ]
     };
     let unusual = vec![
         "[",

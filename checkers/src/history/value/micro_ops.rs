@@ -111,9 +111,10 @@ impl MicroOps {
 
     /// Converts one micro-operation to a list.
     pub fn unpacked_op(&self, op: &MicroOp) -> Value {
-        let name = match self.keywords {
-            true => Value::keyword(op.f.name()),
-            false => Value::str(op.f.name()),
+        let name = if self.keywords {
+            Value::keyword(op.f.name())
+        } else {
+            Value::str(op.f.name())
         };
         let value = match op.value {
             MicroValue::Nil => Value::Nil,

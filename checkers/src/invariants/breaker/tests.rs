@@ -127,9 +127,8 @@ fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Complete
             let (end, of, is_served) = settling.remove(0);
             machine.settle(of, is_served, end);
         }
-        let (ended, kind, told) = match is_write {
-            false => (at, OpType::Ok, Some(machine.told())),
-            true => match machine.admit(at) {
+        let (ended, kind, told) = if is_write {
+            match machine.admit(at) {
                 None => (at, OpType::Fail, None),
                 Some(of) => {
                     let is_served = !is_away(at);
@@ -138,7 +137,9 @@ fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Complete
                     let kind = if is_served { OpType::Ok } else { OpType::Info };
                     (end, kind, None)
                 }
-            },
+            }
+        } else {
+            (at, OpType::Ok, Some(machine.told()))
         };
         went[n] = Some(Completed {
             begin,

@@ -38,7 +38,7 @@ struct Store {
 
 /// The results and changes of a request.
 #[derive(Debug, Default, PartialEq)]
-struct Outcome {
+struct Effects {
     failed: bool,
     shown: Vec<Shown>,
     changes: Vec<Change>,
@@ -46,9 +46,9 @@ struct Outcome {
 
 impl Store {
     /// Runs a request. Its changes get `revision`.
-    fn apply(&mut self, request: &Request, revision: i64) -> Outcome {
+    fn apply(&mut self, request: &Request, revision: i64) -> Effects {
         self.before.clear();
-        let mut outcome = Outcome::default();
+        let mut outcome = Effects::default();
         match request {
             Request::Transaction { guards, branches } => {
                 outcome.failed = guards.iter().any(|guard| {
@@ -76,7 +76,7 @@ impl Store {
         outcome
     }
 
-    fn act(&mut self, action: &Action, revision: i64, outcome: &mut Outcome) {
+    fn act(&mut self, action: &Action, revision: i64, outcome: &mut Effects) {
         let (mut count, mut rows) = (0, Vec::new());
         match action {
             Action::Range(range) => {
@@ -115,7 +115,7 @@ impl Store {
         keys.into_iter().flatten().map(row).collect()
     }
 
-    fn change(&mut self, change: Change, lease: Lease, revision: i64, outcome: &mut Outcome) {
+    fn change(&mut self, change: Change, lease: Lease, revision: i64, outcome: &mut Effects) {
         let version = self.keys.get(&change.key).map_or(0, |held| held.version);
         let held = change.value.map(|value| Held {
             value,
@@ -300,7 +300,7 @@ impl<'a> Replay<'a> {
         if let Some(change) = seen.first().filter(|_| !is_expiry) {
             self.unasked(revision, change, found);
         }
-        let mut outcome = Outcome::default();
+        let mut outcome = Effects::default();
         for change in seen {
             self.store.change(change.clone(), 0, revision, &mut outcome);
         }

@@ -55,9 +55,10 @@ pub(super) fn judge(
             for places in [&mut polled, &mut sent] {
                 places.retain(|(process, key), _| *process != done.process || keys.contains(key));
             }
-            match in_group {
-                true => in_groups.insert(done.process),
-                false => in_groups.remove(&done.process),
+            if *in_group {
+                in_groups.insert(done.process)
+            } else {
+                in_groups.remove(&done.process)
             };
             continue;
         }

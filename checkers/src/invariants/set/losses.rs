@@ -113,19 +113,21 @@ impl<'a> Losses<'a> {
         let (first, last) = (&windows[first], &windows[last]);
         let begin = seconds(first.begin);
         let end = last.end.map_or("the end".to_owned(), seconds);
-        let when = match last.end.is_some_and(|end| end < loss.there) {
-            true => "after",
-            false => "during",
+        let when = if last.end.is_some_and(|end| end < loss.there) {
+            "after"
+        } else {
+            "during"
         };
-        match first.fault == last.fault {
-            true => format!(
+        if first.fault == last.fault {
+            format!(
                 ", {when} fault {} ({}, {begin} to {end})",
                 first.fault, first.what
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 ", {when} one of the faults {} to {} ({begin} to {end})",
                 first.fault, last.fault
-            ),
+            )
         }
     }
 

@@ -15,7 +15,7 @@ use crate::check::OpError;
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::Interner;
 use crate::linearizable::model::{Interval, Model};
-use crate::linearizable::models::gaps::untold;
+use crate::linearizable::models::gaps::unexplained;
 use crate::linearizable::models::heap_of;
 use crate::linearizable::vocabulary::{Contradiction, Direct, Vocabulary};
 
@@ -303,21 +303,25 @@ impl<'a> Items<'a> {
                 continue;
             };
             let Some(&item) = by_element.get(&element) else {
-                return Some(Err(untold(i, &[], "no client had inserted that element")));
+                return Some(Err(unexplained(
+                    i,
+                    &[],
+                    "no client had inserted that element",
+                )));
             };
             let item = &mut items[item as usize];
             if let Some(first) = item.take.replace(i) {
                 if op.is_indefinite() || ops[first as usize].is_indefinite() {
                     return None;
                 }
-                return Some(Err(untold(
+                return Some(Err(unexplained(
                     i,
                     &[first],
                     "the same element was also returned by",
                 )));
             }
             if op.finish < ops[item.put as usize].start {
-                return Some(Err(untold(
+                return Some(Err(unexplained(
                     i,
                     &[item.put],
                     "it finished before the start of",

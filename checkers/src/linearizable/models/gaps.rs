@@ -48,7 +48,7 @@ impl Gaps {
 }
 
 /// Builds a contradiction for the operation `about`, listing `others` after `reason`.
-pub(super) fn untold(about: u32, others: &[u32], reason: &str) -> Contradiction {
+pub(super) fn unexplained(about: u32, others: &[u32], reason: &str) -> Contradiction {
     let mut pieces = vec![Piece::text(reason)];
     for (i, other) in others.iter().enumerate() {
         pieces.push(Piece::text(if i == 0 { " the " } else { " and the " }));

@@ -12,7 +12,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::{Discipline, Element, InLine, Item, Items, Line};
-use crate::linearizable::models::gaps::{Gaps, untold};
+use crate::linearizable::models::gaps::{Gaps, unexplained};
 use crate::linearizable::models::queue;
 use crate::linearizable::vocabulary::Contradiction;
 
@@ -58,7 +58,7 @@ fn place(items: &Items<'_>, ascending: &[&Item]) -> Option<Contradiction> {
                 match gaps.first(from).filter(|gap| *gap <= take.finish) {
                     Some(gap) => gap,
                     None if take.is_indefinite() => NEVER,
-                    None => return Some(untold(i, &[item.put], SMALLER)),
+                    None => return Some(unexplained(i, &[item.put], SMALLER)),
                 }
             }
             _ => NEVER,

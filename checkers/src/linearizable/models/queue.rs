@@ -12,7 +12,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::{Discipline, Element, InLine, Item, Items, Line};
-use crate::linearizable::models::gaps::{Gaps, untold};
+use crate::linearizable::models::gaps::{Gaps, unexplained};
 use crate::linearizable::vocabulary::Contradiction;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -62,7 +62,7 @@ impl Discipline for Queue {
                     let from = at.saturating_sub(NAMED_MAX - 1);
                     let put = |waits: &(u32, u32, u32)| items.items[waits.1 as usize].put;
                     let puts: Vec<u32> = waiting[from..=at].iter().map(put).collect();
-                    return Some(Err(untold(take, &puts, TOO_FEW)));
+                    return Some(Err(unexplained(take, &puts, TOO_FEW)));
                 }
             }
         }
@@ -121,7 +121,7 @@ fn out_of_order(items: &Items<'_>) -> Option<Contradiction> {
             let mut others = vec![first.put];
             others.extend(first.take);
             let reason = "it skipped an earlier element that was still in the queue: see";
-            return Some(untold(take, &others, reason));
+            return Some(unexplained(take, &others, reason));
         }
     }
     None
@@ -147,7 +147,11 @@ pub(super) fn never_empty(items: &Items<'_>, gaps: &mut Gaps) -> Option<Contradi
         gaps.first(op.start).is_none_or(|gap| gap > op.finish)
     };
     let take = items.empty.iter().find(has_none)?;
-    Some(untold(*take, &[], "an element was present the whole time"))
+    Some(unexplained(
+        *take,
+        &[],
+        "an element was present the whole time",
+    ))
 }
 
 /// The position of the last event.

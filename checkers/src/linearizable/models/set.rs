@@ -11,7 +11,7 @@ use crate::check::OpError;
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::{Interner, ValueId};
 use crate::linearizable::model::{Interval, Model};
-use crate::linearizable::models::gaps::untold;
+use crate::linearizable::models::gaps::unexplained;
 use crate::linearizable::models::{heap_of, names};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 use crate::{Op, Value};
@@ -171,7 +171,7 @@ impl Vocabulary for Sets {
         let reason = "no order of the operations on this element gives its result";
         Ok(Some(Direct {
             method: "elements",
-            outcome: wrong.map_or(Ok(None), |about| Err(untold(about, &[], reason))),
+            outcome: wrong.map_or(Ok(None), |about| Err(unexplained(about, &[], reason))),
         }))
     }
 }

@@ -71,22 +71,24 @@ fn run<V: Vocabulary>(
         let from = step.pick % pool.len();
         let mut offers = pool[from..].iter().chain(&pool[..from]);
         let possible = |op: &&V::Op| model.step(&state, op).is_some();
-        let op = match step.honest {
-            true => offers.find(possible).unwrap_or(&pool[from]).clone(),
-            false => pool[from].clone(),
+        let op = if step.honest {
+            offers.find(possible).unwrap_or(&pool[from]).clone()
+        } else {
+            pool[from].clone()
         };
         let after = model.step(&state, &op);
         let is_open = step.outcome < 2;
         if !(is_open && step.honest) {
             state = after.unwrap_or(state);
         }
-        match is_open {
-            true => open.extend(vocabulary.unanswered(&op).map(|op| (op, start))),
-            false => ops.push(Interval {
+        if is_open {
+            open.extend(vocabulary.unanswered(&op).map(|op| (op, start)))
+        } else {
+            ops.push(Interval {
                 op,
                 start,
                 finish: position,
-            }),
+            })
         }
     }
     ops.extend(open.into_iter().map(|(op, start)| Interval {

@@ -68,12 +68,13 @@ pub(crate) fn contradiction(
 fn if_held_before(ops: Ops<'_>, op: u32, found: &str) -> String {
     let begin = ops[op as usize].start;
     let is_over = |op: &Interval<RegisterOp>| op.op.written().is_some() && op.finish < begin;
-    match ops.iter().any(is_over) {
-        true => String::new(),
-        false => format!(
+    if ops.iter().any(is_over) {
+        String::new()
+    } else {
+        format!(
             ". If the register started with {found}, pass --init {found} (or --init unknown if \
              keys started with different values)"
-        ),
+        )
     }
 }
 

@@ -14,7 +14,7 @@ const KINDS_MAX: usize = 64;
 /// The end of a list of counts.
 const NONE: u32 = u32::MAX;
 
-pub(crate) enum Memory {
+pub(crate) enum Visited {
     /// Hashes of whole configurations.
     Hashes(FxHashSet<u128>),
     Counts(Counts),
@@ -29,13 +29,13 @@ pub(crate) struct Counts {
     kinds: usize,
 }
 
-impl Memory {
+impl Visited {
     /// `kinds` is the number of distinct indefinite operations.
-    pub fn new(kinds: usize) -> Memory {
+    pub fn new(kinds: usize) -> Visited {
         if kinds == 0 || kinds > KINDS_MAX {
-            return Memory::Hashes(FxHashSet::with_hasher(FxBuildHasher));
+            return Visited::Hashes(FxHashSet::with_hasher(FxBuildHasher));
         }
-        Memory::Counts(Counts {
+        Visited::Counts(Counts {
             first: FxHashMap::default(),
             counts: Vec::new(),
             next: Vec::new(),
@@ -45,30 +45,30 @@ impl Memory {
 
     /// Whether the caller must leave indefinite operations out of the hash.
     pub fn counts_kinds(&self) -> bool {
-        matches!(self, Memory::Counts(_))
+        matches!(self, Visited::Counts(_))
     }
 
     /// Adds a configuration. Returns false if it is already present or dominated. `used` yields the
     /// usage count of each kind.
     pub fn insert(&mut self, hash: u128, used: impl Iterator<Item = u32> + Clone) -> bool {
         match self {
-            Memory::Hashes(hashes) => hashes.insert(hash),
-            Memory::Counts(counts) => counts.insert(hash, used),
+            Visited::Hashes(hashes) => hashes.insert(hash),
+            Visited::Counts(counts) => counts.insert(hash, used),
         }
     }
 
     pub fn len(&self) -> usize {
         match self {
-            Memory::Hashes(hashes) => hashes.len(),
-            Memory::Counts(counts) => counts.next.len(),
+            Visited::Hashes(hashes) => hashes.len(),
+            Visited::Counts(counts) => counts.next.len(),
         }
     }
 
     /// Memory use after one more insertion.
     pub fn bytes(&self) -> usize {
         match self {
-            Memory::Hashes(hashes) => table_bytes::<u128>(hashes.len(), hashes.capacity()),
-            Memory::Counts(counts) => {
+            Visited::Hashes(hashes) => table_bytes::<u128>(hashes.len(), hashes.capacity()),
+            Visited::Counts(counts) => {
                 let table = table_bytes::<(u128, u32)>(counts.first.len(), counts.first.capacity());
                 let lists = list_bytes(&counts.counts, counts.kinds) + list_bytes(&counts.next, 1);
                 table + lists
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn dominated_configurations_count_as_visited() {
-        let mut memory = Memory::new(2);
+        let mut memory = Visited::new(2);
         let mut insert = |hash, used: [u32; 2]| memory.insert(hash, used.into_iter());
         assert!(insert(7, [1, 2]));
         assert!(!insert(7, [1, 2]));

@@ -19,7 +19,7 @@ use crate::graph::cycles::{Edge, shortest_of_any, shortest_of_each};
 use crate::graph::intervals::{Interval, precedence};
 use crate::graph::{GraphBuilder, Kinds};
 use crate::history::sorting::sort_by_number;
-pub use sight::{Seen, Sight};
+pub use sight::{Visibility, VisibleWrites};
 
 /// Edge kinds. `KNOWN`: the older write was visible to the newer. `REAL_TIME`: the older took
 /// effect before the newer started. `SEEN`: a read saw both and returned the newer.
@@ -44,9 +44,10 @@ impl Times {
         let mut taken: Vec<u64> = writes
             .map(|write| {
                 let (_, unit) = history.write_of(write);
-                match history.is_acknowledged(unit) {
-                    true => history.span(unit).completed,
-                    false => u64::MAX,
+                if history.is_acknowledged(unit) {
+                    history.span(unit).completed
+                } else {
+                    u64::MAX
                 }
             })
             .collect();
@@ -138,7 +139,11 @@ impl<'h> Arbitration<'h> {
     }
 
     /// Orders each write after the writes to the same key that are visible to it.
-    pub fn keep_known(&mut self, seen: &mut Seen<'_>, meter: &mut Meter) -> Result<(), Exhausted> {
+    pub fn keep_known(
+        &mut self,
+        seen: &mut VisibleWrites<'_>,
+        meter: &mut Meter,
+    ) -> Result<(), Exhausted> {
         let history = self.history;
         for session in 0..history.sessions() as u32 {
             seen.begin(session);
@@ -162,7 +167,7 @@ impl<'h> Arbitration<'h> {
     /// which must be sorted.
     pub fn keep_read(
         &mut self,
-        seen: &mut Seen<'_>,
+        seen: &mut VisibleWrites<'_>,
         except: &[u32],
         meter: &mut Meter,
     ) -> Result<(), Exhausted> {
@@ -191,7 +196,7 @@ impl<'h> Arbitration<'h> {
         Ok(())
     }
 
-    fn keep(&mut self, seen: &Seen<'_>, reader: UnitId, read: &Read) {
+    fn keep(&mut self, seen: &VisibleWrites<'_>, reader: UnitId, read: &Read) {
         let history = self.history;
         let Read { key, source } = *read;
         let had_taken_effect = |newer: &UnitId| {

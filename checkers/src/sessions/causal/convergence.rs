@@ -175,12 +175,12 @@ pub fn arbitrate_within(
         sort_by_number(&mut broken, |found| found.unit.into());
         Ok(broken.into_iter().map(Violation::Overwritten).collect())
     };
-    mend(history, &causality.sorted, constraints, meter, sweep)
+    refine_order(history, &causality.sorted, constraints, meter, sweep)
 }
 
 /// Refines the order `causal` until it satisfies all constraints. `sweep` checks a candidate order:
 /// it adds the constraints that the order violates and returns violations that no order can fix.
-pub(crate) fn mend<S>(
+pub(crate) fn refine_order<S>(
     history: &History,
     causal: &[UnitId],
     mut constraints: Vec<Constraint>,

@@ -25,7 +25,7 @@ pub fn knows(history: &History, past: &[u32], unit: UnitId) -> bool {
 /// Merges the sources of `unit` and their clocks into `past`. Calls `learn` with each session that
 /// advanced and the range of its new units.
 #[inline]
-pub fn extend_telling(
+pub fn merge_sources(
     history: &History,
     clocks: &Clocks,
     unit: UnitId,
@@ -39,9 +39,10 @@ pub fn extend_telling(
         let their = history.session_of(source) as usize;
         let source_past = clocks.past(source);
         for other in 0..past.len() {
-            let target = match other == their {
-                true => history.position(source),
-                false => source_past[other],
+            let target = if other == their {
+                history.position(source)
+            } else {
+                source_past[other]
             };
             if past[other] < target {
                 learn(other as u32, past[other]..target);
@@ -181,13 +182,13 @@ impl<'a> Latest<'a> {
 }
 
 /// The latest visible write to each key.
-struct Seen {
+struct LatestWrites {
     /// The session that set each entry. Entries of other sessions are ignored.
     session: Vec<u32>,
     unit: Vec<UnitId>,
 }
 
-impl Seen {
+impl LatestWrites {
     #[inline]
     fn see(&mut self, session: u32, key: u32, unit: UnitId, rank: &[u32]) {
         let key = key as usize;
@@ -223,7 +224,7 @@ pub fn sweep_reads(
     meter: &mut Meter,
     mut suspect: impl FnMut(Suspect<'_>),
 ) -> Result<(), Exhausted> {
-    let mut latest = Seen {
+    let mut latest = LatestWrites {
         session: vec![u32::MAX; history.keys()],
         unit: vec![INIT; history.keys()],
     };
@@ -237,7 +238,7 @@ pub fn sweep_reads(
                 latest.reveal(history, session, own, rank);
             }
             let mut learned = 0u64;
-            extend_telling(history, clocks, unit, &mut past, |other, places| {
+            merge_sources(history, clocks, unit, &mut past, |other, places| {
                 let begin = history.session(other).start;
                 learned += u64::from(places.end - places.start);
                 for place in places {

@@ -6,7 +6,7 @@ use super::history::{AddId, Done, History, Lowering, Read};
 use super::violation::{Violation, Why};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::{Finding, Report};
-use crate::check::shrink::{Parts, reached};
+use crate::check::shrink::{Shrinkable, reached};
 use crate::consistency::Model;
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{THROUGH, WW};
@@ -67,7 +67,7 @@ impl History {
     }
 }
 
-impl Parts for History {
+impl Shrinkable for History {
     fn units(&self) -> u32 {
         self.units() as u32
     }

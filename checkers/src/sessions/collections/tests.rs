@@ -65,9 +65,10 @@ fn report(recording: &Recording, guarantee: Model, is_ordered: bool) -> Report {
 }
 
 fn report_together(recording: &Recording, claims: &[Model], is_ordered: bool) -> Report {
-    let mut checker = Box::new(match is_ordered {
-        true => CollectionsChecker::lists(claims.to_vec()),
-        false => CollectionsChecker::sets(claims.to_vec()),
+    let mut checker = Box::new(if is_ordered {
+        CollectionsChecker::lists(claims.to_vec())
+    } else {
+        CollectionsChecker::sets(claims.to_vec())
     });
     each_call(&recording.ops, |call, op| checker.take(call, op)).expect("a readable history");
     checker.finish(&Budget::unlimited())
@@ -243,9 +244,10 @@ impl Oracle<'_> {
         claims.iter().all(|claim| self.holds(*claim))
             && self.each_closed(&|read, of, other| {
                 let is_own = session[other][of];
-                match of == read {
-                    true => is_own || had_seen(read, other),
-                    false => is_own || follows && had_seen(of, other),
+                if of == read {
+                    is_own || had_seen(read, other)
+                } else {
+                    is_own || follows && had_seen(of, other)
                 }
             })
     }
@@ -401,9 +403,10 @@ fn collections_that_keep_their_promises_are_never_flagged() {
             let flagged = |store, broken: &[_]| collections.is_flagged_only_for(store, broken);
             flagged(Store::Beginnings, &[]);
             // Sets cannot show that sessions disagree on the order.
-            let (own, one): (&[_], &[_]) = match is_ordered {
-                true => (&[Pram, CausalMemory], &[CausalConvergence]),
-                false => (&[], &[]),
+            let (own, one): (&[_], &[_]) = if is_ordered {
+                (&[Pram, CausalMemory], &[CausalConvergence])
+            } else {
+                (&[], &[])
             };
             assert!(flagged(Store::Convergent, &[&[Prefix], own].concat()) > 0);
             assert!(flagged(Store::Memory, &[&[Prefix], one].concat()) > 0);

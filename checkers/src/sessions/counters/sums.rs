@@ -81,9 +81,10 @@ pub(super) fn decide(
         while let Some(add) = own.pop_if(|add| add.ended < read.ended) {
             pool.sum += i128::from(add.amount);
         }
-        let is_there = match rule.last {
-            true => pool.take(read.sum).then_some(true),
-            false => pool.has(read.sum, meter)?,
+        let is_there = if rule.last {
+            pool.take(read.sum).then_some(true)
+        } else {
+            pool.has(read.sum, meter)?
         };
         match is_there {
             Some(true) => {}

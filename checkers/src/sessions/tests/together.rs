@@ -61,9 +61,10 @@ impl Together<'_> {
             for newer in self.meant.units() {
                 let times = &self.meant.times;
                 let in_time = real_time && times[older as usize].1 < times[newer as usize].0;
-                let known = match self.has(WritesFollowReads) {
-                    true => self.naive.causality[older as usize][newer as usize],
-                    false => self.naive.wrote(newer, older),
+                let known = if self.has(WritesFollowReads) {
+                    self.naive.causality[older as usize][newer as usize]
+                } else {
+                    self.naive.wrote(newer, older)
                 };
                 before[older as usize][newer as usize] = in_time || known;
             }
@@ -90,9 +91,10 @@ impl Together<'_> {
     fn holds(&self, agreement: Agreement) -> bool {
         let real_time = agreement == Agreement::RealTime;
         let both = self.has(ReadYourWrites) && self.has(MonotonicReads);
-        let odd = match both {
-            true => Vec::new(),
-            false => self.meant.contradicted(&self.naive, real_time),
+        let odd = if both {
+            Vec::new()
+        } else {
+            self.meant.contradicted(&self.naive, real_time)
         };
         let sessions = 0..self.meant.history.sessions() as u32;
         let sessions: Vec<u32> = sessions.filter(|session| !odd.contains(session)).collect();

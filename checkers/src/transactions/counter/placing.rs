@@ -53,8 +53,8 @@ pub(super) fn search(
 ) -> Searched {
     let mut searched = Searched::default();
     let mut shown = evidence.shown();
-    let deeds: Vec<Deed> = (0..evidence.history.txns.len() as TxnId)
-        .map(|txn| Deed::of(evidence.history, txn))
+    let effects: Vec<Effect> = (0..evidence.history.txns.len() as TxnId)
+        .map(|txn| Effect::of(evidence.history, txn))
         .collect();
     let is_timeless = evidence.history.sessions_only;
     let always = if is_timeless { PROCESS } else { 0 };
@@ -64,7 +64,7 @@ pub(super) fn search(
             continue;
         }
         let mask = WW | WR | RW | THROUGH | kept | always;
-        let mut placing = Placing::new(evidence, graph, &deeds, mask);
+        let mut placing = Placing::new(evidence, graph, &effects, mask);
         match placing.solve(&mut meter.fresh(STEPS_MAX)) {
             Ok(true) => searched.valid = searched.valid.or(weaker_or_equal(model)),
             Ok(false) => {
@@ -83,13 +83,13 @@ pub(super) fn search(
 }
 
 /// The values that a transaction must find, and the amounts it adds, by key.
-struct Deed {
+struct Effect {
     needs: Vec<(usize, i128)>,
     adds: Vec<(usize, i128)>,
 }
 
-impl Deed {
-    fn of(history: &History<Counter>, txn: TxnId) -> Deed {
+impl Effect {
+    fn of(history: &History<Counter>, txn: TxnId) -> Effect {
         let mut own: BTreeMap<usize, i128> = BTreeMap::new();
         let mut needs = Vec::new();
         for mop in history.mops_of(txn) {
@@ -105,7 +105,7 @@ impl Deed {
         needs.sort_unstable();
         needs.dedup();
         let adds = own.into_iter().filter(|(_, amount)| *amount != 0);
-        Deed {
+        Effect {
             needs,
             adds: adds.collect(),
         }
@@ -116,7 +116,7 @@ impl Deed {
 type Candidate = (bool, u32, TxnId);
 
 /// A backtracking point with its untried alternatives.
-struct Choice {
+struct Decision {
     rest: Vec<Candidate>,
     /// The number of transactions placed before this point.
     placed: usize,
@@ -125,7 +125,7 @@ struct Choice {
 struct Placing<'a, 'h> {
     evidence: &'a Evidence<'h, Counter>,
     graph: &'a Graph,
-    deeds: &'a [Deed],
+    effects: &'a [Effect],
     mask: Kinds,
     /// For each node, the number of edges from unplaced nodes.
     open: Vec<u32>,
@@ -149,7 +149,7 @@ impl<'a, 'h> Placing<'a, 'h> {
     fn new(
         evidence: &'a Evidence<'h, Counter>,
         graph: &'a Graph,
-        deeds: &'a [Deed],
+        effects: &'a [Effect],
         mask: Kinds,
     ) -> Self {
         let history = evidence.history;
@@ -157,7 +157,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         let mut placing = Placing {
             evidence,
             graph,
-            deeds,
+            effects,
             mask,
             open: vec![0; graph.len()],
             ready: BTreeSet::new(),
@@ -190,19 +190,20 @@ impl<'a, 'h> Placing<'a, 'h> {
         (!self.evidence.committed[txn as usize], row.end, txn)
     }
 
-    fn deed(&self, txn: TxnId) -> &'a Deed {
-        &self.deeds[txn as usize]
+    fn effect(&self, txn: TxnId) -> &'a Effect {
+        &self.effects[txn as usize]
     }
 
     /// Adds a transaction's reads to `awaited`, or removes them.
     fn await_reads(&mut self, txn: TxnId, comes: bool) {
-        for (key, value) in &self.deed(txn).needs {
+        for (key, value) in &self.effect(txn).needs {
             let awaited = &mut self.awaited[*key];
             let value = self.signs[*key] * value;
             let count = awaited.entry(value).or_default();
-            match comes {
-                true => *count += 1,
-                false => *count -= 1,
+            if comes {
+                *count += 1;
+            } else {
+                *count -= 1;
             }
             if *count == 0 {
                 awaited.remove(&value);
@@ -212,7 +213,7 @@ impl<'a, 'h> Placing<'a, 'h> {
 
     /// Whether a transaction's reads match the current values.
     fn runs(&self, txn: TxnId) -> bool {
-        let mut needs = self.deed(txn).needs.iter();
+        let mut needs = self.effect(txn).needs.iter();
         needs.all(|(key, value)| self.values[*key] == *value)
     }
 
@@ -256,7 +257,7 @@ impl<'a, 'h> Placing<'a, 'h> {
 
     /// Applies a transaction's increments, or undoes them if `sign` is -1.
     fn apply(&mut self, txn: TxnId, sign: i128) {
-        for (key, amount) in &self.deed(txn).adds {
+        for (key, amount) in &self.effect(txn).adds {
             self.values[*key] += sign * amount;
         }
         self.await_reads(txn, sign < 0);
@@ -299,7 +300,7 @@ impl<'a, 'h> Placing<'a, 'h> {
 
     /// Whether a counter has passed a value that still has to be read.
     fn is_past(&self, txn: TxnId) -> bool {
-        self.deed(txn).adds.iter().any(|(key, _)| {
+        self.effect(txn).adds.iter().any(|(key, _)| {
             let next = self.awaited[*key].keys().next();
             let here = self.signs[*key] * self.values[*key];
             next.is_some_and(|next| *next < here)
@@ -317,7 +318,7 @@ impl<'a, 'h> Placing<'a, 'h> {
             for candidate in &self.ready {
                 meter.step(0)?;
                 let (optional, end, txn) = *candidate;
-                let adds = !self.deed(txn).adds.is_empty();
+                let adds = !self.effect(txn).adds.is_empty();
                 first_end = first_end.or((adds && !optional).then_some(end));
                 match adds {
                     _ if !self.runs(txn) => {}
@@ -338,7 +339,7 @@ impl<'a, 'h> Placing<'a, 'h> {
 
     /// Whether every committed transaction can be placed.
     fn solve(&mut self, meter: &mut Meter) -> Result<bool, Exhausted> {
-        let mut choices = vec![Choice {
+        let mut choices = vec![Decision {
             rest: self.candidates(meter)?,
             placed: self.placed.len(),
         }];
@@ -364,7 +365,7 @@ impl<'a, 'h> Placing<'a, 'h> {
             if self.dead.contains(&self.print) {
                 continue;
             }
-            choices.push(Choice {
+            choices.push(Decision {
                 rest,
                 placed: self.placed.len(),
             });

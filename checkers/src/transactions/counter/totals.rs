@@ -46,7 +46,7 @@ impl<K: Ord + Copy> PrefixSums<K> {
 
 /// The order that determines which increments must precede or follow a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kept {
+pub(super) enum RequiredOrder {
     Nothing,
     Sessions,
     RealTime,
@@ -95,13 +95,13 @@ impl Totals {
         history: &History<Counter>,
         txn: TxnId,
         own: Sums,
-        kept: Kept,
+        kept: RequiredOrder,
     ) -> [i128; 2] {
         let row = history.txn(txn);
         let (must, cannot) = match kept {
             _ if !row.invoked => (Sums::default(), Sums::default()),
-            Kept::Nothing => (Sums::default(), Sums::default()),
-            Kept::Sessions => {
+            RequiredOrder::Nothing => (Sums::default(), Sums::default()),
+            RequiredOrder::Sessions => {
                 let here = (row.process, txn);
                 let first = (row.process, 0);
                 let next = (row.process, txn + 1);
@@ -109,7 +109,7 @@ impl Totals {
                 let earlier = self.session_ended.between(first, here);
                 (earlier, self.session.between(next, last))
             }
-            Kept::RealTime => {
+            RequiredOrder::RealTime => {
                 let ended = self.ended.before(row.begin);
                 (ended, self.all - self.begun.before(row.end))
             }

@@ -18,7 +18,7 @@ pub(crate) struct Clauses {
 
 /// The status of a clause under the current assignment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Says {
+pub(crate) enum ClauseStatus {
     /// All other literals are false, so this literal must be true.
     Unit(u32, Literal),
     /// All literals are false.
@@ -72,11 +72,11 @@ impl Clauses {
             match self.visit(clause, lost, &value) {
                 None => kept.push(clause),
                 Some(Moved::Away) => {}
-                Some(Moved::Says(Says::Unit(clause, literal))) => {
+                Some(Moved::Says(ClauseStatus::Unit(clause, literal))) => {
                     kept.push(clause);
                     units.push((clause, literal));
                 }
-                Some(Moved::Says(Says::Conflict(clause))) => {
+                Some(Moved::Says(ClauseStatus::Conflict(clause))) => {
                     kept.extend_from_slice(&watching[at..]);
                     conflict = Some(clause);
                     break;
@@ -111,8 +111,8 @@ impl Clauses {
             return Some(Moved::Away);
         }
         Some(Moved::Says(match value(first) {
-            None => Says::Unit(clause, first),
-            Some(_) => Says::Conflict(clause),
+            None => ClauseStatus::Unit(clause, first),
+            Some(_) => ClauseStatus::Conflict(clause),
         }))
     }
 }
@@ -120,5 +120,5 @@ impl Clauses {
 /// The result of trying to move a watch.
 enum Moved {
     Away,
-    Says(Says),
+    Says(ClauseStatus),
 }

@@ -44,29 +44,31 @@ pub(crate) struct Access {
 
 /// The order of two writers of a key. The side `true` puts `one` first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct Choice {
+pub(crate) struct WriterPair {
     pub key: u32,
     /// The writer with the smaller id, or [`INIT`], which always comes first.
     pub one: u32,
     pub other: u32,
 }
 
-impl Choice {
+impl WriterPair {
     /// The choice between two writers, and the side on which `first` comes first.
-    pub fn between(key: u32, first: u32, second: u32) -> (Choice, bool) {
+    pub fn between(key: u32, first: u32, second: u32) -> (WriterPair, bool) {
         let first_is_one = first == INIT || second != INIT && first < second;
-        let (one, other) = match first_is_one {
-            true => (first, second),
-            false => (second, first),
+        let (one, other) = if first_is_one {
+            (first, second)
+        } else {
+            (second, first)
         };
-        (Choice { key, one, other }, first_is_one)
+        (WriterPair { key, one, other }, first_is_one)
     }
 
     /// Returns the two writers in the order that the side selects.
     pub fn side(self, one_first: bool) -> (u32, u32) {
-        match one_first {
-            true => (self.one, self.other),
-            false => (self.other, self.one),
+        if one_first {
+            (self.one, self.other)
+        } else {
+            (self.other, self.one)
         }
     }
 }
@@ -222,7 +224,7 @@ impl Polygraph<'_> {
     }
 
     /// Fills `edges` for one side of a choice: from the first writer and its readers to the second.
-    pub fn edges(&self, choice: Choice, one_first: bool, tag: u32, edges: &mut Vec<Tagged>) {
+    pub fn edges(&self, choice: WriterPair, one_first: bool, tag: u32, edges: &mut Vec<Tagged>) {
         edges.clear();
         let (first, second) = choice.side(one_first);
         let to = self.commit(second);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 
 use super::clauses::Literal;
-use super::polygraph::Choice;
+use super::polygraph::WriterPair;
 use crate::graph::topology::{GIVEN, Tagged};
 
 #[derive(Debug, Clone, Default)]
@@ -15,7 +15,7 @@ pub(crate) struct Refutation {
     /// The unavoidable cycle.
     pub cycle: Vec<Tagged>,
     /// The choices encountered, indexed by `tag / 2`.
-    pub choices: Vec<Choice>,
+    pub choices: Vec<WriterPair>,
     /// The number of conflicts during the search.
     pub conflicts: u64,
 }
@@ -26,7 +26,7 @@ impl Refutation {
         held: &[Literal],
         why: &FxHashMap<u32, Why>,
         cycle: &[Tagged],
-        choices: &[Choice],
+        choices: &[WriterPair],
     ) -> Refutation {
         let mut needed: Vec<Literal> = cycle.iter().map(|edge| edge.tag).collect();
         let mut used = BTreeSet::new();
@@ -56,7 +56,7 @@ impl Refutation {
     }
 
     /// The choice that added the edge with this tag.
-    pub fn choice(&self, tag: Literal) -> Option<Choice> {
+    pub fn choice(&self, tag: Literal) -> Option<WriterPair> {
         self.choices.get(tag as usize / 2).copied()
     }
 }

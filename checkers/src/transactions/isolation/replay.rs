@@ -2,7 +2,7 @@
 //!
 //! Keys are replayed independently. A valid key is only replayed again if one of its events moves.
 
-use super::polygraph::{Choice, Form, INIT, NOTHING, Polygraph};
+use super::polygraph::{Form, INIT, NOTHING, Polygraph, WriterPair};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::Topology;
@@ -63,7 +63,7 @@ impl<'p, 'g> Replay<'p, 'g> {
         &mut self,
         order: &Topology,
         meter: &mut Meter,
-    ) -> Result<Vec<(Choice, bool)>, Exhausted> {
+    ) -> Result<Vec<(WriterPair, bool)>, Exhausted> {
         let mut open = Vec::new();
         for key in 0..self.is_stale.len() as u32 {
             if self.is_stale[key as usize] {
@@ -81,7 +81,7 @@ impl<'p, 'g> Replay<'p, 'g> {
         &mut self,
         key: u32,
         order: &Topology,
-        open: &mut Vec<(Choice, bool)>,
+        open: &mut Vec<(WriterPair, bool)>,
         meter: &mut Meter,
     ) -> Result<(), Exhausted> {
         let polygraph = self.polygraph;
@@ -114,7 +114,7 @@ impl<'p, 'g> Replay<'p, 'g> {
             if commits && access.writes {
                 let found = std::mem::replace(&mut self.below[number as usize], top);
                 if found != top && polygraph.form == Form::Snapshot {
-                    open.push(Choice::between(key, self.writer(top), access.txn));
+                    open.push(WriterPair::between(key, self.writer(top), access.txn));
                 }
                 top = number;
             }
@@ -130,14 +130,14 @@ impl<'p, 'g> Replay<'p, 'g> {
     }
 
     /// Adds a choice for each writer between `source` and `top`, newest first.
-    fn between(&self, key: u32, top: u32, source: u32, open: &mut Vec<(Choice, bool)>) {
+    fn between(&self, key: u32, top: u32, source: u32, open: &mut Vec<(WriterPair, bool)>) {
         let mut at = top;
         for _ in 0..BETWEEN_MAX {
             let writer = self.writer(at);
             if writer == source || at == NO_ACCESS {
                 break;
             }
-            open.push(Choice::between(key, source, writer));
+            open.push(WriterPair::between(key, source, writer));
             at = self.below[at as usize];
         }
     }

@@ -20,7 +20,7 @@ use rustc_hash::FxHashMap;
 
 use super::clauses::{Clauses, Literal, literal};
 use super::guess::Guess;
-use super::polygraph::{Choice, INIT, Polygraph};
+use super::polygraph::{INIT, Polygraph, WriterPair};
 use super::refutation::{Refutation, Why};
 use super::replay::Replay;
 use super::versions::Versions;
@@ -57,8 +57,8 @@ struct Conflict {
 pub(crate) struct Search<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
     topology: Topology,
-    choices: Vec<Choice>,
-    numbers: FxHashMap<Choice, u32>,
+    choices: Vec<WriterPair>,
+    numbers: FxHashMap<WriterPair, u32>,
     known: Vec<Option<Known>>,
     /// The side to try first.
     phase: Vec<bool>,
@@ -167,7 +167,7 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     fn bytes(&self) -> u64 {
-        let per_choice = 2 * size_of::<Choice>() + size_of::<Option<Known>>() + 48;
+        let per_choice = 2 * size_of::<WriterPair>() + size_of::<Option<Known>>() + 48;
         let choices = self.choices.len() * per_choice;
         self.topology.bytes() + self.clauses.bytes() + choices as u64
     }
@@ -182,7 +182,7 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     /// Registers new choices and assigns the forced ones. Returns false if unsatisfiable.
-    fn add(&mut self, open: &[(Choice, bool)], meter: &mut Meter) -> Result<bool, Exhausted> {
+    fn add(&mut self, open: &[(WriterPair, bool)], meter: &mut Meter) -> Result<bool, Exhausted> {
         for (choice, side) in open {
             let number = self.choices.len() as u32;
             if *self.numbers.entry(*choice).or_insert(number) != number {
@@ -207,7 +207,7 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     /// Queues the violated choices for the solver.
-    fn activate(&mut self, open: &[(Choice, bool)]) {
+    fn activate(&mut self, open: &[(WriterPair, bool)]) {
         for (choice, side) in open {
             let Some(number) = self.numbers.get(choice).copied() else {
                 continue;
@@ -223,7 +223,7 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     /// Picks the side that moves the second writer less: before the first, or after its readers.
-    fn nearer(&self, choice: Choice, side: bool) -> bool {
+    fn nearer(&self, choice: WriterPair, side: bool) -> bool {
         let (first, second) = choice.side(side);
         if first == INIT {
             return side;
@@ -242,7 +242,12 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     /// Forces one side if the other closes a cycle. Returns false if both do.
-    fn prune(&mut self, number: u32, choice: Choice, meter: &mut Meter) -> Result<bool, Exhausted> {
+    fn prune(
+        &mut self,
+        number: u32,
+        choice: WriterPair,
+        meter: &mut Meter,
+    ) -> Result<bool, Exhausted> {
         if choice.one == INIT {
             return self.force(literal(number, true), Why::Initial, meter);
         }
@@ -255,7 +260,7 @@ impl<'p, 'g> Search<'p, 'g> {
                 if self.topology.place(edge.to) > self.topology.place(edge.from) {
                     continue;
                 }
-                if let Some(mut way) = self.topology.way(edge.to, edge.from, meter)? {
+                if let Some(mut way) = self.topology.path(edge.to, edge.from, meter)? {
                     way.insert(0, *edge);
                     cycle = Some(way);
                     break;

@@ -6,7 +6,7 @@
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::sessions::causal::constraint::Constraint;
-use crate::sessions::causal::convergence::{Overwritten, Violation, mend};
+use crate::sessions::causal::convergence::{Overwritten, Violation, refine_order};
 use crate::sessions::causal::history::{History, INIT, UnitId};
 use crate::sessions::causal::order::{self, ranks};
 
@@ -22,7 +22,7 @@ pub fn violations(history: &History, meter: &mut Meter) -> Result<Vec<Violation>
     let sweep = |sorted: &[UnitId], constraints: &mut Vec<Constraint>, meter: &mut Meter| {
         sweep(history, &causal, &ranks(sorted), constraints, meter)
     };
-    let mended = mend(history, &causal, Vec::new(), meter, sweep)?;
+    let mended = refine_order(history, &causal, Vec::new(), meter, sweep)?;
     Ok(mended.err().unwrap_or_default())
 }
 

@@ -126,9 +126,10 @@ impl Best {
 
     /// The best value that does not belong to `owner`.
     fn excluding(&self, owner: u32) -> u32 {
-        match owner == self.owner {
-            true => self.second,
-            false => self.first,
+        if owner == self.owner {
+            self.second
+        } else {
+            self.first
         }
     }
 }

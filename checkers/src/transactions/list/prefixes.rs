@@ -6,7 +6,7 @@
 use crate::history::value::numbers;
 use crate::transactions::branches::{BRANCHES_TRIED_MAX, Branch, BranchRef, Branches, Stored};
 use crate::transactions::codes::{Code, Codes, NIL};
-use crate::transactions::part::Given;
+use crate::transactions::part::ValueRef;
 
 /// A maximal list, which also represents all its prefixes.
 #[derive(Debug, Default)]
@@ -34,9 +34,9 @@ impl Branch for Prefixes {
     }
 
     #[inline]
-    fn store(lists: &mut Branches<Prefixes>, list: Given, codes: &mut Codes) -> Option<Stored> {
+    fn store(lists: &mut Branches<Prefixes>, list: ValueRef, codes: &mut Codes) -> Option<Stored> {
         let stored = match list {
-            Given::Digits(digits) => lists.store_digits(digits, codes),
+            ValueRef::Digits(digits) => lists.store_digits(digits, codes),
             list => lists.store_elements(&codes.elements(list)),
         };
         stored.map(|stored| Stored::Collection(stored, None))
@@ -53,7 +53,7 @@ impl Branches<Prefixes> {
         for (number, branch) in (0..).zip(tried) {
             if !branch.ensure_digits() {
                 // This branch has no text form, so compare codes instead.
-                return self.store_elements(&codes.elements(Given::Digits(digits)));
+                return self.store_elements(&codes.elements(ValueRef::Digits(digits)));
             }
             if let Some(length) = branch.store_digits(digits, codes) {
                 return Some(BranchRef {
@@ -159,31 +159,32 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn lists_round_trip_from_text_and_values(lists in lists()) {
-            let mut codes = Codes::default();
-            let mut mixed = Branches::<Prefixes>::default();
-            let mut plain = Branches::<Prefixes>::default();
-            for (as_digits, items) in &lists {
-                let text: Vec<String> = items
-                    .iter()
-                    .map(|item| item.to_string().trim_end_matches('N').to_owned())
-                    .collect();
-                let text = text.join(" ");
-                let given = match as_digits {
-                    true => Given::Digits(text.as_bytes()),
-                    false => Given::Items(items),
-                };
-                let Some(Stored::Collection(found, None)) = mixed.store(given, &mut codes) else {
-                    return Err(TestCaseError::fail("expected a collection"));
-                };
-                let expected: Vec<Code> = items.iter().map(|item| codes.code(item)).collect();
-                prop_assert_eq!(mixed.elements(found), expected.as_slice());
-                let plainly = plain.store(Given::Items(items), &mut codes);
-                let is_same =
-                    matches!(plainly, Some(Stored::Collection(plainly, None)) if plainly == found);
-                prop_assert!(is_same);
+            #[test]
+            fn lists_round_trip_from_text_and_values(lists in lists()) {
+                let mut codes = Codes::default();
+                let mut mixed = Branches::<Prefixes>::default();
+                let mut plain = Branches::<Prefixes>::default();
+                for (as_digits, items) in &lists {
+                    let text: Vec<String> = items
+                        .iter()
+                        .map(|item| item.to_string().trim_end_matches('N').to_owned())
+                        .collect();
+                    let text = text.join(" ");
+                    let given = if *as_digits {
+    ValueRef::Digits(text.as_bytes())
+    } else {
+    ValueRef::Items(items)
+    };
+                    let Some(Stored::Collection(found, None)) = mixed.store(given, &mut codes) else {
+                        return Err(TestCaseError::fail("expected a collection"));
+                    };
+                    let expected: Vec<Code> = items.iter().map(|item| codes.code(item)).collect();
+                    prop_assert_eq!(mixed.elements(found), expected.as_slice());
+                    let plainly = plain.store(ValueRef::Items(items), &mut codes);
+                    let is_same =
+                        matches!(plainly, Some(Stored::Collection(plainly, None)) if plainly == found);
+                    prop_assert!(is_same);
+                }
             }
         }
-    }
 }

@@ -26,7 +26,7 @@ const SCAN_MAX: usize = 32;
 
 /// A backtracking point.
 #[derive(Debug, Clone, Copy)]
-struct Choice {
+struct Decision {
     /// The length of `Run::order` at this point.
     ran: usize,
     begun: usize,
@@ -47,7 +47,7 @@ struct Run<'h> {
     /// Committed transactions in completion order. The first `ended` have been handled.
     committed: Vec<TxnId>,
     ended: usize,
-    choices: Vec<Choice>,
+    choices: Vec<Decision>,
     candidates: Vec<TxnId>,
     /// How often each transaction was blamed for a dead end. Higher counts are tried first.
     missed: Vec<u32>,
@@ -157,7 +157,7 @@ impl<'h> Run<'h> {
         if self.candidates.len() == first {
             self.blame(txn);
         }
-        self.choices.push(Choice {
+        self.choices.push(Decision {
             ran: self.order.len(),
             begun: self.begun,
             ended: self.ended,
@@ -178,7 +178,7 @@ impl<'h> Run<'h> {
     }
 
     /// Undoes everything after `choice`.
-    fn go_back_to(&mut self, choice: Choice) {
+    fn go_back_to(&mut self, choice: Decision) {
         while self.order.len() > choice.ran
             && let Some(txn) = self.order.pop()
         {

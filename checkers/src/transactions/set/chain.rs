@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use crate::transactions::branches::{Branch, Branches, Stored};
 use crate::transactions::codes::{Code, Codes};
-use crate::transactions::part::Given;
+use crate::transactions::part::ValueRef;
 
 /// A sequence of sets, each a subset of the next.
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ impl Branch for Chain {
         true
     }
 
-    fn store(sets: &mut Branches<Chain>, set: Given, codes: &mut Codes) -> Option<Stored> {
+    fn store(sets: &mut Branches<Chain>, set: ValueRef, codes: &mut Codes) -> Option<Stored> {
         let mut elements = codes.elements(set);
         elements.sort_unstable();
         let repeated = elements.windows(2).find(|pair| pair[0] == pair[1]);
@@ -103,9 +103,10 @@ impl Chain {
         places.sort_unstable();
         let missing = (0..).zip(&places).find(|(at, place)| at != *place);
         let missing = missing.map_or(places.len() as u32, |(at, _)| at);
-        let last = match places.len() < set.len() {
-            true => u32::MAX,
-            false => places.last().copied().unwrap_or(0),
+        let last = if places.len() < set.len() {
+            u32::MAX
+        } else {
+            places.last().copied().unwrap_or(0)
         };
         self.sizes
             .range(missing + 1..)
@@ -162,7 +163,7 @@ mod tests {
         let mut sets = Branches::<Chain>::default();
         let mut store = |digits: &[u8]| {
             let Some(Stored::Collection(stored, repeated)) =
-                sets.store(Given::Digits(digits), &mut codes)
+                sets.store(ValueRef::Digits(digits), &mut codes)
             else {
                 panic!("expected a collection");
             };

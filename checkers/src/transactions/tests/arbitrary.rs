@@ -244,9 +244,10 @@ fn lists(txns: &[Mops], order: &[usize], txn: usize, random: &mut Random) -> Vec
         };
         seen.push((*key, at));
         let shown: Vec<i64> = appends[..at].iter().map(|(_, element)| *element).collect();
-        reads.push(match shown.is_empty() {
-            true => Value::Nil,
-            false => crate::testing::recording::ints(&shown),
+        reads.push(if shown.is_empty() {
+            Value::Nil
+        } else {
+            crate::testing::recording::ints(&shown)
         });
     }
     reads

@@ -1,7 +1,7 @@
 //! An insufficient budget can make a verdict unknown, but never wrong.
 
 use super::*;
-use crate::testing::recording::InHaste;
+use crate::testing::recording::NoShrinking;
 
 fn judged_within(recording: &Recording, vocabulary: Vocabulary, budget: &Budget) -> Report {
     let judged = recording.check_within(vocabulary.model(), &Params::default(), budget);
@@ -24,7 +24,7 @@ fn a_search_without_steps_is_unknown() {
 #[test]
 fn every_budget_gives_the_correct_verdict_or_unknown() {
     let in_haste = Budget {
-        workers: &InHaste,
+        workers: &NoShrinking,
         ..Budget::unlimited()
     };
     for vocabulary in [Vocabulary::Lists, Vocabulary::Registers] {

@@ -255,9 +255,10 @@ impl Run {
                 _ => self.apply(&writes),
             }
         }
-        let seen = match txn.writes.is_empty() {
-            true => txn.snapshot,
-            false => self.states.len() - 1,
+        let seen = if txn.writes.is_empty() {
+            txn.snapshot
+        } else {
+            self.states.len() - 1
         };
         self.floors.insert(process, seen);
         let kind = match (aborted, unknown) {

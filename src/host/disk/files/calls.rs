@@ -18,7 +18,7 @@ use nix::sys::stat::{Mode, SFlag, UtimensatFlags, mknod, utimensat};
 use nix::sys::statvfs::statvfs;
 use nix::sys::time::TimeSpec;
 
-use super::{Ask, Files, attributes, open_for_writing, own};
+use super::{FileOp, Files, attributes, open_for_writing, own};
 
 /// How long the kernel may cache replies. Nothing else modifies these files.
 const TTL: Duration = Duration::from_secs(3600);
@@ -126,7 +126,7 @@ impl Filesystem for Files {
         reply: ReplyEntry,
     ) {
         let make = || {
-            let path = self.change(Ask::Name, parent, name)?;
+            let path = self.change(FileOp::Name, parent, name)?;
             let kind = SFlag::from_bits_truncate(mode & libc::S_IFMT);
             mknod(&path, kind, Mode::from_bits_truncate(mode), device.into())?;
             self.made(path, owner)
@@ -145,7 +145,7 @@ impl Filesystem for Files {
         reply: ReplyEntry,
     ) {
         let make = || {
-            let path = self.change(Ask::Name, parent, name)?;
+            let path = self.change(FileOp::Name, parent, name)?;
             fs::DirBuilder::new().mode(mode).create(&path)?;
             self.made(path, owner)
         };
@@ -153,7 +153,7 @@ impl Filesystem for Files {
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let removed = self.change(Ask::Remove, parent, name).and_then(|path| {
+        let removed = self.change(FileOp::Remove, parent, name).and_then(|path| {
             self.unsynced().remove(&path)?;
             self.names().removed(&path);
             Ok(())
@@ -162,7 +162,7 @@ impl Filesystem for Files {
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let path = self.change(Ask::Remove, parent, name);
+        let path = self.change(FileOp::Remove, parent, name);
         let removed = path.and_then(|path| self.unsynced().remove_dir(&path));
         answer!(reply, removed, |()| reply.ok());
     }
@@ -177,7 +177,7 @@ impl Filesystem for Files {
         reply: ReplyEntry,
     ) {
         let make = || {
-            let path = self.change(Ask::Name, parent, name)?;
+            let path = self.change(FileOp::Name, parent, name)?;
             symlink(target, &path)?;
             self.made(path, owner)
         };
@@ -196,8 +196,8 @@ impl Filesystem for Files {
         reply: ReplyEmpty,
     ) {
         let rename = || {
-            let from = self.change(Ask::Name, parent, name)?;
-            let to = self.change(Ask::Name, new_parent, new_name)?;
+            let from = self.change(FileOp::Name, parent, name)?;
+            let to = self.change(FileOp::Name, new_parent, new_name)?;
             let exists = fs::symlink_metadata(&to).is_ok();
             if flags.contains(RenameFlags::RENAME_NOREPLACE) && exists {
                 return Err(io::ErrorKind::AlreadyExists.into());
@@ -221,7 +221,7 @@ impl Filesystem for Files {
         reply: ReplyEntry,
     ) {
         let link = || {
-            let path = self.change(Ask::Name, new_parent, new_name)?;
+            let path = self.change(FileOp::Name, new_parent, new_name)?;
             fs::hard_link(self.path(ino)?, &path)?;
             self.unsynced().made(&path);
             self.entry(path)
@@ -252,7 +252,7 @@ impl Filesystem for Files {
         reply: ReplyCreate,
     ) {
         let create = || {
-            let path = self.change(Ask::Name, parent, name)?;
+            let path = self.change(FileOp::Name, parent, name)?;
             let mut options = OpenOptions::new();
             options.read(true).write(true).create_new(true).mode(mode);
             let file = options.open(&path)?;
@@ -277,7 +277,7 @@ impl Filesystem for Files {
     ) {
         let mut bytes = vec![0; size as usize];
         let read = self.file(handle).and_then(|file| {
-            self.health.pass(Ask::Read)?;
+            self.health.pass(FileOp::Read)?;
             let mut length = 0;
             while length < bytes.len() {
                 match file.read_at(&mut bytes[length..], offset + length as u64)? {
@@ -303,7 +303,7 @@ impl Filesystem for Files {
         reply: ReplyWrite,
     ) {
         let written = self.file(handle).and_then(|file| {
-            self.health.pass(Ask::Write)?;
+            self.health.pass(FileOp::Write)?;
             let bytes = data.len() as u64;
             self.unsynced().before_write(&file, offset, bytes)?;
             file.write_all_at(data, offset)
@@ -322,7 +322,7 @@ impl Filesystem for Files {
         reply: ReplyEmpty,
     ) {
         let allocated = self.file(handle).and_then(|file| {
-            self.health.pass(Ask::Write)?;
+            self.health.pass(FileOp::Write)?;
             let flags = FallocateFlags::from_bits_retain(mode);
             let end = offset.saturating_add(length);
             if !flags.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE) && end > file.metadata()?.len()
@@ -359,7 +359,7 @@ impl Filesystem for Files {
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
         let dir = self.path(ino);
-        let synced = dir.and_then(|dir| Ok((self.health.pass(Ask::Sync)?, dir)));
+        let synced = dir.and_then(|dir| Ok((self.health.pass(FileOp::Sync)?, dir)));
         answer!(reply, synced, |(lasts, dir)| {
             if lasts {
                 self.unsynced().dir_synced(&dir);

@@ -14,7 +14,7 @@ use crate::host::fabric::veth;
 use crate::host::refused::Refused;
 use crate::link::Link;
 use crate::link::conditions::Conditions;
-use crate::link::impositions::Impositions;
+use crate::link::impositions::ActiveConditions;
 
 pub(super) struct Lines {
     /// In the router's namespace.
@@ -61,7 +61,7 @@ impl Lines {
         })
     }
 
-    pub(super) fn install(&mut self, impositions: &Impositions) -> Result<(), Refused> {
+    pub(super) fn install(&mut self, impositions: &ActiveConditions) -> Result<(), Refused> {
         for (link, conditions) in impositions.all() {
             let had = self.lines.get(&link);
             let line = Line::of(conditions);
@@ -88,9 +88,10 @@ impl Lines {
 
     /// The link's queue statistics; zero if it never had a rate limit.
     pub(super) fn passed(&self, link: Link) -> Result<Passed, Errno> {
-        match self.lines.contains_key(&link) {
-            true => Batch::read_line(&self.socket, self.interfaces[link.to.0], class(link)),
-            false => Ok(Passed::default()),
+        if self.lines.contains_key(&link) {
+            Batch::read_line(&self.socket, self.interfaces[link.to.0], class(link))
+        } else {
+            Ok(Passed::default())
         }
     }
 }

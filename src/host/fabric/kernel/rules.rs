@@ -16,7 +16,7 @@ use crate::host::fabric::netlink::{self, Batch, Step};
 use crate::host::refused::Refused;
 use crate::link::conditions::{Conditions, Loss};
 use crate::link::counters::LinkCounters;
-use crate::link::impositions::Impositions;
+use crate::link::impositions::ActiveConditions;
 use crate::link::{Link, one_way};
 use crate::node::NodeId;
 
@@ -60,7 +60,7 @@ impl Rules {
         Ok(Rules { socket, nodes })
     }
 
-    pub(super) fn install(&self, impositions: &Impositions) -> Result<(), Refused> {
+    pub(super) fn install(&self, impositions: &ActiveConditions) -> Result<(), Refused> {
         let all = impositions.all();
         let bad: Vec<_> = all.filter(|(_, met)| !met.are_none()).collect();
         let replace = Batch::transaction(|batch| {

@@ -43,7 +43,7 @@ pub(super) struct Way {
     pub port: u16,
 }
 
-pub(super) struct Gate {
+pub(super) struct ProxyListener {
     way: Way,
     pub address: SocketAddrV4,
     listener: TcpListener,
@@ -66,9 +66,9 @@ struct Shut {
     by: Blocked,
 }
 
-impl Gate {
+impl ProxyListener {
     /// Creates a gate that accepts connections until the network's runtime stops.
-    pub(super) fn open(way: Way, network: &Arc<Network>) -> io::Result<Arc<Gate>> {
+    pub(super) fn open(way: Way, network: &Arc<Network>) -> io::Result<Arc<ProxyListener>> {
         let [from, to] = [way.link.from, way.link.to].map(|node| node.0 as u8 + 1);
         // Encode the link in the address, so that it shows in the host's connection list.
         let address = Ipv4Addr::new(127, network.net, from, to);
@@ -76,7 +76,7 @@ impl Gate {
         listener.set_nonblocking(true)?;
         let port = listener.local_addr()?.port();
         let _runtime = network.carriers.enter();
-        let gate = Arc::new(Gate {
+        let gate = Arc::new(ProxyListener {
             way,
             address: SocketAddrV4::new(address, port),
             listener: TcpListener::from_std(listener)?,
@@ -120,9 +120,10 @@ impl Gate {
         let Some(shut) = &state.shut else { return };
         let live = network.live(shut.by.link);
         live.packets.fetch_add(new, Ordering::Relaxed);
-        let counter = match shut.by.is_cut {
-            true => &live.cut_packets,
-            false => &live.held_packets,
+        let counter = if shut.by.is_cut {
+            &live.cut_packets
+        } else {
+            &live.held_packets
         };
         counter.fetch_add(new, Ordering::Relaxed);
     }
@@ -134,7 +135,7 @@ impl Gate {
         Ok(())
     }
 
-    async fn accept_loop(self: Arc<Gate>, network: Arc<Network>) {
+    async fn accept_loop(self: Arc<ProxyListener>, network: Arc<Network>) {
         let mut changes = network.changed.subscribe();
         let filler = network.address(Port::Hub);
         loop {

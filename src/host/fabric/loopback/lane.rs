@@ -123,9 +123,10 @@ impl<'a> Lane<'a> {
         if self.queue_bytes >= QUEUE_BYTES_MAX {
             return pending().await;
         }
-        let bytes = match self.conditions.are_none() {
-            true => READ_BYTES,
-            false => PACKET_BYTES,
+        let bytes = if self.conditions.are_none() {
+            READ_BYTES
+        } else {
+            PACKET_BYTES
         };
         loop {
             self.from.readable().await?;

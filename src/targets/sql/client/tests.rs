@@ -32,7 +32,7 @@ impl Dialect for Script {
 
     fn connect<'a>(
         &'a self,
-        _seat: &'a Seat,
+        _seat: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         self.sent.lock().unwrap().push(format!("CONNECT {url}"));
@@ -67,7 +67,7 @@ impl Network for Nowhere {
 }
 
 fn client(script: Script, database: &str) -> SqlClient {
-    let seat = Seat {
+    let seat = ClientLocation {
         node: NodeId(0),
         addresses: [std::net::Ipv4Addr::LOCALHOST].into(),
         network: Arc::new(Nowhere),

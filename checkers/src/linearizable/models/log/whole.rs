@@ -9,7 +9,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::{NIL, ValueId};
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
-use crate::linearizable::models::gaps::untold;
+use crate::linearizable::models::gaps::unexplained;
 use crate::linearizable::models::log::LogOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
@@ -45,14 +45,14 @@ pub(super) fn decide(
         let layers = match known.layers(&op.op) {
             Ok(Some(layers)) => layers,
             Ok(None) => return Ok(None),
-            Err(reason) => return Ok(Some(direct(Err(untold(at, &[], reason))))),
+            Err(reason) => return Ok(Some(direct(Err(unexplained(at, &[], reason))))),
         };
         layered.push(op.with(layers));
     }
     Ok(Some(direct(match layers::contradiction(&layered) {
         Some([late, early]) => {
             let reason = "the log orders it before an operation that completed before it started:";
-            Err(untold(late, &[early], reason))
+            Err(unexplained(late, &[early], reason))
         }
         None => Ok(order.then(|| layers::order(&layered))),
     })))
@@ -145,10 +145,13 @@ impl<'a> Known<'a> {
             }
             LogOp::Get(place, NIL) if *place < length => [0, 2 * place],
             // The log may have reached this offset if there are enough unobserved appends.
-            LogOp::Get(place, NIL) => match place - length >= self.unseen {
-                true => [0, LAST],
-                false => return Ok(None),
-            },
+            LogOp::Get(place, NIL) => {
+                if place - length >= self.unseen {
+                    [0, LAST]
+                } else {
+                    return Ok(None);
+                }
+            }
             LogOp::Get(place, value) => {
                 if self.at(*place) != Some(*value) {
                     return Err("a read returned a different element at that position");

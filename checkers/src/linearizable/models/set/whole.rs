@@ -10,7 +10,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::ValueId;
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
-use crate::linearizable::models::gaps::untold;
+use crate::linearizable::models::gaps::unexplained;
 use crate::linearizable::models::set::SetOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
@@ -29,7 +29,7 @@ pub(super) fn decide(
     let outcome = match layered(ops, meter)? {
         Err(found) => Err(found),
         Ok(layered) => match layers::contradiction(&layered) {
-            Some([late, early]) => Err(untold(late, &[early], reason(&ops[late as usize].op))),
+            Some([late, early]) => Err(unexplained(late, &[early], reason(&ops[late as usize].op))),
             None => Ok(order.then(|| layers::order(&layered))),
         },
     };
@@ -70,7 +70,7 @@ fn layered(
     let mut layer = 0;
     for (shown, at) in reads {
         if shown.windows(2).any(|pair| pair[0] == pair[1]) {
-            return Ok(Err(untold(at, &[], "it returned an element twice")));
+            return Ok(Err(unexplained(at, &[], "it returned an element twice")));
         }
         let mut earlier = before.0.iter().peekable();
         let is_new = shown.len() > before.0.len();
@@ -82,7 +82,7 @@ fn layered(
                 continue;
             }
             if !added.contains_key(element) {
-                return Ok(Err(untold(
+                return Ok(Err(unexplained(
                     at,
                     &[],
                     "it returned an element that was never added",
@@ -92,7 +92,7 @@ fn layered(
         }
         if earlier.next().is_some() {
             let reason = "its result is neither a subset nor a superset of";
-            return Ok(Err(untold(at, &[before.1], reason)));
+            return Ok(Err(unexplained(at, &[before.1], reason)));
         }
         layers[at as usize] = [layer; 2];
         before = (shown, at);

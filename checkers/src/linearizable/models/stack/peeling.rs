@@ -23,7 +23,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::Items;
-use crate::linearizable::models::stack::ranks::{Coverage, Greatest};
+use crate::linearizable::models::stack::ranks::{Coverage, RangeMax};
 
 /// The pop start assumed for an element that is never popped.
 const AFTER_ALL: u32 = NEVER - 1;
@@ -48,11 +48,11 @@ struct Stays {
     stays: Vec<Stay>,
     coverage: Coverage,
     /// Starts of pops.
-    to: Greatest,
+    to: RangeMax,
     /// [`NEVER`] minus the push start, for elements that are not yet bottom candidates.
-    push_start: Greatest,
+    push_start: RangeMax,
     /// Pop ends of the bottom candidates, the elements whose push started early enough.
-    pop_finish: Greatest,
+    pop_finish: RangeMax,
 }
 
 /// On a violation, returns the item indices of a chain of overlapping stays in which no element can
@@ -65,11 +65,11 @@ pub(super) fn without_bottom(
     let mut parts: Vec<Range<usize>> = iter::once(0..stays.stays.len()).collect();
     while let Some(part) = parts.pop() {
         meter.step(STAY_BYTES * stays.stays.len() as u64)?;
-        let Some(first) = stays.coverage.first_bare(&part) else {
+        let Some(first) = stays.coverage.first_uncovered(&part) else {
             continue;
         };
         let part = first..part.end;
-        if let Some(next) = stays.coverage.first_bare(&(first + 1..part.end)) {
+        if let Some(next) = stays.coverage.first_uncovered(&(first + 1..part.end)) {
             parts.push(next..part.end);
             parts.push(first..next);
             continue;
@@ -106,9 +106,9 @@ impl Stays {
         }
         Stays {
             coverage,
-            to: Greatest::of(stays.iter().map(|stay| stay.to)),
-            push_start: Greatest::of(stays.iter().map(|stay| NEVER - stay.push_start)),
-            pop_finish: Greatest::none(stays.len()),
+            to: RangeMax::of(stays.iter().map(|stay| stay.to)),
+            push_start: RangeMax::of(stays.iter().map(|stay| NEVER - stay.push_start)),
+            pop_finish: RangeMax::none(stays.len()),
             stays,
         }
     }

@@ -6,24 +6,24 @@ use std::ops::Range;
 const TAKEN_OUT: i32 = i32::MAX / 2;
 
 /// A range-maximum tree.
-pub(super) struct Greatest {
+pub(super) struct RangeMax {
     /// Heap layout: the leaf of rank `r` is node `leaves + r`. Each node packs a value and its rank
     /// into one integer for fast comparison.
     nodes: Vec<u64>,
     leaves: usize,
 }
 
-impl Greatest {
-    pub fn none(ranks: usize) -> Greatest {
+impl RangeMax {
+    pub fn none(ranks: usize) -> RangeMax {
         let leaves = ranks.next_power_of_two();
-        Greatest {
+        RangeMax {
             nodes: vec![0; 2 * leaves],
             leaves,
         }
     }
 
-    pub fn of(values: impl ExactSizeIterator<Item = u32>) -> Greatest {
-        let mut tree = Greatest::none(values.len());
+    pub fn of(values: impl ExactSizeIterator<Item = u32>) -> RangeMax {
+        let mut tree = RangeMax::none(values.len());
         for (rank, value) in values.enumerate() {
             tree.nodes[tree.leaves + rank] = packed(rank, value);
         }
@@ -142,7 +142,7 @@ impl Coverage {
     }
 
     /// Returns the first uncovered rank in the range.
-    pub fn first_bare(&self, ranks: &Range<usize>) -> Option<usize> {
+    pub fn first_uncovered(&self, ranks: &Range<usize>) -> Option<usize> {
         self.first_below(1, 0..self.leaves, 0, ranks)
     }
 
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn range_maximum_reflects_updates() {
-        let mut tree = Greatest::of([3, 9, 4, 9, 1].into_iter());
+        let mut tree = RangeMax::of([3, 9, 4, 9, 1].into_iter());
         assert_eq!(tree.among(&(0..5)), (9, 3));
         assert_eq!(tree.among(&(0..3)), (9, 1));
         tree.set(3, 0);
@@ -182,7 +182,7 @@ mod tests {
         assert_eq!(tree.among(&(0..5)), (4, 2));
         assert_eq!(tree.among(&(3..4)), (0, 0));
         assert_eq!(tree.among(&(4..4)), (0, 0));
-        assert_eq!(Greatest::none(2).among(&(0..2)), (0, 0));
+        assert_eq!(RangeMax::none(2).among(&(0..2)), (0, 0));
     }
 
     #[test]
@@ -199,13 +199,13 @@ mod tests {
                 }
                 for from in 0..13 {
                     let bare = (from..13).find(|rank| counts[*rank] == 0);
-                    assert_eq!(coverage.first_bare(&(from..13)), bare);
+                    assert_eq!(coverage.first_uncovered(&(from..13)), bare);
                 }
             }
         }
         coverage.take_out(0);
         coverage.take_out(1);
-        assert_eq!(coverage.first_bare(&(0..13)), Some(2));
-        assert_eq!(coverage.first_bare(&(0..2)), None);
+        assert_eq!(coverage.first_uncovered(&(0..13)), Some(2));
+        assert_eq!(coverage.first_uncovered(&(0..2)), None);
     }
 }

@@ -7,7 +7,7 @@ use crate::sessions::causal::order::Clocks;
 
 /// A rule that defines which writes must be visible.
 #[derive(Debug, Clone, Copy)]
-pub enum Sight<'c> {
+pub enum Visibility<'c> {
     /// The session's own writes.
     OwnWrites,
     /// Writes that the session has read.
@@ -24,18 +24,18 @@ pub enum Sight<'c> {
 
 /// Tracks the visible writes while iterating over a session.
 #[derive(Debug)]
-pub struct Seen<'a> {
+pub struct VisibleWrites<'a> {
     history: &'a History,
-    sight: Sight<'a>,
+    sight: Visibility<'a>,
     session: u32,
     /// The number of visible units of each session.
     past: Vec<u32>,
     keys: Keys,
 }
 
-impl<'a> Seen<'a> {
-    pub fn new(history: &'a History, sight: Sight<'a>) -> Seen<'a> {
-        Seen {
+impl<'a> VisibleWrites<'a> {
+    pub fn new(history: &'a History, sight: Visibility<'a>) -> VisibleWrites<'a> {
+        VisibleWrites {
             history,
             sight,
             session: 0,
@@ -75,8 +75,8 @@ impl<'a> Seen<'a> {
             }
         };
         match sight {
-            Sight::OwnWrites | Sight::OwnReads | Sight::Own => {}
-            Sight::Sessions => {
+            Visibility::OwnWrites | Visibility::OwnReads | Visibility::Own => {}
+            Visibility::Sessions => {
                 for (_, source) in history.reads_from(unit) {
                     let other = history.session_of(source);
                     let position = history.position(source);
@@ -87,8 +87,8 @@ impl<'a> Seen<'a> {
                     }
                 }
             }
-            Sight::ReadBefore(clocks) | Sight::Past(clocks) => {
-                known::extend_telling(history, clocks, unit, &mut self.past, learn);
+            Visibility::ReadBefore(clocks) | Visibility::Past(clocks) => {
+                known::merge_sources(history, clocks, unit, &mut self.past, learn);
             }
         }
         for _ in 0..=learned {
@@ -109,7 +109,7 @@ impl<'a> Seen<'a> {
 
     /// Records that `newer`, which `unit` read or wrote, supersedes the visible writes to `key`.
     pub fn settle(&mut self, key: u32, newer: UnitId, unit: UnitId) {
-        if matches!(self.sight, Sight::OwnWrites) {
+        if matches!(self.sight, Visibility::OwnWrites) {
             return;
         }
         self.keys.see(self.history, key, newer);
@@ -139,12 +139,12 @@ struct SeenOfKey {
 
 impl Keys {
     /// Marks the writes that `unit` made or read as visible, as `sight` requires.
-    fn reveal(&mut self, history: &History, sight: Sight<'_>, unit: UnitId, is_own: bool) {
+    fn reveal(&mut self, history: &History, sight: Visibility<'_>, unit: UnitId, is_own: bool) {
         let (shows_writes, shows_reads) = match sight {
-            Sight::OwnWrites | Sight::Sessions | Sight::Past(_) => (true, false),
-            Sight::OwnReads => (false, true),
-            Sight::Own => (true, true),
-            Sight::ReadBefore(_) => (is_own, true),
+            Visibility::OwnWrites | Visibility::Sessions | Visibility::Past(_) => (true, false),
+            Visibility::OwnReads => (false, true),
+            Visibility::Own => (true, true),
+            Visibility::ReadBefore(_) => (is_own, true),
         };
         if shows_reads {
             for (key, source) in history.reads_from(unit) {

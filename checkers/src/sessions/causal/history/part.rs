@@ -3,7 +3,7 @@
 use super::{Access, History, Outcome, Recorder, UnitId};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::{Finding, Report};
-use crate::check::shrink::{Parts, reached};
+use crate::check::shrink::{Shrinkable, reached};
 use crate::consistency::Model;
 use crate::history::Span;
 use crate::sessions::anomaly;
@@ -11,7 +11,7 @@ use crate::sessions::causal::convergence::Violation;
 use crate::sessions::causal::path::path;
 use crate::sessions::judge::{Judged, Mark};
 
-impl Parts for History {
+impl Shrinkable for History {
     fn units(&self) -> u32 {
         self.units() as u32
     }
@@ -121,9 +121,10 @@ impl Judged for History {
             }
             // Keep different sessions of one process separate.
             let session = i64::from(self.session_of(*unit));
-            let outcome = match self.is_acknowledged(*unit) {
-                true => Outcome::Committed,
-                false => Outcome::Indefinite,
+            let outcome = if self.is_acknowledged(*unit) {
+                Outcome::Committed
+            } else {
+                Outcome::Indefinite
             };
             recorder.unit(session, self.span(*unit), outcome, &accesses);
         }
