@@ -1,8 +1,8 @@
 //! The bank: accounts whose balances always add up to the same total.
 //!
-//! Based on Jepsen's `bank` test. A transfer moves money in one transaction, a read sees all accounts
-//! in one transaction, so under snapshot isolation or stronger every read sees the opening total.
-//! The total is checked per read, in one pass and constant memory per call.
+//! Based on Jepsen's `bank` test. Transfers and reads of all accounts are each one transaction, so
+//! under snapshot isolation or stronger, every read sees the opening total. The check takes one
+//! pass and constant memory per call.
 
 mod balances;
 pub mod order;

@@ -1,6 +1,8 @@
 //! Explains why no version order works: the final cycle and, for each order of two writes that it
 //! relies on, why the opposite order fails too.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value as Json, json};
 
 use super::explain::{Explained, Labels, culprits, headline, proof, sentence, steps};
@@ -8,6 +10,7 @@ use super::history::{History, MopKind, TxnId};
 use super::serialization::Method;
 use super::{Datatype, Reason, Step};
 use crate::check::report::Finding;
+use crate::check::words;
 use crate::graph::cycles::Edge;
 use crate::graph::topology::Tagged;
 use crate::graph::{PROCESS, REALTIME, RW, THROUGH, WR, WW};
@@ -59,9 +62,7 @@ impl<D: Datatype> History<D> {
                 Form::Serial => "No serial order",
                 Form::Snapshot | Form::Prefix => "Inconsistent snapshots",
             };
-            summary = format!(
-                "every order of the writes contradicts some read. In one such order, {summary}"
-            );
+            summary = forced_summary(&explainer.labels, &forced);
             proof.extend(
                 forced
                     .iter()
@@ -69,6 +70,10 @@ impl<D: Datatype> History<D> {
                     .map(|forced| forced.why.clone()),
             );
         }
+        // Blame the first cycle with a missed write, because it contains a wrong read.
+        let alternatives = forced.iter().filter_map(|order| order.cycle.as_ref());
+        let has_miss = |cycle: &&Vec<Explained>| cycle.iter().any(|edge| edge.step.kind == RW);
+        let blamed = [&cycle].into_iter().chain(alternatives).find(has_miss);
         let forced = forced.iter().map(|forced| {
             json!({
                 "first": forced.first,
@@ -88,7 +93,7 @@ impl<D: Datatype> History<D> {
         self.finding(method.anomaly, summary, labels.txns(), details)
             .with_title(title)
             .with_proof(&proof)
-            .with_wrong(self.completions(&culprits(&cycle)))
+            .with_wrong(self.completions(&culprits(blamed.unwrap_or(&cycle))))
             .with_labels(self.completions(labels.numbered()))
     }
 }
@@ -210,4 +215,22 @@ impl<D: Datatype> Explainer<'_, '_, D> {
             cycle,
         })
     }
+}
+
+/// The summary of a refutation that had to try several orders of writes.
+fn forced_summary(labels: &Labels, forced: &[ForcedOrder]) -> String {
+    let names: Vec<String> = labels
+        .numbered()
+        .iter()
+        .map(|txn| labels.of(*txn))
+        .collect();
+    let keys: BTreeSet<String> = forced
+        .iter()
+        .map(|order| format!("key {}", order.key))
+        .collect();
+    format!(
+        "the results of {} contradict each other, however the writes to {} are ordered",
+        words::list(&names),
+        words::list(&Vec::from_iter(keys))
+    )
 }

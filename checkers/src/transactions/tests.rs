@@ -454,7 +454,12 @@ fn a_refutation_lists_its_forced_orders() {
     assert_eq!(anomalies(&report), ["nonserializable", "nonsnapshot"]);
     assert_eq!(
         report.findings[0].summary,
-        "every order of the writes contradicts some read. In one such order, T2 read key :y = 4 \
-         and missed T1's write of 7, though T2 saw T1's write of 8 to key :x"
+        "the results of T1, T2 and T3 contradict each other, however the writes to key :y are \
+         ordered"
+    );
+    let proof = report.findings[0].proof().expect("a proof");
+    assert!(
+        proof.contains("T3's write to key :y must precede T1's"),
+        "{proof}"
     );
 }

@@ -191,26 +191,50 @@ impl History {
         }
     }
 
+    /// Describes how one reader saw the two writes of a step, with the title to use if no other
+    /// reader is involved.
+    fn view(&self, step: &Step) -> Option<(String, &'static str)> {
+        let reader = conflicting_reader(step)?;
+        let known = path::path(self, &[], step.source, reader);
+        let (seen, title) = match known.as_deref() {
+            Some([]) => ("wrote", "Own write not read"),
+            Some([read]) if read.source == step.source && read.key == step.key => {
+                ("read", "Stale read")
+            }
+            Some([read]) if read.source == step.source => {
+                ("saw the transaction that wrote", "Read skew")
+            }
+            _ => (
+                "read a value that depends on the write of",
+                "Effect seen without its cause",
+            ),
+        };
+        let is_one_unit = known.iter().flatten().any(|read| read.reader == reader);
+        let text = format!(
+            "{} {seen} {} and {} read {} {}",
+            self.who(reader),
+            self.value(step.source, step.key),
+            if is_one_unit { "also" } else { "then" },
+            self.value(step.reader, step.key),
+            self.source_key(step.key)
+        );
+        Some((text, title))
+    }
+
     /// The title and summary of a cycle in which readers saw writes in conflicting orders.
     fn disagreement(&self, steps: &[Step]) -> (&'static str, String) {
-        let view = |step: &Step| {
-            let reader = conflicting_reader(step)?;
-            let seen = match path::path(self, &[], step.source, reader).as_deref() {
-                Some([]) => "wrote",
-                Some([read]) if read.source == step.source && read.key == step.key => "read",
-                _ => "saw an effect of the write of",
-            };
-            Some(format!(
-                "{} {seen} {} and then read {} {}",
-                self.who(reader),
-                self.value(step.source, step.key),
-                self.value(step.reader, step.key),
-                self.source_key(step.key)
-            ))
-        };
-        let mut views: Vec<String> = steps.iter().filter_map(view).take(2).collect();
+        let mut views: Vec<_> = steps
+            .iter()
+            .filter_map(|step| self.view(step))
+            .take(2)
+            .collect();
         views.sort_unstable();
+        let (views, titles): (Vec<String>, Vec<&str>) = views.into_iter().unzip();
         match (steps, &views[..]) {
+            (_, [only]) => (
+                titles[0],
+                format!("{only}, which other operations show to be the older value"),
+            ),
             ([a, b], [one, other])
                 if (a.source, a.reader, a.key) == (b.reader, b.source, b.key) =>
             {
