@@ -1,31 +1,32 @@
 #!/usr/bin/env python3
-"""Strikes real clusters with every kind of fault and writes docs/faults.md from what was observed.
+"""Injects each kind of fault into real clusters and regenerates the matrix in docs/faults.md.
 
     ci/faults.py [--faultbench PROGRAM] [--store DIR]
 
-Each target is run by whoever calls this, by a plain user if that is root, and once more without
-namespaces. A run that is in the store already is not made again. All servers are in the PATH.
+Each target runs as the current user, as an unprivileged user (if the current user is root), and
+without namespaces. Runs already in the store are reused. All servers must be on PATH.
 """
 import argparse
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 TARGETS = ["raft", "etcd", "redis-sentinel", "postgres", "nats"]
-# A standby shows what befalls one node.
+# Network faults need a second node.
 OPTIONS = {"postgres": ["--nodes", "2"]}
-# What only some targets say how to do.
-TOLD_HOW = {
+# Faults that need support from the target file.
+TARGET_FAULTS = {
     "raft": ["replace:one"],
     "etcd": ["config-drift:one", "replace:one"],
     "postgres": ["config-drift:one"],
 }
 NOBODY = 65534
 
-# Each for two seconds, so strong that its effect can be told from a quiet second.
+# Each fault is strong enough to have a visible effect within two seconds.
 FAULTS = [
     "partition:one",
     "kill:one",
@@ -52,30 +53,30 @@ FAULTS = [
     "hold:one",
     "rolling-restart",
 ]
-# A node may keep what it was told so.
+# Runs last, because a node may store the tampered data.
 LAST = ["tamper=0.5%:one"]
 EVERY_S, LASTS_S = 4, 2
-# Those that restart nodes one by one take longer than others.
-CALM_S = 8
+# Faults that restart nodes one by one need a longer interval.
+SLOW_EVERY_S = 8
 SLOW = {"rolling-restart", "config-drift:one", "replace:one"}
 
 
 def faults(target):
-    return FAULTS + TOLD_HOW.get(target, []) + LAST
+    return FAULTS + TARGET_FAULTS.get(target, []) + LAST
 
 
 def schedule(target):
-    """The faults of a target in words, and how many seconds they take."""
+    """Returns the target's --schedule and its length in seconds."""
     entries, at = [], 1
     for fault in faults(target):
         entries.append(f"{fault} {LASTS_S}s at {at}s")
-        at += CALM_S if fault in SLOW else EVERY_S
+        at += SLOW_EVERY_S if fault in SLOW else EVERY_S
     return "; ".join(entries), at
 
 
 def run(target, options, user, more):
-    """Evidence of each fault, by its kind."""
-    store = options.store / f"{target}-{user or 'oneself'}{''.join(more)}"
+    """Returns the state of each fault by kind, and the target's version."""
+    store = options.store / f"{target}-{user or 'self'}{''.join(more)}"
     results = store / "latest" / "results.json"
     if results.exists():
         return observed(json.loads(results.read_text()))
@@ -92,33 +93,28 @@ def run(target, options, user, more):
     print(" ".join(words), flush=True)
     ended = subprocess.run(words, capture_output=True, text=True, check=False, cwd=store, **as_user)
     if not results.exists():
-        return {}, ended.stderr.strip().splitlines()[-1]
+        raise SystemExit(ended.stderr)
     return observed(json.loads(results.read_text()))
 
 
 def observed(results):
-    evidence = {fault["kind"]: fault["evidence"] for fault in results["faults"]}
-    version = (results["target_version"] or "").split(" sha=")[0]
-    return evidence, version
+    states = {fault["kind"]: fault["evidence"]["state"] for fault in results["faults"]}
+    version = re.search(r"\d+(\.\d+)+", results["target_version"] or "")
+    return states, version[0] if version else ""
 
 
-def cell(evidence):
-    if evidence is None:
-        return "–"
-    words = {"installed": "works", "skipped": "*skipped*", "indeterminate": "*not seen*"}
-    # What a server's log said at the time follows.
-    told = (evidence.get("observed") or evidence.get("reason")).splitlines()[0]
-    return f"{words[evidence['state']]}: {told}".replace("|", "\\|")
-
-
-HEAD = """# Faults
-
-Every kind of fault on real clusters, as `ci/faults.py` measured them: it runs each target with one
-fault after another, as different users and without namespaces (`--fabric loopback`), and writes this
-page. Each cell is what was observed of the fault there. With `--fabric kernel`, of the faults of links
-only `partition`, `loss`, `rate` and `mtu` can be had, and all others are as in the first column.
-
-"""
+def write_matrix(runs, setups):
+    """Replaces the matrix at the end of the page. `runs` maps each target to one run per setup."""
+    marks = {"installed": "✓", "skipped": "–", "indeterminate": "?", None: ""}
+    rows = [["fault"] + [f"`{target}` {runs[target][0][1]}".strip() for target in TARGETS]]
+    for fault in dict.fromkeys(fault for target in TARGETS for fault in faults(target)):
+        cells = ["".join(marks[states.get(fault)] for states, _ in runs[name]) for name in TARGETS]
+        rows.append([f"`{fault}`", *cells])
+    lines = ["| " + " | ".join(row) + " |\n" for row in rows]
+    lines.insert(1, "|---" * len(rows[0]) + "|\n")
+    page, marker = ROOT / "docs/faults.md", "<!-- ci/faults.py generates the rest -->\n"
+    legend = f"Each cell has one mark per run, in this order: {', '.join(setups)}.\n\n"
+    page.write_text(page.read_text().split(marker)[0] + marker + legend + "".join(lines))
 
 
 def main():
@@ -126,23 +122,12 @@ def main():
     parser.add_argument("--faultbench", type=pathlib.Path, default=ROOT / "target/release/faultbench")
     parser.add_argument("--store", type=pathlib.Path, default=pathlib.Path("/tmp/faultbench-faults"))
     options = parser.parse_args()
-    oneself = "as root" if os.geteuid() == 0 else "as a plain user"
-    ways = [(None, [], oneself)]
+    setups = {"unprivileged": (None, [])}
     if os.geteuid() == 0:
-        ways.append((NOBODY, [], "as a plain user"))
-    ways.append((None, ["--fabric", "loopback"], "without namespaces"))
-    text = HEAD
-    for target in TARGETS:
-        runs = [(name, *run(target, options, user, more)) for user, more, name in ways]
-        version = runs[0][2]
-        text += f"## {target}\n\n" + (f"{version}.\n\n" if version else "")
-        text += "| fault | " + " | ".join(name for name, _, _ in runs) + " |\n"
-        text += "|---" * (len(runs) + 1) + "|\n"
-        for fault in faults(target):
-            cells = [cell(evidence.get(fault)) for _, evidence, _ in runs]
-            text += f"| `{fault}` | " + " | ".join(cells) + " |\n"
-        text += "\n"
-    (ROOT / "docs/faults.md").write_text(text.rstrip() + "\n")
+        setups = {"as root": (None, []), "unprivileged": (NOBODY, [])}
+    setups["without namespaces"] = (None, ["--fabric", "loopback"])
+    runs = {name: [run(name, options, *setup) for setup in setups.values()] for name in TARGETS}
+    write_matrix(runs, setups)
 
 
 if __name__ == "__main__":

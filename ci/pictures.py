@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Makes the pictures of README.md: what a run prints, and the page it leaves.
+"""Regenerates docs/pictures: a run's terminal output and its report page.
 
     ci/pictures.py target/release/faultbench
 
-Needs Redis with its sentinel, and chromium; with pngquant the files are a third of the size.
+Needs redis-server, redis-sentinel and chromium. If installed, pngquant shrinks the PNG to a third.
 """
 
 import fcntl
@@ -29,7 +29,7 @@ COLOURS = {"31": "#ff7b72", "32": "#3fb950", "33": "#d29922"}
 
 
 def styled(line, state):
-    """A line with its escape sequences as SVG; `state` goes on from line to line."""
+    """Converts a line with ANSI colours to SVG. `state` carries the style to the next line."""
     out = []
     for part in re.split(r"(\x1b\[[0-9;]*m)", line):
         if part.startswith("\x1b["):
@@ -48,25 +48,25 @@ def styled(line, state):
     return "".join(out)
 
 
-def printed(command, folder):
-    """What a command prints to a terminal of so many columns."""
-    ours, its = pty.openpty()
-    fcntl.ioctl(its, termios.TIOCSWINSZ, struct.pack("HHHH", 50, COLUMNS, 0, 0))
+def printed(command, directory):
+    """Runs a command in a terminal that is COLUMNS wide and returns its output."""
+    reader, writer = pty.openpty()
+    fcntl.ioctl(writer, termios.TIOCSWINSZ, struct.pack("HHHH", 50, COLUMNS, 0, 0))
     environment = {**os.environ, "TERM": "xterm-256color", "FAULTBENCH_STORE": "store"}
-    run = subprocess.Popen(command, cwd=folder, env=environment, stdout=its)
-    os.close(its)
-    said = b""
+    run = subprocess.Popen(command, cwd=directory, env=environment, stdout=writer)
+    os.close(writer)
+    output = b""
     while True:
         try:
-            said += os.read(ours, 1 << 16)
-        except OSError:  # Linux says so when nobody holds the other end any more.
+            output += os.read(reader, 1 << 16)
+        except OSError:  # Linux returns EIO once the other end is closed.
             break
     run.wait()
-    return said.decode().replace("\r\n", "\n")
+    return output.decode().replace("\r\n", "\n")
 
 
 def terminal(text):
-    """Text of a terminal as SVG."""
+    """Renders terminal output as SVG."""
     rows = text.splitlines()
     width, height = COLUMNS * COLUMN + 2 * EDGE, len(rows) * ROW + 2 * EDGE
     state = {}
@@ -84,7 +84,6 @@ def terminal(text):
 
 
 def screenshot(page, picture):
-    """What a browser shows of a page."""
     with tempfile.TemporaryDirectory() as profile:
         size = f"--window-size={PAGE[0]},{PAGE[1]}"
         command = ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars"]
@@ -99,12 +98,12 @@ def screenshot(page, picture):
 def main():
     faultbench = pathlib.Path(sys.argv[1]).resolve()
     PICTURES.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory() as folder:
-        said = printed([str(faultbench), *RUN.split(), "--quiet"], folder)
-        said = said.replace(f"{pathlib.Path(folder).resolve()}/", "")
-        text = f"$ faultbench {RUN}\n{said}"
+    with tempfile.TemporaryDirectory() as directory:
+        output = printed([str(faultbench), *RUN.split(), "--quiet"], directory)
+        output = output.replace(f"{pathlib.Path(directory).resolve()}/", "")
+        text = f"$ faultbench {RUN}\n{output}"
         (PICTURES / "terminal.svg").write_text(terminal(text))
-        page = next(pathlib.Path(folder).resolve().glob("store/*-*/*/report.html"))
+        page = next(pathlib.Path(directory).resolve().glob("store/*-*/*/report.html"))
         screenshot(page, PICTURES / "page.png")
 
 

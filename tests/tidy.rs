@@ -1,13 +1,12 @@
-//! Keeps the rules of the house that a compiler does not: see `ARCHITECTURE.md`.
+//! Enforces project rules that the compiler cannot check. See `ARCHITECTURE.md`.
 
-#[path = "tidy/bugs.rs"]
-mod bugs;
-#[path = "tidy/claims.rs"]
-mod claims;
 #[path = "tidy/fields.rs"]
 mod fields;
 #[path = "tidy/findings.rs"]
 mod findings;
+#[cfg(target_os = "linux")]
+#[path = "tidy/manual.rs"]
+mod manual;
 #[path = "tidy/rooms.rs"]
 mod rooms;
 #[path = "tidy/surface.rs"]
@@ -16,34 +15,19 @@ mod surface;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use faultbench::faults::FAMILIES;
-use faultbench::faults::choice::CHOICES;
-use faultbench::gate::seeds::RUNS_MAX;
-use faultbench::plan;
-use faultbench::serve::REQUEST_WITHIN;
-use faultbench::targets::description::FILE_BYTES_MAX;
-use faultbench::targets::template::PLACEHOLDERS;
-use faultbench::targets::{self, TARGETS};
-use faultbench_checkers::consistency;
-use faultbench_checkers::formats::FORMATS;
-use faultbench_checkers::registry::MODELS;
-use faultbench_workloads::{WORKLOADS, WorkloadKind};
-
-/// Lines of a file at the most: one idea fits.
 const FILE_LINES_MAX: usize = 500;
-/// Lines of a function at the most: it fits a screen.
 const FUNCTION_LINES_MAX: usize = 70;
-/// Columns of a line at the most, unless it quotes something long.
+/// Lines with a string or a URL are exempt.
 const COLUMNS_MAX: usize = 100;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Every Rust file of the workspace with its text, by path from the root.
+/// The relative path and contents of every Rust file in the workspace.
 fn sources() -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    for room in [
+    for top in [
         "src",
         "checkers",
         "workloads",
@@ -52,7 +36,7 @@ fn sources() -> Vec<(PathBuf, String)> {
         "benches",
         "fuzz",
     ] {
-        collect(&root().join(room), &mut found);
+        collect(&root().join(top), &mut found);
     }
     found.sort();
     assert!(found.len() > 50, "found only {} files", found.len());
@@ -78,7 +62,7 @@ fn collect(dir: &Path, found: &mut Vec<(PathBuf, String)>) {
     }
 }
 
-/// Fails with every place that breaks a rule, not only the first.
+/// Asserts that `broken` is empty, and lists all its entries otherwise.
 fn none(rule: &str, broken: Vec<String>) {
     assert!(broken.is_empty(), "{rule}:\n  {}", broken.join("\n  "));
 }
@@ -113,8 +97,8 @@ fn unsafe_code_lives_in_host_only() {
 
 #[test]
 fn imports_run_one_way() {
-    let forbidden = |room: &str| -> &[&str] {
-        match room {
+    let forbidden = |top: &str| -> &[&str] {
+        match top {
             "checkers" => &["faultbench_workloads", "faultbench_stores", "faultbench::"],
             "workloads" => &["faultbench_stores", "faultbench::"],
             "fixtures" => &[
@@ -126,9 +110,9 @@ fn imports_run_one_way() {
         }
     };
     let broken = lines_where(|path, line| {
-        let room = path.iter().next().and_then(|first| first.to_str());
+        let top = path.iter().next().and_then(|first| first.to_str());
         let code = line.split("//").next().unwrap_or_default();
-        forbidden(room.unwrap_or_default())
+        forbidden(top.unwrap_or_default())
             .iter()
             .any(|name| code.contains(name))
     });
@@ -139,7 +123,7 @@ fn imports_run_one_way() {
 }
 
 #[test]
-fn every_file_says_what_it_is() {
+fn every_file_has_module_docs() {
     let silent = sources()
         .into_iter()
         .filter(|(_, text)| !text.starts_with("//!"));
@@ -163,40 +147,58 @@ fn files_and_lines_are_short() {
     none("wide lines", wide);
 }
 
-/// Formatted code closes a function with a brace in the column where it began. Tests may hold long
-/// tables.
+/// Returns the first line number and the length of each function. Relies on rustfmt, which puts the
+/// closing brace in the column where the function starts.
+fn function_lengths(text: &str) -> Vec<(usize, usize)> {
+    let is_qualifier = |word: &str| {
+        ["pub", "const", "async", "unsafe", "extern", "\"C\""].contains(&word)
+            || word.starts_with("pub(")
+            || word.starts_with("crate::")
+    };
+    let lines: Vec<&str> = text.lines().collect();
+    let mut lengths = Vec::new();
+    for (n, line) in lines.iter().enumerate() {
+        if line.split_whitespace().find(|word| !is_qualifier(word)) != Some("fn") {
+            continue;
+        }
+        let indent = &line[..line.len() - line.trim_start().len()];
+        // A trait method without a body ends with a semicolon.
+        let is_last = |line: &&str| {
+            line.strip_prefix(indent)
+                .is_some_and(|rest| !rest.starts_with(' ') && rest.ends_with(['}', ';']))
+        };
+        lengths.extend(
+            lines[n..]
+                .iter()
+                .position(is_last)
+                .map(|last| (n + 1, last + 1)),
+        );
+    }
+    lengths
+}
+
+#[test]
+fn functions_are_measured_with_any_qualifier() {
+    for qualifier in [
+        "",
+        "pub(super) ",
+        "pub(in crate::a) const ",
+        "pub(crate) async ",
+        "unsafe extern \"C\" ",
+    ] {
+        let text = format!("{qualifier}fn a() {{\n    b();\n}}\n// fn c() {{\nfn d();\n");
+        assert_eq!(function_lengths(&text), [(1, 3), (5, 1)], "{text}");
+    }
+}
+
+/// Tests are exempt, because they may hold long tables.
 #[test]
 fn functions_are_short() {
     let mut long = Vec::new();
-    let is_test = |path: &Path| {
-        path.iter()
-            .any(|part| part == "tests" || part == "tests.rs")
-    };
     for (path, text) in sources().into_iter().filter(|(path, _)| !is_test(path)) {
-        let lines: Vec<&str> = text.lines().collect();
-        for (n, line) in lines.iter().enumerate() {
-            let start = line.trim_start();
-            let indent = line.len() - start.len();
-            let is_fn = [
-                "fn ",
-                "pub fn ",
-                "pub(crate) fn ",
-                "async fn ",
-                "pub async fn ",
-            ]
-            .iter()
-            .any(|head| start.starts_with(head));
-            if !is_fn {
-                continue;
-            }
-            let close = format!("{}}}", " ".repeat(indent));
-            // That of a trait may have no body.
-            let no_body = format!("{})", " ".repeat(indent));
-            let ends = |l: &&str| *l == close || l.starts_with(&no_body) && l.ends_with(';');
-            let length = lines[n..].iter().position(ends).map_or(1, |end| end + 1);
-            let ends_at_once = line.ends_with(';') || line.ends_with('}');
-            if length > FUNCTION_LINES_MAX && !ends_at_once {
-                long.push(format!("{}:{}: {length} lines", path.display(), n + 1));
+        for (line, length) in function_lengths(&text) {
+            if length > FUNCTION_LINES_MAX {
+                long.push(format!("{}:{line}: {length} lines", path.display()));
             }
         }
     }
@@ -205,7 +207,7 @@ fn functions_are_short() {
 
 #[test]
 fn nothing_is_postponed_or_silenced() {
-    // Put together here so that this file does not break its own rule.
+    // The strings are split so that this file does not break its own rule.
     let marks = [
         concat!("to", "do!("),
         concat!("unimpl", "emented!("),
@@ -221,18 +223,18 @@ fn nothing_is_postponed_or_silenced() {
 }
 
 #[test]
-fn whoever_stops_reading_ends_no_run() {
+fn printing_cannot_panic_on_a_closed_pipe() {
     let panics = concat!("print", "ln!(");
     let is_ours = |path: &Path| path.starts_with("src") && !path.ends_with("terminal.rs");
     let broken = lines_where(|path, line| is_ours(path) && line.contains(panics));
     none(
-        "println! and eprintln!, for which src/terminal.rs has others",
+        "use the macros in src/terminal.rs instead of println! and eprintln!",
         broken,
     );
 }
 
 #[test]
-fn modules_are_named_for_what_they_are() {
+fn module_names_are_specific() {
     let vague = [
         "mod.rs",
         "utils.rs",
@@ -251,7 +253,7 @@ fn modules_are_named_for_what_they_are() {
     none("vague or old-style module files", broken.collect());
 }
 
-/// A file nobody declares is never compiled, and nobody notices.
+/// The compiler silently ignores a file that no `mod` declares.
 #[test]
 fn no_source_file_is_dead() {
     let all = sources();
@@ -270,7 +272,7 @@ fn no_source_file_is_dead() {
         let is_root = ["lib", "main", "build"].contains(&stem)
             || ["tests", "benches", "examples", "fuzz_targets", "bin"]
                 .iter()
-                .any(|room| dir.ends_with(room));
+                .any(|top| dir.ends_with(top));
         let parents = [
             dir.with_extension("rs"),
             dir.join("lib.rs"),
@@ -295,142 +297,13 @@ fn no_source_file_is_dead() {
 }
 
 #[test]
-fn every_row_of_a_table_is_documented() {
-    let text = fs::read_to_string(root().join("docs/reference.md")).expect("docs/reference.md");
-    let mut names: Vec<String> = Vec::new();
-    names.extend(WORKLOADS.iter().map(|row| row.name.to_owned()));
-    names.extend(MODELS.iter().map(|row| row.name.to_owned()));
-    names.extend(FORMATS.iter().map(|row| row.name.to_owned()));
-    names.extend(consistency::MODELS.iter().map(|row| row.name.to_owned()));
-    for target in TARGETS {
-        names.push(target.name.to_owned());
-        names.extend(target.bugs().iter().map(|bug| bug.name.to_owned()));
-        let options = targets::describe(target.name).unwrap().options;
-        names.extend(
-            options
-                .keys()
-                .map(|option| format!("{}:{option}", target.name)),
-        );
-    }
-    for family in FAMILIES {
-        names.push(family.name.to_owned());
-        let modes = family.modes.iter().filter(|mode| !mode.name.is_empty());
-        names.extend(modes.map(|mode| format!("{}:{}", family.name, mode.name)));
-    }
-    names.extend(CHOICES.iter().map(|choice| choice.name.to_owned()));
-    let missing = names
-        .into_iter()
-        .filter(|name| !text.contains(&format!("`{name}`")));
-    none("missing in docs/reference.md", missing.collect());
-}
-
-/// What a client of one's own is asked, workload by workload.
-#[test]
-fn every_call_is_explained() {
-    let text = fs::read_to_string(root().join("docs/targets.md")).expect("docs/targets.md");
-    let explained = |workload: &str, f: &str| {
-        text.lines().any(|line| {
-            let mut cells = line.split('|').skip(1);
-            cells
-                .next()
-                .is_some_and(|cell| cell.contains(&format!("`{workload}`")))
-                && cells
-                    .next()
-                    .is_some_and(|cell| cell.contains(&format!("`{f}`")))
-        })
-    };
-    let calls = |kind: &WorkloadKind| {
-        let workload = (kind.build)();
-        // Only embedded clients move.
-        let all = match workload.moves_sessions() {
-            true => Vec::new(),
-            false => [
-                workload.setup(),
-                workload.examples(),
-                workload.final_reads(1),
-            ]
-            .concat(),
-        };
-        let name = kind.name;
-        all.into_iter().map(move |call| (name, call.f()))
-    };
-    let missing = WORKLOADS.iter().flat_map(calls);
-    let missing = missing.filter(|(workload, f)| !explained(workload, f));
-    let missing = missing.map(|(workload, f)| format!("`{f}` of `{workload}`"));
-    none(
-        "missing in the table of calls of docs/targets.md",
-        missing.collect(),
-    );
-}
-
-#[test]
-fn every_version_that_a_target_was_tried_with_is_told() {
-    let text = fs::read_to_string(root().join("docs/reference.md")).expect("docs/reference.md");
-    let untold = TARGETS.iter().filter_map(|kind| {
-        let tried = targets::describe(kind.name).unwrap().tried;
-        let row = format!("| `{}` | {} |", kind.name, tried.join(", "));
-        let is_embedded = kind.about.starts_with("embedded");
-        let is_told = is_embedded || (!tried.is_empty() && text.contains(&row));
-        (!is_told).then_some(row)
-    });
-    none("missing in docs/reference.md", untold.collect());
-}
-
-#[test]
-fn every_placeholder_is_explained() {
-    let text = fs::read_to_string(root().join("docs/targets.md")).expect("docs/targets.md");
-    let row = |(name, about): &(&str, &str)| format!("| `{{{name}}}` | {about} |");
-    let missing = PLACEHOLDERS
-        .iter()
-        .map(row)
-        .filter(|row| !text.contains(row));
-    none("missing in docs/targets.md", missing.collect());
-}
-
-#[test]
-fn every_limit_is_told() {
-    let text = fs::read_to_string(root().join("docs/reference.md")).expect("docs/reference.md");
-    let limits = [
-        ("nodes of a cluster", plan::NODES_MAX),
-        ("clients of a run, `--concurrency`", plan::CONCURRENCY_MAX),
-        ("operations a second, `--rate`", plan::RATE_PER_S_MAX),
-        ("operations of a plan", plan::OPS_MAX),
-        (
-            "any time of a plan, such as `--time-limit`",
-            plan::TIME_MS_MAX / 1000,
-        ),
-        ("runs of a gate that has an end", RUNS_MAX),
-        ("a target file", FILE_BYTES_MAX),
-        (
-            "what a client of `serve` may take to send the head of a request",
-            REQUEST_WITHIN.as_secs(),
-        ),
-    ];
-    // The unit may follow.
-    let row = |(what, limit): (&str, u64)| format!("| {what} | {}", with_commas(limit));
-    let missing = limits
-        .map(row)
-        .into_iter()
-        .filter(|row| !text.contains(row));
-    none("missing in docs/reference.md", missing.collect());
-}
-
-/// As people read large numbers: 10,000.
-fn with_commas(number: u64) -> String {
-    match number {
-        0..1000 => number.to_string(),
-        _ => format!("{},{:03}", with_commas(number / 1000), number % 1000),
-    }
-}
-
-#[test]
-fn the_readmes_commands_are_what_ci_runs() {
+fn ci_runs_the_readme_commands() {
     let readme = fs::read_to_string(root().join("README.md")).expect("README.md");
     let ci = fs::read_to_string(root().join(".ci/run")).expect(".ci/run");
-    // It tests databases too, whose clients the commands for a first try do without.
+    // CI also builds the SQL clients, which the README does not need.
     let ci = ci.replace(" --features databases", "");
     for command in [
-        "cargo run --release -- run --workload bank --nemesis partition",
+        " run --workload bank --nemesis partition",
         "cargo test --workspace",
     ] {
         assert!(readme.contains(command), "README.md lacks `{command}`");

@@ -1,4 +1,4 @@
-//! What real databases were seen to do: on the terminal, and as a page in Markdown.
+//! Renders the results of `faultbench findings` for the terminal and as a Markdown page.
 
 use std::fmt::Write;
 
@@ -10,71 +10,50 @@ use crate::gate::summary::Summary;
 use crate::shell::command;
 use crate::targets::version::number;
 
-/// What the page says before its table.
-const HEAD: &str = "\
-# Findings
+const INTRO: &str = "\
+# Findings in real databases
 
-Real databases under faults, as `faultbench findings` measured them: it carries out every command
-below with seeds 1, 2, … and writes this page. Runs have 30 seconds of load where the command does
-not say else.
-A run is *valid* if every part of its verdict is good, *not covered* if a kind of fault was never
-observed, *not live* if the cluster did not serve when it had to.
-*Shows at* is the median of when the first finding shows, since the start of the run. *Lost* is the
-median share of acknowledged elements that were lost, and the most that any run lost.
+`faultbench findings --page docs/findings.md` runs each command below with seeds 1, 2, … and
+generates this page. Runs without a violation were valid unless noted. *Lost* is the median share of
+acknowledged elements that were lost. The JSON file next to this page also has the largest loss and
+the median time until the first finding.
+
+| command | version | violations | explanation |
+|---|---|---|---|
 ";
 
-const COLUMNS: [&str; 11] = [
-    "system",
-    "version",
-    "workload",
-    "nemesis",
-    "violations",
-    "valid",
-    "anomalies",
-    "shows at",
-    "lost",
-    "why",
-    "command",
-];
-
-/// The page: a line for each case and version that was measured.
+/// Renders one table row per measured case and version.
 pub fn page(measurements: &Measurements, cases: &[Case]) -> String {
-    let rule = "|---".repeat(COLUMNS.len());
-    let mut out = format!("{HEAD}\n| {} |\n{rule}|\n", COLUMNS.join(" | "));
+    let mut out = INTRO.to_owned();
     for measured in &measurements.0 {
         if let Some(case) = cases.iter().find(|case| case.name == measured.case) {
-            let cells = line(measured, case).map(|text| cell(&text));
+            let cells = row(measured, case).map(|text| cell(&text));
             let _ = writeln!(out, "| {} |", cells.join(" | "));
         }
     }
     out
 }
 
-fn line(measured: &Measured, case: &Case) -> [String; COLUMNS.len()] {
-    let told = |option: &str| case.option(option).unwrap_or("–").to_owned();
-    let seconds = |seconds: f64| format!("{seconds:.0} s");
-    let binary = measured.binary.iter();
-    let binary = binary.map(|binary| format!("--binary={binary}"));
-    let args: Vec<String> = case.args.iter().cloned().chain(binary).collect();
-    [
-        told("target"),
-        version(measured),
-        told("workload"),
-        nemesis(case),
-        format!("{} of {}", measured.violations, measured.runs()),
-        valid(measured),
-        match measured.anomalies.is_empty() {
-            true => "none".to_owned(),
-            false => measured.anomalies.join(", "),
-        },
-        measured.shows_at_s.map_or("–".to_owned(), seconds),
-        match (measured.lost_percent, measured.lost_max) {
-            (Some(percent), Some(most)) => format!("{percent:.1} %, at most {most}"),
-            _ => "–".to_owned(),
-        },
-        why(measured, case),
-        format!("`{}`", command(&args)),
-    ]
+fn row(measured: &Measured, case: &Case) -> [String; 4] {
+    let mut args = case.args.clone();
+    args.extend(measured.binary.iter().map(|it| format!("--binary={it}")));
+    let mut result = format!("{} of {}", measured.violations, measured.runs());
+    if !measured.anomalies.is_empty() {
+        result += &format!(": `{}`", measured.anomalies.join("`, `"));
+    }
+    if let (Some(percent), Some(1..)) = (measured.lost_percent, measured.lost_max) {
+        result += &format!("; {percent:.1}% lost");
+    }
+    for (verdict, runs) in &measured.others {
+        result += &format!("; {runs} {verdict}");
+    }
+    let explanation = match (case.expectation.anomalies.is_empty(), measured.violations) {
+        (false, _) => case.about.clone(),
+        (true, 0) => format!("Held: {}.", case.about),
+        (true, _) => format!("**Broken**: {}.", case.about),
+    };
+    let command = format!("`{}`", command(&args));
+    [command, version(measured), result, explanation]
 }
 
 fn version(measured: &Measured) -> String {
@@ -82,35 +61,7 @@ fn version(measured: &Measured) -> String {
     version.map_or("unknown", number).to_owned()
 }
 
-/// The faults that were asked for, or those of a schedule.
-fn nemesis(case: &Case) -> String {
-    let families = |schedule: &str| {
-        let faults = schedule
-            .split(';')
-            .filter_map(|fault| fault.split_whitespace().next());
-        faults.collect::<Vec<_>>().join(", ")
-    };
-    let scheduled = case.option("schedule").map(families);
-    let asked = case.option("nemesis").map(str::to_owned);
-    asked.or(scheduled).unwrap_or_else(|| "none".to_owned())
-}
-
-fn valid(measured: &Measured) -> String {
-    let others = measured.others.iter();
-    let others = others.map(|(ended, runs)| format!(", {runs} {ended}"));
-    format!("{}{}", measured.valid, others.collect::<String>())
-}
-
-/// Why a case shows what it shows, or what became of the promise.
-fn why(measured: &Measured, case: &Case) -> String {
-    match (case.expectation.anomalies.is_empty(), measured.violations) {
-        (false, _) => case.about.clone(),
-        (true, 0) => format!("Kept: {}.", case.about),
-        (true, _) => format!("**Broken**: {}.", case.about),
-    }
-}
-
-/// How the runs ended, and which version of a database changed an answer.
+/// The gate's summary, plus a line for each case whose result differs between database versions.
 pub fn summary(summary: &Summary) -> String {
     let measured: Vec<Measured> = summary.cases.iter().filter_map(Measured::of).collect();
     let mut out = gate::summary(summary);
@@ -142,7 +93,7 @@ mod tests {
     use crate::gate::summary::CaseOutcome;
     use crate::verdict::Exit;
 
-    /// Runs of one case that ended so, by a program of this version.
+    /// The outcome of a case with one run per entry of `exits`.
     fn ran(case: &Case, version: &str, exits: &[Exit]) -> CaseOutcome {
         let mut records = Records::default();
         for (exit, seed) in exits.iter().zip(1..) {
@@ -171,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_changes_an_answer_is_told_and_has_a_line_of_its_own() {
+    fn versions_with_different_results_are_reported_separately() {
         let mut cases = findings::all();
         cases.retain(|case| case.name == "etcd set partition,kill,pause");
         let versions: Versions = "etcd=./old,./new".parse().unwrap();
@@ -184,23 +135,18 @@ mod tests {
             ],
             planned: 5,
         };
-        let told = "etcd set partition,kill,pause: kept with 3.4.1, broken: lost with 3.5.1";
-        assert!(summary(&gate).contains(told), "{}", summary(&gate));
+        let line = "etcd set partition,kill,pause: kept with 3.4.1, broken: lost with 3.5.1";
+        assert!(summary(&gate).contains(line), "{}", summary(&gate));
 
         let mut measurements = Measurements::default();
         let measured = gate.cases.iter().filter_map(Measured::of);
         measurements.renew(measured.collect(), &cases);
         let page = page(&measurements, &cases);
         let lines: Vec<&str> = page.lines().rev().take(2).collect();
-        let new = "| etcd | 3.5.1 | set | partition,kill,pause | 2 of 3 | 1 | lost | – | \
-                   1.0 %, at most 3 | **Broken**: no acknowledged element is lost. | \
-                   `faultbench run --target=etcd --workload=set --nemesis=partition,kill,pause \
-                   --binary=etcd=./new` |";
+        let new = "| `faultbench run --target=etcd --workload=set --nemesis=partition,kill,pause \
+                   --binary=etcd=./new` | 3.5.1 | 2 of 3: `lost`; 1.0% lost | \
+                   **Broken**: no acknowledged element is lost. |";
         assert_eq!(lines[0], new);
-        assert!(
-            lines[1].contains("| 0 of 2 | 1, 1 not live | none |"),
-            "{}",
-            lines[1]
-        );
+        assert!(lines[1].contains("; 1 not live | Held: "), "{}", lines[1]);
     }
 }

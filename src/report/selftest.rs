@@ -1,5 +1,4 @@
-//! The self-test on the terminal: a line for each bug and each right store, and what went wrong at
-//! the end.
+//! Terminal output of `faultbench selftest`: one line per case, then a summary.
 
 use std::fmt::Write;
 
@@ -11,51 +10,49 @@ use crate::gate::expect::VALID;
 use crate::gate::summary::{CaseOutcome, Summary};
 use crate::verdict::Exit;
 
-/// What became of a case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Outcome {
-    /// The bug was seen in every run there should be.
+enum CaseResult {
+    /// The bug showed in as many runs as required.
     Caught,
-    /// A store with a bug was taken for a right one.
     Missed,
-    /// A right store was found right.
+    /// All runs of a correct store were valid.
     Passed,
-    /// A right store was accused.
+    /// A violation was reported for a correct store.
     FalseAlarm,
-    /// A run proves neither.
+    /// The case was cut short, or a run had some other unexpected result.
     Undecided,
 }
 
-impl Outcome {
-    fn of(case: &CaseOutcome) -> Outcome {
+impl CaseResult {
+    fn of(case: &CaseOutcome) -> CaseResult {
         let surprises = case.runs.iter().filter_map(|run| run.surprise.as_ref());
         let worst = surprises.map(|surprise| surprise.exit_code).min();
-        let is_right = case.expected == VALID;
+        let is_correct = case.expected == VALID;
         match worst {
-            Some(code) if is_right && code == Exit::Safety.code() => Outcome::FalseAlarm,
-            Some(_) => Outcome::Undecided,
-            None if case.cut_short => Outcome::Undecided,
-            None if case.missing.is_some() => Outcome::Missed,
-            None if is_right => Outcome::Passed,
-            None => Outcome::Caught,
+            Some(code) if is_correct && code == Exit::Safety.code() => CaseResult::FalseAlarm,
+            Some(_) => CaseResult::Undecided,
+            None if case.cut_short => CaseResult::Undecided,
+            None if case.missing.is_some() => CaseResult::Missed,
+            None if is_correct => CaseResult::Passed,
+            None => CaseResult::Caught,
         }
     }
 
     fn word(self) -> String {
         let (style, word) = match self {
-            Outcome::Caught => (GOOD, "caught"),
-            Outcome::Missed => (BAD, "MISSED"),
-            Outcome::Passed => (GOOD, "passed"),
-            Outcome::FalseAlarm => (BAD, "FALSE ALARM"),
-            Outcome::Undecided => (DOUBT, "undecided"),
+            CaseResult::Caught => (GOOD, "caught"),
+            CaseResult::Missed => (BAD, "MISSED"),
+            CaseResult::Passed => (GOOD, "passed"),
+            CaseResult::FalseAlarm => (BAD, "FALSE ALARM"),
+            CaseResult::Undecided => (DOUBT, "undecided"),
         };
         format!("{style}{word}{style:#}")
     }
 }
 
-/// Of each case that ended: what became of it, with which seeds, in how many seconds.
-pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
-    let GateEvent::Case(case) = ended else {
+/// The progress line for a finished case: result, seeds and duration.
+pub fn ended(ended: &Ended<'_>) -> Option<String> {
+    let Ended::Case(case) = ended else {
         return None;
     };
     let expected = match case.expected.as_str() {
@@ -64,14 +61,14 @@ pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
     };
     Some(format!(
         "{} {}{expected}  {DIM}{}, {:.0} s{DIM:#}",
-        Outcome::of(case).word(),
+        CaseResult::of(case).word(),
         case.name,
         seeds(case),
         case.seconds()
     ))
 }
 
-/// `seed 7`, `seeds 1-20`, or, where a bug did not show with all, `seeds 1-20 but for 3 9`.
+/// Formats `seed 7`, `seeds 1-20` or `seeds 1-20, missed with 3 9`.
 fn seeds(case: &CaseOutcome) -> String {
     let all: Vec<u64> = case.runs.iter().map(|run| run.record.seed).collect();
     let range = match all[..] {
@@ -84,33 +81,33 @@ fn seeds(case: &CaseOutcome) -> String {
     let silent: Vec<String> = silent.map(|run| run.seed.to_string()).collect();
     match silent.is_empty() {
         true => range,
-        false => format!("{range} but for {}", silent.join(" ")),
+        false => format!("{range}, missed with {}", silent.join(" ")),
     }
 }
 
-/// How it ended, and what can be done about what went wrong.
+/// The totals, followed by details of each unexpected result.
 pub fn summary(summary: &Summary) -> String {
-    let outcomes: Vec<Outcome> = summary.cases.iter().map(Outcome::of).collect();
+    let outcomes: Vec<CaseResult> = summary.cases.iter().map(CaseResult::of).collect();
     let count = |outcome| outcomes.iter().filter(|other| **other == outcome).count();
     let seconds: f64 = summary.cases.iter().map(CaseOutcome::seconds).sum();
     let mut out = format!("{}: ", word(summary.exit()));
     let _ = write!(
         out,
-        "bugs: {} caught, {} missed; right stores: {} passed, {} accused; {} undecided",
-        count(Outcome::Caught),
-        count(Outcome::Missed),
-        count(Outcome::Passed),
-        count(Outcome::FalseAlarm),
-        count(Outcome::Undecided)
+        "bugs: {} caught, {} missed; correct stores: {} passed, {} failed; {} undecided",
+        count(CaseResult::Caught),
+        count(CaseResult::Missed),
+        count(CaseResult::Passed),
+        count(CaseResult::FalseAlarm),
+        count(CaseResult::Undecided)
     );
     let _ = writeln!(out, "; {seconds:.0} s");
     if !summary.complete() {
         let left = summary.planned - summary.ended();
-        let _ = writeln!(out, "stopped before {left} more runs; --resume goes on");
+        let _ = writeln!(out, "stopped with {left} runs left; continue with --resume");
     }
     let wrong = summary.cases.iter();
     for case in wrong.filter(|case| case.surprises().next().is_some()) {
-        let _ = writeln!(out, "\n  {} {}", Outcome::of(case).word(), case.name);
+        let _ = writeln!(out, "\n  {} {}", CaseResult::of(case).word(), case.name);
         surprises(&mut out, case);
     }
     out
@@ -122,12 +119,12 @@ mod tests {
     use crate::gate::summary::tests;
 
     #[test]
-    fn a_wrong_store_that_seems_right_is_missed_and_a_right_one_accused_an_alarm() {
+    fn reports_missed_bugs_and_false_alarms() {
         let gate = tests::summary();
-        let outcomes: Vec<Outcome> = gate.cases.iter().map(Outcome::of).collect();
-        assert_eq!(outcomes, [Outcome::FalseAlarm, Outcome::Missed]);
+        let outcomes: Vec<CaseResult> = gate.cases.iter().map(CaseResult::of).collect();
+        assert_eq!(outcomes, [CaseResult::FalseAlarm, CaseResult::Missed]);
         let text = anstream::adapter::strip_str(&summary(&gate)).to_string();
-        let counts = "bugs: 0 caught, 1 missed; right stores: 0 passed, 1 accused; 0 undecided";
+        let counts = "bugs: 0 caught, 1 missed; correct stores: 0 passed, 1 failed; 0 undecided";
         assert!(text.contains(counts), "{text}");
         assert!(text.contains("again         faultbench run "), "{text}");
         let line = ended(&GateEvent::Case(&gate.cases[1])).unwrap();

@@ -1,6 +1,6 @@
-//! Whole runs: real processes, real faults, judged from the recorded history.
+//! End-to-end tests with real processes and real faults.
 //!
-//! They need namespaces; where the host refuses them, each test is ignored.
+//! Tests that need namespaces are ignored if the host forbids them.
 
 #[cfg(target_os = "linux")]
 mod clients;
@@ -14,6 +14,8 @@ mod gate;
 mod lab;
 #[cfg(target_os = "linux")]
 mod main_job;
+#[cfg(target_os = "linux")]
+mod manual;
 #[cfg(target_os = "linux")]
 mod own_store;
 #[cfg(target_os = "linux")]
@@ -38,11 +40,12 @@ fn main() -> std::process::ExitCode {
     if std::env::args().any(|arg| arg == starts::SERVE_IN_SILENCE) {
         starts::serve_in_silence();
     }
-    // A run waits most of its time.
+    // Runs mostly wait, so two tests can share a core.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    // The longest first, so that none is left over at the end.
+    // Start the longest tests first, so that none runs alone at the end.
     let tests = [
         real::TESTS,
+        manual::TESTS,
         faults::TESTS,
         compare::TESTS,
         shrink::TESTS,
@@ -60,5 +63,5 @@ fn main() -> std::process::ExitCode {
 
 #[cfg(not(target_os = "linux"))]
 fn main() {
-    eprintln!("ignored: nodes are isolated by Linux");
+    eprintln!("ignored: running a cluster requires Linux");
 }

@@ -1,4 +1,4 @@
-//! The page of what real databases were seen to do, which is written from data.
+//! Checks that `docs/findings.md` matches the measurements in `docs/findings.json`.
 
 use std::fs;
 
@@ -9,22 +9,22 @@ use faultbench::report::findings::page;
 use super::{none, root};
 
 #[test]
-fn the_page_of_findings_says_what_its_data_does() {
+fn findings_page_matches_its_data() {
     let data = root().join("docs/findings.json");
     let mut measurements = Measurements::read(&data).expect("docs/findings.json");
     let cases = findings::all();
-    let kept = fs::read_to_string(root().join("docs/findings.md")).expect("docs/findings.md");
-    let again = "`faultbench findings --list --page docs/findings.md` writes it";
+    let saved = fs::read_to_string(root().join("docs/findings.md")).expect("docs/findings.md");
+    let hint = "run `faultbench findings --list --page docs/findings.md`";
     assert!(
-        page(&measurements, &cases) == kept,
-        "docs/findings.md is not up to date: {again}"
+        page(&measurements, &cases) == saved,
+        "docs/findings.md is not up to date: {hint}"
     );
     let count = measurements.0.len();
     measurements.renew(Vec::new(), &cases);
     assert_eq!(
         count,
         measurements.0.len(),
-        "docs/findings.json has cases there are none of"
+        "docs/findings.json has cases that are not in src/gate/findings.toml"
     );
     let is_measured = |name: &String| measurements.0.iter().any(|measured| measured.case == *name);
     let names = cases.into_iter().map(|case| case.name);

@@ -1,0 +1,183 @@
+//! Runs the commands in the README, the tutorial and `docs/see-it-yourself.md`.
+//!
+//! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0, or with
+//! the code in a trailing `# exit N`. The lines below it must appear in its output, in order.
+//! Spacing and punctuation are ignored, `…` matches any text, and a number matches any number.
+//!
+//! If the figures matter, `<!-- expect: served 40..60 % -->` after the block checks them for the
+//! block's last command. Durations in such ranges are in milliseconds.
+
+use std::os::unix::fs::symlink;
+use std::process::Command;
+
+use crate::lab::Lab;
+use crate::real::lab;
+use crate::trials::{Outcome, Test, tests};
+
+const README: &str = include_str!("../../README.md");
+const TUTORIAL: &str = include_str!("../../docs/tutorial.md");
+const LESSONS: &str = include_str!("../../docs/see-it-yourself.md");
+
+pub const TESTS: &[Test] = tests![
+    tutorial,
+    readme => run(&Lab::new()?, steps(README)),
+    lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
+    simulated_lessons => run(&Lab::anywhere(), lessons(true)),
+    matching_rejects_wrong_words_figures_and_order,
+];
+
+#[derive(Default)]
+struct Step {
+    command: String,
+    /// The output shown on the page.
+    shown: Vec<String>,
+    /// The patterns in `expect` comments.
+    expected: Vec<String>,
+}
+
+fn steps(page: &str) -> Vec<Step> {
+    let mut steps: Vec<Step> = Vec::new();
+    let mut in_console = false;
+    for line in page.replace("\\\n", "").lines() {
+        if line.starts_with("```") {
+            in_console = line == "```console";
+        } else if let Some(pattern) = line.strip_prefix("<!-- expect:") {
+            steps.last_mut().unwrap().expected.push(pattern.to_owned());
+        } else if !in_console {
+            let code = line.trim_start_matches([' ', '$']);
+            let untested = code != line && code.starts_with("faultbench ");
+            assert!(!untested, "move this into a console block: {line}");
+        } else if let Some(command) = line.strip_prefix("$ ") {
+            let command = command.to_owned();
+            steps.push(Step {
+                command,
+                ..Step::default()
+            });
+        } else {
+            steps.last_mut().unwrap().shown.push(line.to_owned());
+        }
+    }
+    steps
+}
+
+fn lessons(simulated: bool) -> Vec<Step> {
+    let mut steps = steps(LESSONS);
+    steps.retain(|step| step.command.starts_with("faultbench sim ") == simulated);
+    steps
+}
+
+fn tutorial() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
+    symlink(fixtures, lab.path("fixtures")).unwrap();
+    // Bypass wrappers such as pyenv's, which can take a second to start on a busy machine.
+    let link = "import os, sys; os.symlink(sys.executable, sys.argv[1])";
+    let python = Command::new("python3")
+        .args(["-c", link])
+        .arg(lab.path("python3"))
+        .status();
+    assert!(python.unwrap().success());
+    run(&lab, steps(TUTORIAL))
+}
+
+fn run(lab: &Lab, steps: Vec<Step>) -> Outcome {
+    assert!(!steps.is_empty(), "the page has no commands");
+    symlink(env!("CARGO_BIN_EXE_faultbench"), lab.path("faultbench")).unwrap();
+    let mut dir = lab.path("");
+    let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
+    let mut failures = Vec::new();
+    for Step {
+        command,
+        shown,
+        expected,
+    } in steps
+    {
+        if let Some(subdirectory) = command.strip_prefix("cd ") {
+            dir.push(subdirectory);
+            continue;
+        }
+        let output = Command::new("sh")
+            .args(["-c", &command])
+            .current_dir(&dir)
+            .env("PATH", &path)
+            .output()
+            .unwrap();
+        let [stdout, stderr] =
+            [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        let code = command
+            .split_once("# exit ")
+            .map_or(0, |(_, code)| code.parse().unwrap());
+        let missing = first_missing(&shown, &stdout).or(first_missing(&expected, &stdout));
+        if output.status.code() != Some(code) || missing.is_some() {
+            let status = output.status;
+            failures.push(format!(
+                "$ {command}\n{status}, missing: {missing:?}\n{stdout}{stderr}"
+            ));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
+/// Splits text into words, numbers, ranges and `…`. Converts durations to milliseconds and drops
+/// plural endings, because both the unit and the ending depend on the figure.
+fn tokens(text: &str) -> Vec<String> {
+    let mut tokens: Vec<String> = Vec::new();
+    for word in text.split(|c: char| !c.is_alphanumeric() && !".…".contains(c)) {
+        let previous = tokens.last().and_then(|last| last.parse::<f64>().ok());
+        match (word.trim_matches('.'), previous) {
+            ("" | "ms", _) => {}
+            ("s", Some(seconds)) => *tokens.last_mut().unwrap() = (seconds * 1e3).to_string(),
+            (word, _) => tokens.push(word.trim_end_matches('s').to_owned()),
+        }
+    }
+    tokens
+}
+
+fn token_matches(pattern: &str, token: &str) -> bool {
+    match (token.parse::<f64>(), pattern.split_once("..")) {
+        (Ok(n), Some((min, max))) => (min.parse().unwrap()..=max.parse().unwrap()).contains(&n),
+        (Ok(_), None) => pattern.parse::<f64>().is_ok(),
+        (Err(_), _) => pattern == token,
+    }
+}
+
+/// Returns the first pattern that does not appear in `output` after the patterns before it.
+fn first_missing<'a>(patterns: &'a [String], output: &str) -> Option<&'a String> {
+    let output = tokens(output);
+    let mut rest = &output[..];
+    for pattern in patterns {
+        for piece in tokens(pattern)
+            .split(|token| token == "…")
+            .filter(|piece| !piece.is_empty())
+        {
+            let matches =
+                |window: &[String]| piece.iter().zip(window).all(|(a, b)| token_matches(a, b));
+            let Some(start) = rest.windows(piece.len()).position(matches) else {
+                return Some(pattern);
+            };
+            rest = &rest[start + piece.len()..];
+        }
+    }
+    None
+}
+
+fn matching_rejects_wrong_words_figures_and_order() -> Outcome {
+    let output = "valid: 2 faults\n  kill n1, outage 1.5 s";
+    for (pattern, found) in [
+        ("valid: 1 fault … outage 900 ms", true),
+        ("outage 1000..2000 ms", true),
+        ("outage 0..1000 ms", false),
+        ("kill n2", false),
+        ("valid kill", false),
+        ("kill … valid", false),
+    ] {
+        let patterns = [pattern.to_owned()];
+        assert_eq!(
+            first_missing(&patterns, output).is_none(),
+            found,
+            "{pattern}"
+        );
+    }
+    Ok(())
+}

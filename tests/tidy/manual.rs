@@ -1,0 +1,401 @@
+//! Keeps the manual in sync with the code.
+//!
+//! A table below `<!-- generated: NAME -->` comes from the code. To update these tables, run
+//! `DOCS=overwrite cargo test --test tidy`. A table below `<!-- checked: NAME -->` is edited
+//! directly, and must have exactly one row for each name in the code.
+
+use std::fs;
+use std::path::PathBuf;
+
+use faultbench::analysis::room::MEMORY_PERCENT_MAX;
+use faultbench::faults::FAMILIES;
+use faultbench::faults::choice::CHOICES;
+use faultbench::gate::file::Case;
+use faultbench::gate::seeds::RUNS_MAX;
+use faultbench::gate::selftest;
+use faultbench::host::fabric::{Backend, CAPTURE_BYTES_MAX};
+use faultbench::plan;
+use faultbench::serve::REQUEST_WITHIN;
+use faultbench::targets::description::FILE_BYTES_MAX;
+use faultbench::targets::template::PLACEHOLDERS;
+use faultbench::targets::{self, TARGETS, TargetKind};
+use faultbench::verdict::Exit;
+use faultbench_checkers::consistency;
+use faultbench_checkers::formats::{self, FORMATS};
+use faultbench_checkers::registry::{MODELS, ModelKind};
+use faultbench_stores::protocol;
+use faultbench_workloads::WORKLOADS;
+
+use super::{none, root};
+
+fn read(page: &str) -> String {
+    fs::read_to_string(root().join("docs").join(page)).expect(page)
+}
+
+/// Formats names as comma-separated code spans.
+fn code(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let span = |name| format!("`{}`", AsRef::<str>::as_ref(&name));
+    names.into_iter().map(span).collect::<Vec<_>>().join(", ")
+}
+
+fn table(header: &str, rows: impl IntoIterator<Item = String>) -> String {
+    let rule = "|---".repeat(header.split('|').count());
+    let head = format!("| {header} |\n{rule}|\n");
+    rows.into_iter()
+        .fold(head, |text, row| text + "| " + &row + " |\n")
+}
+
+/// Turns `(name, other cells)` pairs into rows. Names with equal cells share a row.
+fn merged(pairs: Vec<(&str, String)>) -> Vec<String> {
+    let mut rows: Vec<(Vec<&str>, String)> = Vec::new();
+    for (name, cells) in pairs {
+        match rows.iter_mut().find(|(_, other)| *other == cells) {
+            Some((names, _)) => names.push(name),
+            None => rows.push((vec![name], cells)),
+        }
+    }
+    let row = |(names, cells)| format!("{} | {cells}", code(names));
+    rows.into_iter().map(row).collect()
+}
+
+fn with_commas(number: u64) -> String {
+    match number {
+        0..1000 => number.to_string(),
+        _ => format!("{},{:03}", with_commas(number / 1000), number % 1000),
+    }
+}
+
+fn exit_codes() -> String {
+    let rows = Exit::TABLE.map(|(exit, meaning)| format!("{} | {meaning}", exit.code()));
+    table("code | meaning", rows)
+}
+
+fn selectors() -> String {
+    let rows = CHOICES
+        .iter()
+        .map(|row| format!("`{}` | {}", row.name, row.about));
+    table("selector | selects", rows)
+}
+
+fn placeholders() -> String {
+    let rows = PLACEHOLDERS
+        .iter()
+        .map(|(name, about)| format!("`{{{name}}}` | {about}"));
+    table("placeholder | value", rows)
+}
+
+fn fabrics() -> String {
+    let mut rows = Vec::new();
+    for family in FAMILIES {
+        let lacks = [Backend::Tun, Backend::Kernel, Backend::Loopback]
+            .map(|backend| backend.lacks().conditions.contains(&family.name));
+        if lacks.contains(&true) {
+            let marks = lacks.map(|lacks| if lacks { "–" } else { "✓" });
+            rows.push((family.name, marks.join(" | ")));
+        }
+    }
+    let mut rows = merged(rows);
+    rows.push("other network faults | ✓ | ✓ | ✓".to_owned());
+    table("fault | `user` | `kernel` | `loopback`", rows)
+}
+
+fn built_in_targets() -> String {
+    let row = |kind: &TargetKind| {
+        let target = targets::describe(kind.name).unwrap();
+        let mut packages: Vec<&str> = target.programs().filter_map(|(_, name)| name).collect();
+        packages.dedup();
+        assert_eq!(
+            packages.is_empty(),
+            target.tried.is_empty(),
+            "{} needs `tried`",
+            kind.name
+        );
+        let cells = [
+            code([kind.name]),
+            kind.about.to_owned(),
+            target.nodes.default.to_string(),
+            code(&target.workloads),
+            code(packages),
+            target.tried.join(", "),
+        ];
+        cells.join(" | ")
+    };
+    let header = "target | description | nodes | workloads | package | tested versions";
+    table(header, TARGETS.iter().map(row))
+}
+
+fn promises() -> String {
+    let mut rows = Vec::new();
+    for kind in TARGETS {
+        let promises = targets::describe(kind.name).unwrap().promises;
+        let pairs = promises.iter().map(|(workload, models)| match &models[..] {
+            [] => (&workload[..], "none; pass `--consistency`".to_owned()),
+            models => (&workload[..], code(models)),
+        });
+        for row in merged(pairs.collect()) {
+            rows.push(format!("`{}` | {row}", kind.name));
+        }
+    }
+    table("target | workload | promise", rows)
+}
+
+fn options() -> String {
+    let mut rows = Vec::new();
+    for kind in TARGETS {
+        for (name, mut option) in targets::describe(kind.name).unwrap().options {
+            option.choices.retain(|choice| *choice != option.default);
+            option.choices.insert(0, format!("**{}**", option.default));
+            let values = option.choices.join(", ");
+            rows.push((kind.name, format!("`{name}` | {values} | {}", option.about)));
+        }
+    }
+    table("target | option | values | meaning", merged(rows))
+}
+
+/// Describes the transactional or the single-object models that a checker supports.
+fn supported(checker: &ModelKind, transactional: bool) -> String {
+    let (yes, no): (Vec<_>, Vec<_>) = consistency::MODELS
+        .iter()
+        .filter(|row| row.model.is_transactional() == transactional)
+        .partition(|row| checker.judges(row.model));
+    match (yes.len(), no.len()) {
+        (0, _) => "none".to_owned(),
+        (_, 0) => "all".to_owned(),
+        (yes, few) if few < yes => format!("all except {}", code(no.iter().map(|row| row.name))),
+        _ => code(yes.iter().map(|row| row.name)),
+    }
+}
+
+fn claims() -> String {
+    let rows = MODELS
+        .iter()
+        .map(|kind| {
+            (
+                kind.name,
+                [true, false]
+                    .map(|group| supported(kind, group))
+                    .join(" | "),
+            )
+        })
+        .filter(|(_, cells)| cells != "none | none");
+    let header = "checker | transactional models | single-object models";
+    table(header, merged(rows.collect()))
+}
+
+fn bugs() -> String {
+    // The text above the table states the last three.
+    let implied = [
+        "--target=",
+        "--bug=",
+        "--time-limit=5s",
+        "--fault-duration=1500ms",
+        "--fault-gap=500ms",
+    ];
+    let row = |case: &Case| {
+        assert!(!case.about.is_empty(), "{} needs `about`", case.name);
+        let mut args = case.args.clone();
+        args.retain(|arg| !implied.iter().any(|start| arg.starts_with(start)));
+        let cells = [
+            code(case.option("target")),
+            code(case.option("bug")),
+            case.about.clone(),
+            code([args.join(" ")]),
+            code(&case.expectation.anomalies),
+        ];
+        cells.join(" | ")
+    };
+    let mut cases = selftest::bugs();
+    cases.sort_by_key(|case| {
+        TARGETS
+            .iter()
+            .position(|kind| case.option("target") == Some(kind.name))
+    });
+    let header = "target | bug | description | `run` options | anomalies";
+    table(header, cases.iter().map(row))
+}
+
+fn run_limits() -> String {
+    let frame = protocol::frame::FRAME_BYTES_MAX as u64;
+    let operation = protocol::OP_BYTES_MAX as u64;
+    let request = REQUEST_WITHIN.as_secs();
+    let limits = [
+        ("`--nodes`", plan::NODES_MAX, "nodes"),
+        ("`--concurrency`", plan::CONCURRENCY_MAX, "clients"),
+        ("`--rate`", plan::RATE_PER_S_MAX, "operations per second"),
+        ("size of a plan", plan::OPS_MAX, "operations"),
+        ("any duration in a plan", plan::TIME_MS_MAX / 1000, "s"),
+        ("size of a finite gate", RUNS_MAX, "runs"),
+        ("size of a target file", FILE_BYTES_MAX >> 20, "MiB"),
+        ("size of a `--pcap` file", CAPTURE_BYTES_MAX >> 20, "MiB"),
+        ("frame sent to an embedded store", frame >> 20, "MiB"),
+        ("operation of an embedded store", operation >> 20, "MiB"),
+        ("time to send request headers to `serve`", request, "s"),
+    ];
+    let rows = limits.map(|(name, max, unit)| format!("{name} | {} {unit}", with_commas(max)));
+    table("limit | maximum", rows)
+}
+
+fn leading_table(text: &str) -> impl Iterator<Item = &str> {
+    text.split_inclusive('\n')
+        .take_while(|line| line.starts_with('|'))
+}
+
+#[test]
+fn generated_tables_are_up_to_date() {
+    let overwrite = std::env::var("DOCS").is_ok_and(|mode| mode == "overwrite");
+    let mut stale = Vec::new();
+    for (page, name, table) in [
+        ("bugs.md", "bugs", bugs()),
+        ("built-in-targets.md", "targets", built_in_targets()),
+        ("built-in-targets.md", "promises", promises()),
+        ("built-in-targets.md", "options", options()),
+        ("consistency.md", "claims", claims()),
+        ("fabrics.md", "fabrics", fabrics()),
+        ("limits.md", "run-limits", run_limits()),
+        ("nemeses.md", "selectors", selectors()),
+        ("targets.md", "placeholders", placeholders()),
+        ("verdicts.md", "exit-codes", exit_codes()),
+    ] {
+        let (text, marker) = (read(page), format!("<!-- generated: {name} -->\n"));
+        let (before, rest) = text.split_once(&marker).expect(&marker);
+        let old: String = leading_table(rest).collect();
+        if old != table && overwrite {
+            let text = [before, &marker, &table, &rest[old.len()..]].concat();
+            // Other tests read the page concurrently, so replace it atomically.
+            let path = root().join("docs").join(page);
+            fs::write(path.with_extension("new"), text).expect(page);
+            fs::rename(path.with_extension("new"), path).expect(page);
+        } else if old != table {
+            stale.push(format!("{name} in docs/{page}"));
+        }
+    }
+    none(
+        "run `DOCS=overwrite cargo test --test tidy` to update",
+        stale,
+    );
+}
+
+/// Asserts that the checked tables on `page` have exactly one row for each name.
+fn assert_rows(page: &str, table: &str, names: impl IntoIterator<Item = impl AsRef<str>>) {
+    let text = read(page);
+    let mut rows: Vec<&str> = text
+        .split(&format!("<!-- checked: {table} -->\n"))
+        .skip(1)
+        .flat_map(|rest| leading_table(rest).skip(2))
+        .collect();
+    let mut wrong = Vec::new();
+    for name in names {
+        let start = format!("| {} |", code([name]));
+        match rows.iter().position(|row| row.starts_with(&start)) {
+            Some(found) => _ = rows.remove(found),
+            None => wrong.push(format!("missing row: {start}")),
+        }
+    }
+    wrong.extend(rows.iter().map(|row| format!("extra row: {}", row.trim())));
+    none(page, wrong);
+}
+
+#[test]
+fn checked_tables_have_one_row_per_name() {
+    assert_rows(
+        "workloads.md",
+        "workloads",
+        WORKLOADS.iter().map(|w| w.name),
+    );
+    assert_rows("checkers.md", "checkers", MODELS.iter().map(|m| m.name));
+    assert_rows("histories.md", "formats", FORMATS.iter().map(|f| f.name));
+    let mut nemeses = Vec::new();
+    for family in FAMILIES {
+        nemeses.push(family.name.to_owned());
+        let modes = family.modes.iter().filter(|mode| !mode.name.is_empty());
+        nemeses.extend(modes.map(|mode| format!("{}:{}", family.name, mode.name)));
+    }
+    assert_rows("nemeses.md", "nemeses", nemeses);
+}
+
+#[test]
+fn history_limits_match_the_code() {
+    let text = read("limits.md");
+    let (free, ratio) = (formats::UNPACKED_FREE_BYTES, formats::UNPACKED_RATIO_MAX);
+    let mut rows = vec![
+        format!("lists and maps | {} levels", formats::DEPTH_MAX),
+        format!("event or line | {} MiB", formats::OP_BYTES_MAX >> 20),
+        format!("event | {} |", with_commas(formats::OP_VALUES_MAX as u64)),
+        format!("memory | {MEMORY_PERCENT_MAX}%"),
+        format!("size | {} MiB or {ratio} times", free >> 20),
+    ];
+    rows.retain(|row| !text.contains(row));
+    none("missing in docs/limits.md", rows);
+}
+
+#[test]
+fn every_client_operation_is_documented() {
+    let text = read("clients.md");
+    let rows: Vec<Vec<&str>> = text.lines().map(|line| line.split('|').collect()).collect();
+    let mut missing = Vec::new();
+    for kind in WORKLOADS {
+        let workload = (kind.build)();
+        // Custom clients cannot switch nodes.
+        if workload.moves_sessions() {
+            continue;
+        }
+        for call in [
+            workload.setup(),
+            workload.examples(),
+            workload.final_reads(1),
+        ]
+        .concat()
+        {
+            let (name, f) = (code([kind.name]), code([call.f()]));
+            if !rows
+                .iter()
+                .any(|row| row.len() > 2 && row[1].contains(&name) && row[2].contains(&f))
+            {
+                missing.push(format!("{f} of {name}"));
+            }
+        }
+    }
+    none("missing in docs/clients.md", missing);
+}
+
+/// The anchor that GitHub gives a heading.
+fn anchor(heading: &str) -> String {
+    let mut anchor = heading.trim_start_matches(['#', ' ']).to_lowercase();
+    anchor.retain(|c| c.is_alphanumeric() || " -_".contains(c));
+    anchor.replace(' ', "-")
+}
+
+#[test]
+fn links_resolve_and_the_readme_lists_every_page() {
+    let mut pages: Vec<PathBuf> = fs::read_dir(root().join("docs"))
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into())
+        .collect();
+    pages.retain(|page| page.extension().is_some_and(|ending| ending == "md"));
+    let readme = read("../README.md");
+    let mut broken = Vec::new();
+    for page in &pages {
+        if !readme.contains(&format!("](docs/{})", page.display())) {
+            broken.push(format!("README.md has no link to {}", page.display()));
+        }
+    }
+    pages.extend(["../README.md", "../CHANGELOG.md", "../ARCHITECTURE.md"].map(PathBuf::from));
+    for page in pages.iter().map(|page| root().join("docs").join(page)) {
+        for rest in fs::read_to_string(&page).unwrap().split("](").skip(1) {
+            let link = rest.split(')').next().unwrap_or_default();
+            let (file, section) = link.split_once('#').unwrap_or((link, ""));
+            let path = match file {
+                "" => page.clone(),
+                file => page.with_file_name(file),
+            };
+            let text = fs::read_to_string(&path).unwrap_or_default();
+            let mut headings = text.lines().filter(|line| line.starts_with('#'));
+            let found = path.exists()
+                && (section.is_empty() || headings.any(|line| anchor(line) == section));
+            if !found && !link.contains("://") {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    none("broken links", broken);
+}
