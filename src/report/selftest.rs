@@ -51,8 +51,8 @@ impl CaseResult {
 }
 
 /// The progress line for a finished case: result, seeds and duration.
-pub fn ended(ended: &Ended<'_>) -> Option<String> {
-    let Ended::Case(case) = ended else {
+pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
+    let GateEvent::Case(case) = ended else {
         return None;
     };
     let expected = match case.expected.as_str() {
@@ -79,9 +79,10 @@ fn seeds(case: &CaseOutcome) -> String {
     let silent = case.runs.iter().map(|run| &run.record);
     let silent = silent.filter(|run| case.missing.is_some() && run.exit() == Exit::Valid);
     let silent: Vec<String> = silent.map(|run| run.seed.to_string()).collect();
-    match silent.is_empty() {
-        true => range,
-        false => format!("{range}, missed with {}", silent.join(" ")),
+    if silent.is_empty() {
+        range
+    } else {
+        format!("{range}, missed with {}", silent.join(" "))
     }
 }
 
