@@ -74,7 +74,10 @@ fn the_operations_of_a_finding_are_listed_and_drawn() {
     let dir = TempDir::new().expect("a directory");
     let (_, page) = page_of("fixtures/histories/register-stale-read.jsonl", &dir);
     assert!(page.contains("Operations 1 3 5 <button"));
-    assert!(page.contains("is stale: 2 had replaced 1 by then. The write of 2 at 0.004 s"));
+    assert!(page.contains("though 2 had replaced that value"));
+    let wrong = page.lines().find(|line| line.contains("class=\"wrong\""));
+    assert!(wrong.unwrap().ends_with("<td>1</td></tr>"), "{wrong:?}");
+    assert!(page.contains("<code>nonlinearizable</code>: A single copy"));
     assert!(page.contains(r#""ops":[0,1,2],"about":2,"#));
 }
 

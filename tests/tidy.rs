@@ -7,8 +7,8 @@ mod findings;
 #[cfg(target_os = "linux")]
 #[path = "tidy/manual.rs"]
 mod manual;
-#[path = "tidy/rooms.rs"]
-mod rooms;
+#[path = "tidy/layers.rs"]
+mod layers;
 #[path = "tidy/surface.rs"]
 mod surface;
 

@@ -36,6 +36,9 @@ fn failing_run_ends_the_series_and_is_shrunk() -> Outcome {
     assert_eq!(shrunk["violation"]["anomaly"], "duplicated", "{run}");
     let [before, after] = ["calls_before", "calls"].map(|name| shrunk[name].as_u64().unwrap());
     assert!((1..before / 10).contains(&after), "{run}");
+    let rows = shrunk["example"]["operations"].as_array().unwrap();
+    assert!(rows.iter().any(|row| row["wrong"] == true), "{run}");
+    assert!(rows.iter().any(|row| row["process"] == "fault"), "{run}");
 
     let page = std::fs::read_to_string(format!("{dir}/report.html")).unwrap();
     assert!(page.contains("The smallest failing plan"));
