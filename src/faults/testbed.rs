@@ -21,7 +21,6 @@ use crate::trouble::DiskFault;
 pub trait Testbed: Send + Sync {
     fn nodes(&self) -> usize;
 
-    /// The current leader.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>>;
 
     /// How often to poll [`Self::leads`]; `None` if the target does not report leaders.

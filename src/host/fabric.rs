@@ -65,7 +65,6 @@ pub const INTERFACE: &str = "fb0";
 /// Probes go to the discard port (RFC 863), where nothing listens.
 const DISCARD_PORT: u16 = 9;
 
-/// The hub's last octet.
 const HUB_OCTET: u8 = 254;
 
 #[derive(Debug, thiserror::Error)]

@@ -183,7 +183,6 @@ impl Listener {
         self.answer(call, 0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32)
     }
 
-    /// Fails the call with `errno`.
     pub(super) fn refuse(&self, call: Call, errno: Errno) -> Result<(), Errno> {
         self.answer(call, 0, -(errno as i32), 0)
     }

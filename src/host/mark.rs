@@ -25,7 +25,6 @@ pub struct Mark {
     pub value: String,
 }
 
-/// Whether the process is a live child of this process.
 fn is_living_child(process: &Path) -> bool {
     let lives = field(process, 0).is_some_and(|state| !matches!(&*state, "Z" | "X"));
     lives && field(process, 1) == Some(std::process::id().to_string())

@@ -50,7 +50,6 @@ pub enum Silence {
 
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
-    /// The number of nodes.
     fn nodes(&self) -> usize;
 
     /// Creates a client that talks only to `node`. If the target's sessions move between nodes,

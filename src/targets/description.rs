@@ -136,7 +136,6 @@ impl From<NodesForm> for Nodes {
     }
 }
 
-/// An option of a target.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Choices {

@@ -212,7 +212,6 @@ fn says_lost(line: &[u8]) -> bool {
     serde_json::from_slice::<Json>(line).is_ok_and(|said| said["type"] == "lost")
 }
 
-/// Parses the response to a call.
 fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
     let answer: Answer = serde_json::from_str(line).map_err(|error| {
         format!("a valid answer looks like {{\"id\":{id},\"type\":\"ok\"}} ({error})")

@@ -77,7 +77,6 @@ impl Field {
     }
 }
 
-/// A set of fields.
 pub(super) type FieldSet = u16;
 
 /// A field name and its terminator, packed into the low bytes of a word.
@@ -136,7 +135,6 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
     slots
 }
 
-/// The tag Jepsen prints independent tuples with.
 const TUPLE_TAG: &str = "jepsen.independent.Tuple";
 
 /// The process assigned in lenient mode to operations that have none.

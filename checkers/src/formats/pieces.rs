@@ -11,7 +11,6 @@ pub(super) trait Pieces {
     fn next_piece(&mut self, text: &mut Vec<u8>) -> io::Result<()>;
 }
 
-/// All the pieces as one input.
 pub(super) fn joined(pieces: impl Pieces + 'static) -> Box<dyn BufRead> {
     Box::new(BufReader::new(Joined {
         pieces,

@@ -207,7 +207,6 @@ fn usual(text: &[u8]) -> Option<Line> {
     })
 }
 
-/// The line at `at`.
 fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
     if let Some(line) = usual(&text.as_bytes()[at..]) {
         return Ok(line);

@@ -11,7 +11,6 @@ pub(crate) type ValueId = u32;
 /// Nil has the same id in every interner.
 pub(crate) const NIL: ValueId = 0;
 
-/// The values of one history.
 #[derive(Debug)]
 pub(crate) struct Interner {
     values: Vec<Value>,

@@ -21,7 +21,6 @@ pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
     }
 }
 
-/// Sorts pairs lexicographically.
 pub(crate) fn sort_pairs(pairs: &mut [(u32, u32)]) {
     let joined = pairs
         .iter()

@@ -36,7 +36,6 @@ pub struct LongFork {
     groups: BTreeMap<Vec<ValueId>, Vec<GroupRead>>,
 }
 
-/// One read of a group.
 #[derive(Debug, Clone)]
 struct GroupRead {
     at: Moment,

@@ -38,7 +38,6 @@ pub(crate) struct Call<O> {
     pub end: End,
 }
 
-/// All calls of a history.
 pub(crate) struct Calls<V: Vocabulary> {
     pub vocabulary: V,
     pub calls: Vec<Call<V::Op>>,

@@ -49,13 +49,11 @@ fn number_or(op: &Op, absent: i64) -> Result<i64, OpError> {
     number(op)
 }
 
-/// The values, separated by spaces.
 fn names(values: &Interner, ids: &[ValueId]) -> String {
     let names = ids.iter().map(|id| values.value(*id).to_string());
     names.collect::<Vec<String>>().join(" ")
 }
 
-/// Bytes a list holds on the heap.
 fn heap_of<T>(list: &Vec<T>) -> usize {
     list.capacity() * size_of::<T>()
 }

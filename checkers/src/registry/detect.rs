@@ -9,7 +9,6 @@ use super::together;
 use super::words::{self, MappedFunction, Words};
 use crate::{Op, OpType, Value};
 
-/// The detected model.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Detected {
     pub model: &'static str,
@@ -152,7 +151,6 @@ fn transactions(seen: &Sample<'_>) -> Option<Detected> {
     })
 }
 
-/// Maps every function to `txn`.
 pub(super) fn all_as_txn(seen: &Sample<'_>) -> Vec<(String, MappedFunction)> {
     let txn = MappedFunction {
         name: "txn",
@@ -382,7 +380,6 @@ fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
     })
 }
 
-/// Renames the functions of all operations.
 fn with_renamed_functions(seen: &Sample<'_>, functions: &[(String, MappedFunction)]) -> Vec<Op> {
     let words = Words {
         functions: functions.to_vec(),

@@ -21,7 +21,6 @@ enum Setting {
 const OF_TRANSACTIONS: [&str; 3] = ["sequential-keys", "linearizable-keys", "wfr-keys"];
 
 impl Setting {
-    /// The settings enabled in `params`.
     fn of(params: &Params) -> Vec<Setting> {
         let flags = [
             (params.init.is_some(), Setting::Init),
@@ -69,7 +68,6 @@ impl Setting {
         }
     }
 
-    /// Whether the setting affects this model and procedure.
     fn is_used(self, kind: &ModelKind, procedure: Procedure) -> bool {
         let is_searched = procedure != Procedure::Sessions && kind.judged.is_object();
         let is_register = matches!(

@@ -38,7 +38,6 @@ use totals::{Inc, RequiredOrder, Totals};
 /// How many transactions a finding lists besides the out-of-bounds reader.
 const OTHERS_LISTED_MAX: usize = 3;
 
-/// A read of a counter.
 #[derive(Debug, Clone, Copy)]
 struct CounterRead {
     mop: u32,

@@ -41,7 +41,6 @@ pub struct Unsynced {
     removed: u64,
 }
 
-/// A change in the journal.
 #[derive(Debug)]
 enum Change {
     Made(PathBuf),

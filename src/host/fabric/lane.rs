@@ -215,7 +215,6 @@ impl Lane {
     }
 }
 
-/// The queue size for a rate limit.
 pub(super) fn rate_queue_bits(rate_bits_per_s: u64) -> u64 {
     RATE_QUEUE_BITS_MIN.max(rate_bits_per_s / RATE_QUEUES_PER_S)
 }

@@ -156,7 +156,6 @@ impl Links {
     }
 }
 
-/// The address of the port with this index in a fabric of `nodes`.
 pub(super) fn port_address(index: usize, nodes: usize) -> Ipv4Addr {
     let octet = if index == nodes {
         HUB_OCTET

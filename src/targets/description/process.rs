@@ -7,7 +7,6 @@ use serde::Deserialize;
 use super::Argv;
 use crate::targets::template::Template;
 
-/// A process of a node.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProcessKind {

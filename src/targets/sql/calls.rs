@@ -8,7 +8,6 @@ use super::tables::{ELEMENTS, LISTS, REGISTERS};
 use super::{Answer, Connection, Dialect};
 use crate::targets::outcomes::{declined, unsupported};
 
-/// The key of the counter.
 const COUNTER: i64 = 0;
 
 /// Runs operations on a connection.

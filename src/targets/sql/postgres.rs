@@ -13,7 +13,6 @@ use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
 use crate::targets::seat::ClientLocation;
 
-/// The default port.
 const PORT: u16 = 5432;
 
 /// Allows time for the server to start a process for the connection.

@@ -76,7 +76,6 @@ pub(super) fn judge(
     Ok(())
 }
 
-/// The operation being checked.
 struct Operation<'a> {
     history: &'a History,
     orders: &'a Orders,

@@ -54,7 +54,6 @@ pub(super) fn cycle(
     shortest_of_any(&builder.build(), history.units() as u32, meter)
 }
 
-/// Builds the session-order graph.
 pub(super) fn sessions(history: &History) -> GraphBuilder {
     let mut builder = GraphBuilder::with_nodes(history.units() as u32);
     for unit in 1..history.units() as u32 {

@@ -132,7 +132,6 @@ fn chance(loss: Loss) -> Step<'static> {
     }
 }
 
-/// The names of a link's counters.
 fn counters(link: Link) -> [String; 4] {
     let Link { from, to } = link;
     ["packets", "cut", "too-big", "lost"].map(|what| format!("{from}-{to}-{what}"))

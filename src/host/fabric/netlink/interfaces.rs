@@ -89,7 +89,6 @@ impl Batch {
         });
     }
 
-    /// Routes `address` through the interface.
     pub(in super::super) fn route(&mut self, address: Ipv4Addr, index: i32) {
         // struct rtmsg: family, bits of the destination and of the source, type of service; table,
         // protocol, scope, type; flags.

@@ -52,7 +52,6 @@ pub(in super::super) enum Step<'a> {
     Drop,
 }
 
-/// The value of a counter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in super::super) struct Counted {
     pub packets: u64,

@@ -124,7 +124,6 @@ impl Search<'_, '_> {
         Ok(conflict)
     }
 
-    /// Runs unit propagation.
     fn propagate(&mut self, meter: &mut Meter) -> Result<Option<Conflict>, Exhausted> {
         let mut units = Vec::new();
         while self.propagated < self.trail.len() {
