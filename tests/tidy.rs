@@ -4,11 +4,11 @@
 mod fields;
 #[path = "tidy/findings.rs"]
 mod findings;
+#[path = "tidy/layers.rs"]
+mod layers;
 #[cfg(target_os = "linux")]
 #[path = "tidy/manual.rs"]
 mod manual;
-#[path = "tidy/layers.rs"]
-mod layers;
 #[path = "tidy/surface.rs"]
 mod surface;
 

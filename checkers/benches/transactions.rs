@@ -37,8 +37,8 @@ fn measure(model: &str, input: &str) -> Result<(), String> {
         }
     };
     let begin = cpu_time();
-    let reader = open(text, input, ReadOptions::default());
-    let mut reader = reader.map_err(|error| error.to_string())?;
+    let mut reader =
+        open(text, input, ReadOptions::default()).map_err(|error| error.to_string())?;
     let mut checker = kind.checker(&Params::default());
     if checker.takes_packed() {
         reader.pack_transactions();

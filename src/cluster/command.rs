@@ -144,10 +144,8 @@ impl Cluster {
         if argv.is_empty() {
             return Ok(());
         }
-        self.all().try_for_each(|node| {
-            let ran = self.task(node, argv)?.run();
-            ran.map_err(|failed| failed.why)
-        })
+        self.all()
+            .try_for_each(|node| self.task(node, argv)?.run().map_err(|failed| failed.why))
     }
 
     pub(super) fn run_stop_commands(&self) {

@@ -34,8 +34,8 @@ impl Cluster {
         let place = self.target.place(node, &self.addresses, &data);
         for (name, text) in &kind.files {
             let path = data.join(name);
-            let written = fs::write(&path, self.target.render(text, &place));
-            written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+            fs::write(&path, self.target.render(text, &place))
+                .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         }
         if !kind.init.is_empty() {
             let mut task = self.task(node, &kind.init)?;

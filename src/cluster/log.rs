@@ -43,12 +43,12 @@ pub fn written(logs: &[PathBuf; 2]) -> &Path {
 }
 
 fn is_error(line: &str) -> bool {
-    let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
-    words.any(|word| {
-        ERROR_WORDS
-            .iter()
-            .any(|marker| marker.eq_ignore_ascii_case(word))
-    })
+    line.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .any(|word| {
+            ERROR_WORDS
+                .iter()
+                .any(|marker| marker.eq_ignore_ascii_case(word))
+        })
 }
 
 /// The last `bytes` of a file as text; empty if the file cannot be read.

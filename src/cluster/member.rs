@@ -195,8 +195,8 @@ impl State {
     /// Total CPU time of the node's processes.
     pub fn cpu_time(&self) -> Result<Duration, String> {
         let running = self.processes.iter().flatten();
-        let times = running.map(Process::cpu_time);
-        times
+        running
+            .map(Process::cpu_time)
             .sum::<Result<Duration, _>>()
             .map_err(|e| e.to_string())
     }
@@ -213,8 +213,8 @@ impl State {
         };
         if !back || stopped.is_err() {
             // Do not leave the node partly stopped.
-            let went = self.resume_processes();
-            went.map_err(|error| format!("cannot resume {node}: {error}"))?;
+            self.resume_processes()
+                .map_err(|error| format!("cannot resume {node}: {error}"))?;
         }
         stopped
             .map(drop)

@@ -68,8 +68,8 @@ impl Action for CorruptFile {
         let mut flipped = Vec::new();
         for node in down.silenced() {
             let data = testbed.data(node)?;
-            let flips = flip(&data, &mut rng);
-            let flips = flips.map_err(|error| format!("{}: {error}", data.display()))?;
+            let flips =
+                flip(&data, &mut rng).map_err(|error| format!("{}: {error}", data.display()))?;
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
         }
         Ok(Box::new(Corrupted { down, flipped }))

@@ -188,8 +188,7 @@ async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
 /// The nodes that partitions cut off from a majority.
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
     let nodes = testbed.nodes();
-    let majority = largest_side(nodes, |a, b| connected(testbed, a, b));
-    let majority = majority.map(|side| {
+    let majority = largest_side(nodes, |a, b| connected(testbed, a, b)).map(|side| {
         if side.len() > nodes / 2 {
             side
         } else {
@@ -214,8 +213,8 @@ const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 /// Returns the larger side of a partition after letting it serve alone for a while. Losing that
 /// side any earlier would be no different from losing the whole cluster.
 async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
-    let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b));
-    let side = side.ok_or_else(|| "no partition divides the nodes".to_owned())?;
+    let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b))
+        .ok_or_else(|| "no partition divides the nodes".to_owned())?;
     if !side.contains(&leader(testbed).await?) {
         return Err("the larger side of the partition has no leader yet".to_owned());
     }

@@ -211,8 +211,7 @@ impl Fabric {
             Carrier::Switch { .. } => Ok(()),
             Carrier::Kernel(kernel) => kernel.apply().map_err(|error| error.to_string()),
             Carrier::Loopback(loopback) => {
-                let applied = loopback.network.apply();
-                applied.map_err(|error| error.to_string())
+                loopback.network.apply().map_err(|error| error.to_string())
             }
         }
     }

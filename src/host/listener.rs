@@ -214,8 +214,8 @@ impl Listener {
             error,
             flags,
         };
-        let sent = self.control(libc::SECCOMP_IOCTL_NOTIF_SEND, &mut answer);
-        sent.map(drop)
+        self.control(libc::SECCOMP_IOCTL_NOTIF_SEND, &mut answer)
+            .map(drop)
     }
 
     fn control<T>(&self, request: libc::Ioctl, argument: &mut T) -> Result<i32, Errno> {

@@ -198,8 +198,7 @@ impl Conditions {
             ("mtu", self.mtu_bytes.map(|bytes| bytes.to_string())),
             ("reset", share(self.reset)),
         ];
-        let there = all.into_iter();
-        there
+        all.into_iter()
             .filter_map(|(name, value)| Some((name, value?)))
             .collect()
     }

@@ -243,8 +243,8 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
 
 fn number(message: &Message) -> Result<i64, String> {
     let text = String::from_utf8_lossy(&message.body);
-    let number = text.parse();
-    number.map_err(|_| format!("the stream holds {text:?}, which nobody published"))
+    text.parse()
+        .map_err(|_| format!("the stream holds {text:?}, which nobody published"))
 }
 
 /// Every message of the stream, in order.

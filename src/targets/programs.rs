@@ -78,16 +78,16 @@ pub fn find(
         );
         return Some(path).filter(is_file).ok_or(problem);
     }
-    let found = search_dirs(given)
+    search_dirs(given)
         .into_iter()
-        .find_map(|place| Some(place.join(program)).filter(is_file));
-    found.ok_or_else(|| {
-        let install = match package {
-            Some(package) => format!("install it (`apt-get install {package}`)"),
-            None => "install it".to_owned(),
-        };
-        format!("{program} is not on this machine: {install}, or give --binary {program}=PATH")
-    })
+        .find_map(|place| Some(place.join(program)).filter(is_file))
+        .ok_or_else(|| {
+            let install = match package {
+                Some(package) => format!("install it (`apt-get install {package}`)"),
+                None => "install it".to_owned(),
+            };
+            format!("{program} is not on this machine: {install}, or give --binary {program}=PATH")
+        })
 }
 
 #[cfg(test)]

@@ -132,8 +132,7 @@ async fn drain(channel: &mut Channel, drained: &Drained) -> Result<(), String> {
 }
 
 fn element(delivery: &Delivery) -> Result<i64, String> {
-    let number = delivery.body.parse();
-    number.map_err(|_| {
+    delivery.body.parse().map_err(|_| {
         format!(
             "the queue holds {:?}, which nobody put there",
             delivery.body

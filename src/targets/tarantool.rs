@@ -137,9 +137,11 @@ fn parse_outcome(call: &Call, answer: &str) -> Outcome {
         Call::ReadCounter => Some(Value::Int(number().unwrap_or(0))),
         Call::ReadSet => Some(ints(&numbers(&answer))),
         Call::Txn { ops } => {
-            let found = ops.iter().enumerate();
-            let found = found.map(|(n, step)| step.is_read().then(|| numbers(&answer[n])));
-            let found: Vec<_> = found.collect();
+            let found: Vec<_> = ops
+                .iter()
+                .enumerate()
+                .map(|(n, step)| step.is_read().then(|| numbers(&answer[n])))
+                .collect();
             call.txn_value(found.iter().map(Option::as_deref))
         }
         _ => None,

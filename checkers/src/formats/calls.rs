@@ -118,9 +118,10 @@ fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
 fn call(object: &Value) -> Parsed<Call> {
     let (begin, end) = span(object).ok_or_else(|| ParseError::bad(0, TIMES))?;
     let input = named(object, &INPUTS).unwrap_or(object);
-    let f = field(input, Field::F).or_else(|| field(input, Field::Type));
-    let f = f.and_then(other_names::function);
-    let f = f.ok_or_else(|| ParseError::bad(0, FUNCTION))?;
+    let f = field(input, Field::F)
+        .or_else(|| field(input, Field::Type))
+        .and_then(other_names::function)
+        .ok_or_else(|| ParseError::bad(0, FUNCTION))?;
     let argument = argument(input).or_else(|| field(input, Field::Value).cloned());
     let client = field(object, Field::Process).and_then(other_names::process);
     Ok(Call {

@@ -43,14 +43,14 @@ pub(super) fn find(
 
 /// The possible prefixes of a line, shortest first. A prefix never contains the start of a value.
 fn candidates(line: &str) -> impl Iterator<Item = Prefix> {
-    let all = (0..=WORDS_MAX)
-        .flat_map(|words| (0..=COLONS_MAX).map(move |colons| Prefix { words, colons }));
-    all.filter(|prefix| {
-        let rest = prefix.after(line);
-        let before = &line[..line.len() - rest.len()];
-        let is_there = *prefix == Prefix::default() || !before.trim().is_empty();
-        is_there && !rest.trim().is_empty() && !before.contains(['{', '"', '('])
-    })
+    (0..=WORDS_MAX)
+        .flat_map(|words| (0..=COLONS_MAX).map(move |colons| Prefix { words, colons }))
+        .filter(|prefix| {
+            let rest = prefix.after(line);
+            let before = &line[..line.len() - rest.len()];
+            let is_there = *prefix == Prefix::default() || !before.trim().is_empty();
+            is_there && !rest.trim().is_empty() && !before.contains(['{', '"', '('])
+        })
 }
 
 impl Prefix {

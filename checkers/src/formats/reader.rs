@@ -338,8 +338,7 @@ impl OpReader {
             let found = format!("an operation longer than {} MiB", OP_BYTES_MAX >> 20);
             return self.skip_bad_line(*ParseError::found(0, found, expected));
         }
-        let grown = self.window.grow();
-        grown.map_err(|cause| self.io_error(cause))
+        self.window.grow().map_err(|cause| self.io_error(cause))
     }
 
     /// Skips the first line of the bad operation, or fails if skipping is not allowed.

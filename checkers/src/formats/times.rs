@@ -25,10 +25,10 @@ pub(super) fn named(name: &str) -> (&str, i64) {
         ("ms", 1_000_000),
         ("seconds", 1_000_000_000),
     ];
-    let known = UNITS
+    UNITS
         .iter()
-        .find_map(|(unit, nanos)| Some((name.strip_suffix(unit)?, *nanos)));
-    known.unwrap_or((name, 0))
+        .find_map(|(unit, nanos)| Some((name.strip_suffix(unit)?, *nanos)))
+        .unwrap_or((name, 0))
 }
 
 /// Converts a value to nanoseconds. `unit` is the number of nanoseconds per unit, or 0 if unknown.

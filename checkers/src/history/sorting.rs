@@ -22,10 +22,10 @@ pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
 }
 
 pub(crate) fn sort_pairs(pairs: &mut [(u32, u32)]) {
-    let joined = pairs
+    let mut joined: Vec<u64> = pairs
         .iter()
-        .map(|(a, b)| u64::from(*a) << 32 | u64::from(*b));
-    let mut joined: Vec<u64> = joined.collect();
+        .map(|(a, b)| u64::from(*a) << 32 | u64::from(*b))
+        .collect();
     joined.sort_unstable();
     for (pair, joined) in pairs.iter_mut().zip(joined) {
         *pair = ((joined >> 32) as u32, joined as u32);

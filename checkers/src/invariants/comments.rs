@@ -119,9 +119,11 @@ impl Comments {
         acknowledged.sort_unstable();
         let mut errors = Kept::default();
         for read in &self.reads {
-            let seen = read.rows.iter();
-            let seen = seen.filter_map(|row| Some((*row, self.inserts.get(&(read.table, *row))?)));
-            let seen: Vec<(ValueId, &Insert)> = seen.collect();
+            let seen: Vec<(ValueId, &Insert)> = read
+                .rows
+                .iter()
+                .filter_map(|row| Some((*row, self.inserts.get(&(read.table, *row))?)))
+                .collect();
             let Some((last, newest)) = seen.iter().max_by_key(|(_, insert)| insert.begin) else {
                 continue;
             };

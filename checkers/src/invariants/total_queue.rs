@@ -113,9 +113,11 @@ impl TotalQueue {
             if wrong.len() > 1 {
                 summary += &format!(". In all, {} elements were {anomaly}", wrong.len());
             }
-            let listed = wrong.iter().take(ELEMENTS_LISTED_MAX);
-            let listed = listed.map(|(_, id)| words::json(self.elements.value(*id)));
-            let listed: Vec<serde_json::Value> = listed.collect();
+            let listed: Vec<serde_json::Value> = wrong
+                .iter()
+                .take(ELEMENTS_LISTED_MAX)
+                .map(|(_, id)| words::json(self.elements.value(*id)))
+                .collect();
             let details = json!({ "elements": listed, "count": total });
             Finding::new(anomaly, summary, &[first.at], details).with_title(title)
         });

@@ -24,8 +24,8 @@ pub(crate) struct Core {
 
 /// Truncates the history at position `before`. Pending operations become indefinite.
 pub(crate) fn until<O: Clone>(ops: &[Interval<O>], before: u32) -> Vec<Interval<O>> {
-    let begun = ops.iter().take_while(|op| op.start < before);
-    begun
+    ops.iter()
+        .take_while(|op| op.start < before)
         .map(|op| Interval {
             finish: if op.finish > before { NEVER } else { op.finish },
             ..op.clone()

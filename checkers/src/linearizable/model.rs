@@ -103,8 +103,7 @@ impl<O> Interval<O> {
 
 /// Sorts operation indices by completion.
 pub(crate) fn by_finish<O>(some: impl Iterator<Item = u32>, ops: &[Interval<O>]) -> Vec<u32> {
-    let finished = some.map(|op| (ops[op as usize].finish, op));
-    let mut finished: Vec<(u32, u32)> = finished.collect();
+    let mut finished: Vec<(u32, u32)> = some.map(|op| (ops[op as usize].finish, op)).collect();
     // Sorting plain pairs avoids instantiating the sort for every `O`.
     finished.sort_unstable();
     finished.into_iter().map(|(_, op)| op).collect()

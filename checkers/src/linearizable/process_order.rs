@@ -180,10 +180,9 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
             return false;
         };
         let taken = in_time.taken[op as usize];
-        let mut heads = self
-            .heads()
-            .filter(|head| self.call(*head).key == self.call(op).key);
-        heads.any(|head| self.waits(head) && taken < self.ops[head as usize].start)
+        self.heads()
+            .filter(|head| self.call(*head).key == self.call(op).key)
+            .any(|head| self.waits(head) && taken < self.ops[head as usize].start)
     }
 
     /// Runs the search. If the budget runs out, [`ProcessOrder::furthest`] reports the progress.
@@ -394,9 +393,9 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         let Some(after) = self.after(op).filter(|after| after != state) else {
             return false;
         };
-        let others = (0..self.open.len()).filter(|other| *other != open);
-        let others = others.map(|other| &self.open[other]);
-        let others = others
+        let others = (0..self.open.len())
+            .filter(|other| *other != open)
+            .map(|other| &self.open[other])
             .filter(|other| self.is_available(other))
             .map(|other| other.op);
         self.heads().chain(others).any(|next| {

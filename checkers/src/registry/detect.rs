@@ -237,17 +237,17 @@ fn by_function(seen: &Sample<'_>) -> Option<Detected> {
         ("put", "kv"),
         ("delete", "kv"),
     ];
-    let told = DISTINCTIVE
+    DISTINCTIVE
         .iter()
-        .find(|(f, model)| seen.has(f) && seen.fits(model));
-    told.map(|(_, model)| match *model {
-        "monotonic" => Detected::noted(
-            "monotonic",
-            "a monotonic register, checking only that no process sees the value decrease; use \
+        .find(|(f, model)| seen.has(f) && seen.fits(model))
+        .map(|(_, model)| match *model {
+            "monotonic" => Detected::noted(
+                "monotonic",
+                "a monotonic register, checking only that no process sees the value decrease; use \
              --model counter to check the totals",
-        ),
-        model => Detected::of(model),
-    })
+            ),
+            model => Detected::of(model),
+        })
 }
 
 /// Uses the values to choose between models that share their functions.

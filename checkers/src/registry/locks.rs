@@ -105,8 +105,7 @@ fn are_retaken(ops: &[Op]) -> bool {
 
 /// Whether every invocation's value contains the number of its own client.
 fn name_owners(ops: &[Op]) -> bool {
-    let mut invoked = ops.iter().filter(|op| op.kind == OpType::Invoke);
-    invoked.all(|op| {
+    ops.iter().filter(|op| op.kind == OpType::Invoke).all(|op| {
         let client = op.process.client().map(|process| process.to_string());
         let name = op.value.to_string();
         let number = name.trim_matches(|c: char| !c.is_ascii_digit());

@@ -109,10 +109,10 @@ impl Setting {
 
     /// Whether the setting applies to this model with these claims.
     fn fits(self, kind: &ModelKind, claims: &[Model]) -> bool {
-        let procedures = claims
+        let mut procedures: Vec<Procedure> = claims
             .iter()
-            .filter_map(|claim| Procedure::of(kind.judged, *claim));
-        let mut procedures: Vec<Procedure> = procedures.collect();
+            .filter_map(|claim| Procedure::of(kind.judged, *claim))
+            .collect();
         if procedures.is_empty() {
             procedures.push(Procedure::Own);
         }

@@ -25,12 +25,10 @@ pub(super) fn say(op: &mut Op) {
     let value = std::mem::take(&mut op.value);
     let micro_ops = match (op.f.as_ref(), &value) {
         (_, Value::Nil) => return,
-        ("read", Value::Map(entries)) => {
-            let reads = entries.iter();
-            reads
-                .map(|(key, value)| micro_op("r", key, value.clone()))
-                .collect()
-        }
+        ("read", Value::Map(entries)) => entries
+            .iter()
+            .map(|(key, value)| micro_op("r", key, value.clone()))
+            .collect(),
         ("inc", Value::Map(entries)) if op.kind == OpType::Ok => {
             let each = |(key, value): &(Value, Value)| {
                 [

@@ -143,8 +143,8 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
 /// Splits keys from values wherever possible.
 fn separated(ops: &[Op]) -> Cow<'_, [Op]> {
     let mut keys = Separator::default();
-    let ops = ops.iter();
-    ops.map(|op| keys.separated(op).unwrap_or_else(|_| op.clone()))
+    ops.iter()
+        .map(|op| keys.separated(op).unwrap_or_else(|_| op.clone()))
         .collect()
 }
 

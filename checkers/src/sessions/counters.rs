@@ -416,12 +416,12 @@ impl Counters {
             "least": least.to_string(),
             "most": most.to_string(),
         });
-        let reads = breach
+        let reads: Vec<Moment> = breach
             .before
             .iter()
             .chain([read])
-            .map(|read| read.span.into());
-        let reads: Vec<Moment> = reads.collect();
+            .map(|read| read.span.into())
+            .collect();
         Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
     }
 

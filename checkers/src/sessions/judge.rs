@@ -92,9 +92,9 @@ where
     fn together(&self, claims: &[Model]) -> Option<Report> {
         let found = |claims: &[Model]| {
             let is_several = claims.len() > 1;
-            let found =
-                is_several.then(|| self.find(self.history, claims, &mut self.budget.meter()));
-            found.unwrap_or(Ok(Vec::new()))
+            is_several
+                .then(|| self.find(self.history, claims, &mut self.budget.meter()))
+                .unwrap_or(Ok(Vec::new()))
         };
         match found(claims) {
             Ok(broken) if broken.is_empty() => return None,

@@ -179,11 +179,10 @@ fn calls(calls: &[(i64, &'static str, i64, Option<i64>)]) -> Recording {
 
 /// The guarantees that a history breaks.
 fn broken(recording: &Recording) -> Vec<&'static str> {
-    let judged = GUARANTEES
+    GUARANTEES
         .iter()
         .filter(|guarantee| **guarantee != Prefix)
-        .map(|guarantee| (check(recording, *guarantee).validity, guarantee.name()));
-    judged
+        .map(|guarantee| (check(recording, *guarantee).validity, guarantee.name()))
         .filter(|(validity, _)| *validity == Validity::Invalid)
         .map(|(_, name)| name)
         .collect()

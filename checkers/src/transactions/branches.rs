@@ -103,8 +103,8 @@ impl<B: Branch> Branches<B> {
 
     /// The index of the longest branch. Ties go to the first.
     pub fn longest(&self) -> usize {
-        let longest = (0..self.branches.len()).rev();
-        longest
+        (0..self.branches.len())
+            .rev()
             .max_by_key(|branch| self.branches[*branch].elements().len())
             .unwrap_or(0)
     }

@@ -180,9 +180,11 @@ impl Datatype for Counter {
     ) -> Result<(), Exhausted> {
         *self = gather(inference.history, mops);
         let totals = Totals::new(inference.history, &self.incs);
-        let amounts = mops.iter().map(|number| inference.mop(*number));
-        let amounts = amounts.filter(|mop| mop.kind == MopKind::Write);
-        let amounts = amounts.filter_map(|mop| inference.history.codes.as_int(mop.value));
+        let amounts = mops
+            .iter()
+            .map(|number| inference.mop(*number))
+            .filter(|mop| mop.kind == MopKind::Write)
+            .filter_map(|mop| inference.history.codes.as_int(mop.value));
         let divisor = amounts.fold(0, |divisor, n| gcd(divisor, n.unsigned_abs()));
         for seen in std::mem::take(&mut self.seen) {
             meter.step(inference.builder.bytes())?;
@@ -337,23 +339,24 @@ impl Counter {
         inference: &mut Inference<Counter>,
         meter: &mut Meter,
     ) -> Result<(), Exhausted> {
-        let rooms = self
+        let rooms: Vec<([i128; 2], Node)> = self
             .seen
             .iter()
-            .map(|seen| (seen.room(all), seen.txn as Node));
-        let rooms: Vec<([i128; 2], Node)> = rooms.collect();
-        let incs = self
+            .map(|seen| (seen.room(all), seen.txn as Node))
+            .collect();
+        let incs: Vec<([i128; 2], Node)> = self
             .incs
             .iter()
-            .filter(|inc| inference.committed[inc.txn as usize]);
-        let incs = incs.map(|inc| ([inc.sums.plus, -inc.sums.minus], inc.txn as Node));
-        let incs: Vec<([i128; 2], Node)> = incs.collect();
+            .filter(|inc| inference.committed[inc.txn as usize])
+            .map(|inc| ([inc.sums.plus, -inc.sums.minus], inc.txn as Node))
+            .collect();
         for side in [0, 1] {
             let writers = |sign: i128, incs: &[([i128; 2], Node)]| {
                 let amount = |inc: &&([i128; 2], Node)| inc.0[side] > 0;
-                let writers = incs.iter().filter(amount);
-                let writers = writers.map(|(amounts, txn)| (sign * amounts[side], *txn));
-                writers.collect::<Vec<(i128, Node)>>()
+                incs.iter()
+                    .filter(amount)
+                    .map(|(amounts, txn)| (sign * amounts[side], *txn))
+                    .collect::<Vec<(i128, Node)>>()
             };
             // The read includes every increment larger than its distance to the upper bound.
             let mut readers = rooms.iter().map(|(room, txn)| (room[side], *txn)).collect();

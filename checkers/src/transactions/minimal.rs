@@ -93,8 +93,8 @@ impl<D: Datatype> Shrinkable for History<D> {
                 let seen = self.elements(mop).iter().copied().chain(value);
                 seen.map(move |value| (mop.key, value))
             });
-            let sources = seen.filter_map(|seen| writers.get(&seen).copied());
-            sources.collect::<Vec<TxnId>>()
+            seen.filter_map(|seen| writers.get(&seen).copied())
+                .collect::<Vec<TxnId>>()
         })
     }
 }

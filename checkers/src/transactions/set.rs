@@ -272,8 +272,7 @@ impl Set {
             .map(|other| inference.mop(other.mop));
         let seen = &self.chain().elements()[..size as usize];
         inference.incompatible(key, [seen, set], "subset", || {
-            let readers = other.into_iter().chain([read]);
-            readers.map(|mop| mop.txn).collect()
+            other.into_iter().chain([read]).map(|mop| mop.txn).collect()
         });
     }
 

@@ -244,10 +244,10 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let undecided = tested.iter().filter(|model| !self.holds(*model));
         let undecided = undecided.collect::<ModelSet>().without(out);
         // A model that holds implies all weaker ones.
-        let below = standing
+        let below: ModelSet = standing
             .iter()
-            .flat_map(|model| weaker_or_equal(model).iter());
-        let below: ModelSet = below.collect();
+            .flat_map(|model| weaker_or_equal(model).iter())
+            .collect();
         report.figure(
             "not_decided",
             named(undecided.without(below).iter().collect()),

@@ -85,10 +85,10 @@ fn failed(call: &str, errno: Errno) -> Refused {
 /// Whether one of our threads is tracing `thread`.
 fn is_followed(thread: i32) -> bool {
     let status = fs::read_to_string(format!("/proc/{thread}/status")).unwrap_or_default();
-    let tracer = status
+    status
         .lines()
-        .find_map(|line| line.strip_prefix("TracerPid:\t"));
-    tracer.is_some_and(|id| Path::new("/proc/self/task").join(id).exists())
+        .find_map(|line| line.strip_prefix("TracerPid:\t"))
+        .is_some_and(|id| Path::new("/proc/self/task").join(id).exists())
 }
 
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just

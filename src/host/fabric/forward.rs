@@ -282,14 +282,14 @@ impl Switch {
     fn changed(&self) -> Vec<(Link, Conditions)> {
         let none = Conditions::default();
         let impositions = self.control.impositions();
-        let all = impositions
+        impositions
             .all()
-            .map(|(link, conditions)| (link, *conditions));
-        all.filter(|(link, conditions)| {
-            let lane = self.lanes[self.links.at(link.from.0, link.to.0)].as_deref();
-            lane.map_or(&none, Lane::conditions) != conditions
-        })
-        .collect()
+            .map(|(link, conditions)| (link, *conditions))
+            .filter(|(link, conditions)| {
+                let lane = self.lanes[self.links.at(link.from.0, link.to.0)].as_deref();
+                lane.map_or(&none, Lane::conditions) != conditions
+            })
+            .collect()
     }
 
     /// An error stops the capture but not the run.

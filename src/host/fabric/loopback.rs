@@ -141,8 +141,7 @@ impl Network {
     }
 
     fn node_at(&self, address: Ipv4Addr) -> Option<NodeId> {
-        let mut ports = self.links.ports().into_iter();
-        ports.find_map(|port| match port {
+        self.links.ports().into_iter().find_map(|port| match port {
             Port::Node(node) if self.address(port) == address => Some(node),
             _ => None,
         })

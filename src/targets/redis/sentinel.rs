@@ -75,8 +75,8 @@ impl Driver for Sentinel {
             let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &WATCHED]).await;
             let watched = watched.ok()?.list().ok()?;
             let field = |name: &str| {
-                let mut pairs = watched.chunks(2);
-                pairs
+                watched
+                    .chunks(2)
                     .find(|pair| pair[0].text() == Some(name))?
                     .last()?
                     .text()

@@ -134,8 +134,7 @@ impl Tree {
                 Some(held) => held,
                 None => self.make_empty(&path).await?,
             };
-            let items = serde_json::from_str(&held.data);
-            let items = items.map_err(|_| unreadable(&held.data))?;
+            let items = serde_json::from_str(&held.data).map_err(|_| unreadable(&held.data))?;
             read.insert(path, (items, held.version));
         }
         Ok(read)

@@ -72,11 +72,10 @@ impl<'t> Edn<'t> {
             "backspace" => return Ok('\x08'),
             _ => {}
         }
-        let by_code = name
-            .strip_prefix('u')
+        name.strip_prefix('u')
             .filter(|digits| digits.len() == 4 && digits.bytes().all(|b| b.is_ascii_hexdigit()))
             .and_then(|digits| u32::from_str_radix(digits, 16).ok())
-            .and_then(char::from_u32);
-        by_code.ok_or_else(|| ParseError::bad(at, EXPECTED))
+            .and_then(char::from_u32)
+            .ok_or_else(|| ParseError::bad(at, EXPECTED))
     }
 }

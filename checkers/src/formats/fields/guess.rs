@@ -154,8 +154,8 @@ impl Fields<'_> {
     fn guess_field(&mut self, field: Field, name: &str, value: Value, at: usize) {
         let event = value
             .as_name()
-            .filter(|_| matches!(field, Field::F | Field::Type));
-        let event = event.filter(|word| field == Field::Type || other_names::is_event(word));
+            .filter(|_| matches!(field, Field::F | Field::Type))
+            .filter(|word| field == Field::Type || other_names::is_event(word));
         if let Some(word) = event {
             return self.guess_kind(word);
         }

@@ -157,8 +157,8 @@ fn read(text: &str, format: &str, packs: bool) -> (Vec<Op>, u64) {
     }
     let ops = reader
         .by_ref()
-        .map(|op| op.expect("bad lines are left out"));
-    let ops = ops.collect();
+        .map(|op| op.expect("bad lines are left out"))
+        .collect();
     (ops, reader.skipped().count)
 }
 

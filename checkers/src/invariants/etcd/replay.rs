@@ -234,8 +234,7 @@ impl<'a> Replay<'a> {
 
     /// Replays all revisions. Returns a reason if the replay had to stop early.
     pub fn run(mut self, found: &mut Kept<&'static str, Finding>) -> Option<String> {
-        let revisions = self.at.keys().chain(self.watched.keys());
-        let revisions: BTreeSet<i64> = revisions.copied().collect();
+        let revisions: BTreeSet<i64> = self.at.keys().chain(self.watched.keys()).copied().collect();
         let mut last = EMPTY;
         for revision in revisions {
             let at = self.at.remove(&revision).unwrap_or_default();

@@ -105,8 +105,7 @@ fn fork(set: &OneSet, [smaller, larger]: [&Read; 2], missing_there: u32) -> Find
 }
 
 fn finding(summary: String, calls: &[Call]) -> Finding {
-    let events = calls.iter().flat_map(|call| call.events());
-    let mut events: Vec<words::Moment> = events.collect();
+    let mut events: Vec<words::Moment> = calls.iter().flat_map(|call| call.events()).collect();
     events.sort_by_key(|event| event.index);
     Finding::new("nonlinearizable", summary, &events, json!({}))
 }

@@ -131,8 +131,8 @@ impl Sorting<'_> {
     fn blocker(&self, unit: UnitId) -> Option<Step> {
         let first = |unit: UnitId| self.first_constraint[unit as usize] as usize;
         let own = &self.constraints[first(unit)..first(unit + 1)];
-        let mut steps = path::steps_to(unit, self.history.reads(unit), own);
-        steps.find(|step| !self.is_done[step.source as usize])
+        path::steps_to(unit, self.history.reads(unit), own)
+            .find(|step| !self.is_done[step.source as usize])
     }
 
     /// Finds a short cycle among the blocked units. Follows blockers until they loop, then returns
@@ -157,10 +157,10 @@ impl Sorting<'_> {
             at = next_of(history.session_of(step.source));
         }
         walk.truncate(CYCLE_STEPS_TRIED_MAX);
-        let cycles = walk
-            .iter()
-            .filter_map(|step| path::cycle(history, self.constraints, *step));
-        cycles.min_by_key(Vec::len).unwrap_or_default()
+        walk.iter()
+            .filter_map(|step| path::cycle(history, self.constraints, *step))
+            .min_by_key(Vec::len)
+            .unwrap_or_default()
     }
 
     fn finish(&mut self, unit: UnitId) {

@@ -253,8 +253,8 @@ impl Rules<'_> {
         let before = |unit| (history.session_of(unit), history.position(unit) - 1);
         let by_session = self.index.of(self.guarantee, read.key);
         let of_the_key = |past: &[u32]| {
-            let sessions = by_session.keys();
-            sessions
+            by_session
+                .keys()
                 .map(|other| (*other, past[*other as usize]))
                 .collect()
         };

@@ -146,9 +146,11 @@ impl Oracle<'_> {
 
     /// Whether a read shows exactly the adds of its key among `earlier`, in their order.
     fn explains(&self, earlier: &[usize], read: usize) -> bool {
-        let adds = earlier.iter().copied();
-        let adds = adds.filter(|at| self.is_add(*at) && self.shapes[*at].1 == self.shapes[read].1);
-        let mut adds: Vec<usize> = adds.collect();
+        let mut adds: Vec<usize> = earlier
+            .iter()
+            .copied()
+            .filter(|at| self.is_add(*at) && self.shapes[*at].1 == self.shapes[read].1)
+            .collect();
         let mut shown = self.shown[read].clone();
         if !self.is_ordered {
             adds.sort_unstable();
@@ -217,8 +219,8 @@ impl Oracle<'_> {
         let is_turned = |first: usize, then: usize| {
             all.clone().any(|a| {
                 all.clone().any(|b| {
-                    let places = [(first, a), (first, b), (then, a), (then, b)];
-                    let places = places.map(|(read, add)| place(read, add));
+                    let places = [(first, a), (first, b), (then, a), (then, b)]
+                        .map(|(read, add)| place(read, add));
                     matches!(places, [Some(a), Some(b), Some(c), Some(d)] if a < b && c > d)
                 })
             })
@@ -327,10 +329,10 @@ fn oracle<'a>(shapes: &'a [Shape], recording: &Recording, is_ordered: bool) -> O
                 .value
                 .as_items()
                 .expect("elements");
-            let numbers = items
+            items
                 .iter()
-                .map(|item| item.as_int().expect("a number") as usize);
-            numbers.collect()
+                .map(|item| item.as_int().expect("a number") as usize)
+                .collect()
         }
     };
     Oracle {

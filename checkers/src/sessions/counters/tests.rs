@@ -210,14 +210,13 @@ fn has_choice(recording: &Recording, claims: &[Model]) -> bool {
         recording.ops.chunks(2).map(|c| (&c[0], &c[1])).collect();
     let amount = |call: &(&crate::Op, &crate::Op)| call.0.value.as_int().unwrap_or(0);
     let adds: Vec<&(&crate::Op, &crate::Op)> = calls.iter().filter(|c| c.0.f == "add").collect();
-    let processes = calls.iter().map(|call| call.0.process.clone());
-    let processes: std::collections::BTreeSet<_> = processes.collect();
+    let processes: std::collections::BTreeSet<_> =
+        calls.iter().map(|call| call.0.process.clone()).collect();
     processes.iter().all(|process| {
         let mut possible = vec![0u32];
-        let reads = calls
+        calls
             .iter()
-            .filter(|call| call.0.f == "read" && call.0.process == *process);
-        reads
+            .filter(|call| call.0.f == "read" && call.0.process == *process)
             .filter(|read| read.1.kind == crate::OpType::Ok)
             .all(|read| {
                 let sums = |choice: u32| {

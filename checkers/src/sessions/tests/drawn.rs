@@ -395,9 +395,9 @@ impl Meant {
                 let pairs = order
                     .iter()
                     .flat_map(|a| order.iter().map(move |b| (*a, *b)));
-                let mut known =
-                    pairs.filter(|ends| self.is_older(&naive, guarantee, real_time, *ends));
-                known.all(|(older, newer)| fits(older, newer))
+                pairs
+                    .filter(|ends| self.is_older(&naive, guarantee, real_time, *ends))
+                    .all(|(older, newer)| fits(older, newer))
                     && reasons.iter().all(|(_, older, newer)| fits(*older, *newer))
             })
         })

@@ -109,8 +109,7 @@ impl Together<'_> {
 fn choices() -> impl Iterator<Item = Vec<Model>> {
     let chosen = |bits: u32| {
         let all = UNITED.into_iter().enumerate();
-        let chosen = all.filter(move |(at, _)| bits >> at & 1 == 1);
-        chosen
+        all.filter(move |(at, _)| bits >> at & 1 == 1)
             .map(|(_, guarantee)| guarantee)
             .collect::<Vec<Model>>()
     };

@@ -94,12 +94,10 @@ fn replicas_agree_after_the_last_write() {
 /// Computes lags directly from the definition.
 fn lags_by_definition(recording: &Recording) -> Vec<u64> {
     let ops = &recording.ops;
-    let end_of = |begin: usize| {
-        let mut later = (begin + 1)..ops.len();
-        later.find(|at| ops[*at].process == ops[begin].process)
-    };
-    let calls = (0..ops.len()).filter(|at| ops[*at].kind == OpType::Invoke);
-    let calls: Vec<(usize, usize)> = calls
+    let end_of =
+        |begin: usize| (begin + 1..ops.len()).find(|at| ops[*at].process == ops[begin].process);
+    let calls: Vec<(usize, usize)> = (0..ops.len())
+        .filter(|at| ops[*at].kind == OpType::Invoke)
         .filter_map(|at| Some((at, end_of(at)?)))
         .filter(|(_, end)| ops[*end].kind == OpType::Ok)
         .collect();

@@ -13,10 +13,10 @@ pub(super) fn reason(
 ) -> Option<Reason> {
     // Finds a read by `reader` of a counter that `adder` changed, and the amount added.
     let read_beside = |reader: TxnId, adder: TxnId| {
-        let mut reads = history
+        history
             .reads(reader)
-            .map(|read| (read, added(history, adder, read.key)));
-        reads.find(|(_, added)| *added != 0)
+            .map(|read| (read, added(history, adder, read.key)))
+            .find(|(_, added)| *added != 0)
     };
     if step.kind == WR {
         let (read, added) = read_beside(step.to, step.from)?;

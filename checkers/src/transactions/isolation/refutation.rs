@@ -42,11 +42,11 @@ impl Refutation {
         }
         let forced = held
             .iter()
-            .filter(|literal| used.contains(&(**literal / 2)));
-        let forced = forced.map(|literal| Forced {
-            literal: *literal,
-            why: why.get(&(literal / 2)).cloned().unwrap_or(Why::Cases),
-        });
+            .filter(|literal| used.contains(&(**literal / 2)))
+            .map(|literal| Forced {
+                literal: *literal,
+                why: why.get(&(literal / 2)).cloned().unwrap_or(Why::Cases),
+            });
         Refutation {
             forced: forced.collect(),
             cycle: cycle.to_vec(),

@@ -64,11 +64,11 @@ impl Next {
     /// The first append of `txn` beyond the first `length` elements of the key.
     pub fn after(history: &History<List>, txn: TxnId, key: u32, length: usize) -> Option<Next> {
         let appends = history.writes(txn).filter(|mop| mop.key == key);
-        let nexts = appends.map(|mop| Next {
-            element: mop.value,
-            place: place(history, mop),
-        });
-        nexts
+        appends
+            .map(|mop| Next {
+                element: mop.value,
+                place: place(history, mop),
+            })
             .filter(|next| next.place.is_none_or(|at| at >= length))
             .min_by_key(|next| next.place.unwrap_or(usize::MAX))
     }

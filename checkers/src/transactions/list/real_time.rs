@@ -83,10 +83,10 @@ impl List {
             }
             _ => None,
         };
-        let touched = own
+        let touched: Vec<(u32, u32)> = own
             .iter()
-            .filter_map(|number| lengths(inference.mop(*number)));
-        let touched: Vec<(u32, u32)> = touched.collect();
+            .filter_map(|number| lengths(inference.mop(*number)))
+            .collect();
         let (first, last) = (touched.first()?.0, touched.last()?.1);
         is_known.then_some(Touch {
             txn,

@@ -66,8 +66,8 @@ fn packing_does_not_change_errors() {
             }
             let model = model_named(vocabulary.model()).expect("a model of the table");
             let mut checker = model.checker(&Params::default());
-            let results = reader.map(|op| checker.push(&op.expect("a readable history")));
-            results
+            reader
+                .map(|op| checker.push(&op.expect("a readable history")))
                 .filter_map(Result::err)
                 .map(|e| e.to_string())
                 .collect::<Vec<_>>()

@@ -36,11 +36,10 @@ fn calls(calls: &[&str]) -> Recording {
 /// Every anomaly found, regardless of the claim.
 fn named(recording: &Recording, vocabulary: Vocabulary) -> Vec<String> {
     let report = judged(recording, vocabulary, StrictSerializable);
-    let names = report.figures["anomalies"]
+    report.figures["anomalies"]
         .as_array()
         .expect("names")
-        .iter();
-    names
+        .iter()
         .filter_map(|name| name.as_str().map(str::to_owned))
         .collect()
 }

@@ -169,9 +169,11 @@ fn unsynced_renames_and_removals_are_undone() {
 
 /// Run-length encodes text, as in `A2000 B3`.
 fn run_lengths(text: &str) -> String {
-    let runs = text.as_bytes().chunk_by(|one, next| one == next);
-    let runs = runs.map(|run| format!("{}{}", char::from(run[0]), run.len()));
-    runs.collect::<Vec<_>>().join(" ")
+    text.as_bytes()
+        .chunk_by(|one, next| one == next)
+        .map(|run| format!("{}{}", char::from(run[0]), run.len()))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// The distinct contents of a file after torn power cuts with many seeds.

@@ -125,8 +125,8 @@ impl Diverted {
             }
         };
         let builder = std::thread::Builder::new().name("connections".to_owned());
-        let started = builder.spawn(answer);
-        started
+        builder
+            .spawn(answer)
             .map(drop)
             .map_err(|error| Refused::io("clone", &error, MEANING))
     }

@@ -22,8 +22,8 @@ pub(super) fn in_order_of_ends(ops: &[Interval<SetOp>]) -> bool {
     let mut ends: Vec<(u32, u32)> = (0u32..).zip(ops).map(|(i, op)| (op.finish, i)).collect();
     ends.sort_unstable();
     let mut there = false;
-    let definite = ends.iter().map(|(_, i)| &ops[*i as usize]);
-    definite
+    ends.iter()
+        .map(|(_, i)| &ops[*i as usize])
         .filter(|op| !op.is_indefinite())
         .all(|op| match op.op {
             SetOp::Contains(_, found) => found == there,
