@@ -101,7 +101,7 @@ fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
         run: None,
         explanations: &[],
     };
-    let details = lookup::details(survey, history, story.report).expect("its history");
+    let details = lookup::details(survey, history, story.report).expect("the history is readable");
     html::write(page, &story, details).expect("a page is written");
 }
 

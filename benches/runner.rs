@@ -80,7 +80,7 @@ fn plan() -> Plan {
         overlap: false,
         mixed: false,
     };
-    Plan::draw(setting, &Timing::Drawn(rhythm)).expect("the setting is possible")
+    Plan::draw(setting, &Timing::Drawn(rhythm)).expect("the plan settings are valid")
 }
 
 fn main() {

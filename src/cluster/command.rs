@@ -53,7 +53,7 @@ pub struct NodeTask {
 
 impl NodeTask {
     /// Sets an environment variable for the command.
-    pub fn tell(&mut self, name: &str, value: &str) {
+    pub fn set_env(&mut self, name: &str, value: &str) {
         self.command.env.push((name.into(), value.into()));
     }
 

@@ -10,7 +10,7 @@ use crate::node::{NodeId, names};
 
 /// Environment variables passed to hooks.
 const FAULT: &str = "FAULTBENCH_FAULT";
-const STRUCK: &str = "FAULTBENCH_STRUCK";
+const TARGETED: &str = "FAULTBENCH_STRUCK";
 
 const REPLACE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -29,8 +29,8 @@ impl Cluster {
             }
             for node in self.all().filter(|node| hook.on.includes(node.0)) {
                 let mut task = self.task(node, &hook.command)?;
-                task.tell(FAULT, family);
-                task.tell(STRUCK, &names(selected));
+                task.set_env(FAULT, family);
+                task.set_env(TARGETED, &names(selected));
                 task.run_aside().await.map_err(|failed| failed.why)?;
             }
         }
@@ -50,7 +50,7 @@ impl Cluster {
                 }
                 command => {
                     let mut task = self.task(other, command)?;
-                    task.tell(STRUCK, &node.to_string());
+                    task.set_env(TARGETED, &node.to_string());
                     let ran = task.run_aside().await.map_err(|failed| failed.why);
                     ran.map(|()| format!("replaced by {other}"))
                 }

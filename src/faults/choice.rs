@@ -119,13 +119,13 @@ pub fn choice_named(name: &str) -> Option<&'static NodeChoice> {
 
 impl NodeChoice {
     /// Whether this choice applies to that kind of fault. Shapes apply only to link faults.
-    pub fn suits(&self, strikes: Scope) -> bool {
-        strikes == Scope::Links || !matches!(self.victims, Victims::Shape(_))
+    pub fn suits(&self, scope: Scope) -> bool {
+        scope == Scope::Links || !matches!(self.victims, Victims::Shape(_))
     }
 
     /// The minimum cluster size for this choice and kind of fault.
-    pub fn nodes_min(&self, strikes: Scope) -> usize {
-        match strikes {
+    pub fn nodes_min(&self, scope: Scope) -> usize {
+        match scope {
             Scope::Nodes => self.nodes_min,
             // A single node has no links.
             Scope::Links => self.nodes_min.max(2),
@@ -145,12 +145,12 @@ impl NodeChoice {
     /// Chooses nodes or links that are compatible with the active faults, if there are any.
     pub fn draw(
         &self,
-        strikes: Scope,
+        scope: Scope,
         in_place: &InPlace,
         rng: &mut ChaCha8Rng,
     ) -> Option<NodeSelector> {
         let all = in_place.all();
-        match (&self.victims, strikes) {
+        match (&self.victims, scope) {
             (Victims::Shape(draw), _) => Some(draw(&all, rng)),
             (Victims::Role(role), _) => {
                 let there =

@@ -67,7 +67,7 @@ impl InPlace {
     /// The number of additional nodes that are stopped by role, such as "leader".
     pub fn stopped_by_role(&self) -> usize {
         let stopped = self.selected(Outage::Nodes);
-        stopped.map(|whom| whom.by_role(self.nodes)).sum()
+        stopped.map(|selector| selector.by_role(self.nodes)).sum()
     }
 
     /// Whether some running node can still reach a majority, and so could become leader.
@@ -89,7 +89,7 @@ impl InPlace {
     fn connectivity(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
         let links = self
             .selected(Outage::Links)
-            .map(|whom| whom.links(self.nodes));
+            .map(|selector| selector.links(self.nodes));
         let cut: BTreeSet<Link> = links.flatten().collect();
         let whole = move |from, to| !cut.contains(&Link { from, to });
         move |a, b| whole(a, b) && whole(b, a)
@@ -98,7 +98,7 @@ impl InPlace {
     /// The number of partitions by role. Each counts as isolating one node, the leader.
     fn isolated_leaders(&self) -> usize {
         self.selected(Outage::Links)
-            .filter(|whom| whom.is_role())
+            .filter(|selector| selector.is_role())
             .count()
     }
 }

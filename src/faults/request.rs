@@ -58,7 +58,7 @@ impl Request {
         let variants = self.variants(members)?;
         let action = self.action.clone();
         let family = self.family;
-        let strikes = family.strikes;
+        let scope = family.strikes;
         let mut round: Vec<usize> = Vec::new();
         Ok(move |in_place: &InPlace| {
             if round.is_empty() {
@@ -68,8 +68,8 @@ impl Request {
             let mut places = (0..round.len()).rev();
             let (place, on) = places.find_map(|place| {
                 let on = match &variants[round[place]].1 {
-                    Asked::Choice(choice) => choice.draw(strikes, in_place, &mut rng),
-                    Asked::Named(whom) => Some(whom.clone()),
+                    Asked::Choice(choice) => choice.draw(scope, in_place, &mut rng),
+                    Asked::Named(selector) => Some(selector.clone()),
                 };
                 Some((place, on?))
             })?;
@@ -122,10 +122,10 @@ impl Request {
         let Members { nodes, leaderless } = members;
         let mut choices: Vec<&'static NodeChoice> = match &self.on {
             Some(Asked::Choice(choice)) => vec![choice],
-            Some(Asked::Named(whom)) => {
-                let there = whom.named().into_iter().find(|node| node.0 >= nodes);
+            Some(Asked::Named(selector)) => {
+                let there = selector.named().into_iter().find(|node| node.0 >= nodes);
                 return match there {
-                    None => Ok(vec![Asked::Named(whom.clone())]),
+                    None => Ok(vec![Asked::Named(selector.clone())]),
                     Some(node) => Err(format!(
                         "{self} names {node}, but the last node of this cluster is n{nodes}"
                     )),
@@ -141,9 +141,9 @@ impl Request {
         if choices.is_empty() {
             return Err(format!("{self} needs a target that reports its leader"));
         }
-        let strikes = self.family.strikes;
-        let least = choices.iter().map(|choice| choice.nodes_min(strikes)).min();
-        choices.retain(|choice| choice.nodes_min(strikes) <= nodes);
+        let scope = self.family.strikes;
+        let least = choices.iter().map(|choice| choice.nodes_min(scope)).min();
+        choices.retain(|choice| choice.nodes_min(scope) <= nodes);
         match least {
             Some(least) if choices.is_empty() => Err(format!(
                 "{self} needs at least {least} nodes, but this cluster has {nodes}"
@@ -208,7 +208,7 @@ impl fmt::Display for Request {
             None => Ok(()),
             Some(Asked::Choice(choice)) => write!(f, ":{}", choice.name),
             Some(Asked::Named(NodeSelector::Links(links))) => write!(f, ":{}", joined(links)),
-            Some(Asked::Named(whom)) => write!(f, ":{}", joined(&whom.named())),
+            Some(Asked::Named(selector)) => write!(f, ":{}", joined(&selector.named())),
         }
     }
 }
@@ -246,11 +246,11 @@ impl FromStr for Request {
         if let Some(strength) = strength {
             request.action = Some(request.read(strength)?);
         }
-        for whom in words.chain(on).filter(|whom| !whom.is_empty()) {
+        for selector in words.chain(on).filter(|selector| !selector.is_empty()) {
             if request.on.is_some() {
                 return Err(format!("{text:?} names its nodes twice; name them once"));
             }
-            request.on = Some(request.asked(whom)?);
+            request.on = Some(request.asked(selector)?);
         }
         Ok(request)
     }
@@ -285,28 +285,31 @@ impl Request {
         read.map_err(|error| format!("{self}={strength}: {error}"))
     }
 
-    fn asked(&self, whom: &str) -> Result<Asked, String> {
-        let strikes = self.family.strikes;
-        if let Some(choice) = choice_named(whom).filter(|choice| choice.suits(strikes)) {
+    fn asked(&self, selector: &str) -> Result<Asked, String> {
+        let scope = self.family.strikes;
+        if let Some(choice) = choice_named(selector).filter(|choice| choice.suits(scope)) {
             return Ok(Asked::Choice(choice));
         }
-        if strikes == Scope::Links && whom.contains('>') {
-            let links = whom.split('+').map(|link| link.trim().parse::<Link>());
+        if scope == Scope::Links && selector.contains('>') {
+            let links = selector.split('+').map(|link| link.trim().parse::<Link>());
             let links = links.collect::<Result<_, _>>()?;
             return Ok(Asked::Named(NodeSelector::Links(links)));
         }
-        let nodes: Result<Vec<_>, _> = whom.split('+').map(|node| node.trim().parse()).collect();
+        let nodes: Result<Vec<_>, _> = selector
+            .split('+')
+            .map(|node| node.trim().parse())
+            .collect();
         nodes
             .map(|nodes| Asked::Named(NodeSelector::Nodes(nodes)))
             .map_err(|_| {
                 let family = self.family.name;
                 let modes = self.family.modes.iter().map(|mode| mode.name);
-                let choices = CHOICES.iter().filter(|choice| choice.suits(strikes));
+                let choices = CHOICES.iter().filter(|choice| choice.suits(scope));
                 let known = modes.chain(choices.map(|choice| choice.name));
                 let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
                 let known = known.join(", ");
                 format!(
-                    "{whom:?} is not a mode or node choice for {family}; use one of {known}, or \
+                    "{selector:?} is not a mode or node choice for {family}; use one of {known}, or \
                      nodes such as n1+n3"
                 )
             })

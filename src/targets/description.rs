@@ -377,9 +377,9 @@ impl Description {
     /// cluster and are given no other node's address.
     pub fn clients_keep_to_their_node(&self) -> bool {
         let client = self.client.templates().into_iter();
-        let mut told = client.chain(self.env.values());
+        let mut templates = client.chain(self.env.values());
         let of_others = |text: &Template| text.names(&["peers", "others", "first"]);
-        self.clients == ClientPlacement::Outside && !told.any(of_others)
+        self.clients == ClientPlacement::Outside && !templates.any(of_others)
     }
 
     /// Every program that the target runs, with its package if known.

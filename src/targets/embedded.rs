@@ -91,7 +91,7 @@ impl Driver for Embedded {
             seed: None,
             joins: false,
         };
-        Some(serde_json::to_string(&config).expect("a configuration is plain data"))
+        Some(serde_json::to_string(&config).expect("a configuration is serializable"))
     }
 
     fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {

@@ -49,10 +49,10 @@ impl Lease {
     /// Starts renewing a lease that is valid until `until`.
     pub fn keep(until: Instant, habits: LeaseTiming, renew: impl Renew + 'static) -> Lease {
         let lost = Arc::new(SetOnce::new());
-        let tell = Arc::clone(&lost);
+        let lost_flag = Arc::clone(&lost);
         let keeper = async move {
             keep(until, habits, renew).await;
-            let _ = tell.set(());
+            let _ = lost_flag.set(());
         };
         Lease {
             keeper: tokio::spawn(keeper),

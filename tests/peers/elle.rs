@@ -247,7 +247,7 @@ fn elles_recorded_histories_agree() -> Outcome {
 
 fn a_component_of_thousands_is_decided_within_its_budget() -> Outcome {
     let folder = folder("")?;
-    let kind = model_named("list-append").expect("a model of the table");
+    let kind = model_named("list-append").expect("a registered model");
     let mut checker = kind.checker(&Params::default());
     let path = folder.join("elle/huge-scc.edn");
     let input = Box::new(BufReader::new(File::open(&path).expect("a readable file")));

@@ -25,11 +25,11 @@ pub(crate) fn with<'o>(op: &'o Op, value: &'o Value) -> std::borrow::Cow<'o, Val
 }
 
 /// Whether the values are key-value tuples, or `None` if the operations are ambiguous.
-pub(crate) fn told<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<bool> {
+pub(crate) fn are_keyed<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<bool> {
     /// For each function, whether all of its invocations carry only a key.
     type Asking<'o> = BTreeMap<&'o str, bool>;
     let mut asking = Asking::new();
-    let mut is_told = false;
+    let mut has_keys = false;
     let invoked = ops.into_iter().filter(|op| op.kind == OpType::Invoke);
     for op in invoked.filter(|op| op.process.client().is_some()) {
         let is_swap = is_swap(&op.f);
@@ -40,15 +40,15 @@ pub(crate) fn told<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<bool> {
                 if arguments.as_items().is_none_or(|a| a.len() != 2) {
                     return Some(false);
                 }
-                is_told = true;
+                has_keys = true;
                 true
             }
             Some([_, _, _]) if is_swap => {
-                is_told = true;
+                has_keys = true;
                 true
             }
             Some([key, value]) => {
-                is_told |= key.as_items().is_none() && is_transaction(value);
+                has_keys |= key.as_items().is_none() && is_transaction(value);
                 true
             }
             _ => return Some(false),
@@ -56,7 +56,7 @@ pub(crate) fn told<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<bool> {
         let asks = asking.entry(&op.f).or_insert(true);
         *asks &= !brings;
     }
-    (is_told || asking.values().any(|asks| *asks)).then_some(true)
+    (has_keys || asking.values().any(|asks| *asks)).then_some(true)
 }
 
 /// Whether a function is a compare-and-set, by any name.
@@ -135,7 +135,7 @@ mod tests {
         Value::List(vec![a.into(), b.into()])
     }
 
-    fn told(recording: &Recording) -> Option<bool> {
+    fn are_keyed(recording: &Recording) -> Option<bool> {
         let model = model_named("cas-register").expect("a model");
         recording.ops.iter().find_map(|op| model.detect_keys(op))
     }
@@ -144,18 +144,18 @@ mod tests {
     fn reads_and_cas_reveal_keys_but_writes_do_not() {
         let mut recording = Recording::default();
         recording.call(0, "write", pair(7, 1));
-        assert_eq!(told(&recording), None);
+        assert_eq!(are_keyed(&recording), None);
         let mut tuples = recording.clone();
         tuples.invoke(1, "read", pair(7, Value::Nil));
-        assert_eq!(told(&tuples), Some(true));
+        assert_eq!(are_keyed(&tuples), Some(true));
         let mut tuples = recording.clone();
         tuples.invoke(1, "cas", pair(7, pair(1, 2)));
-        assert_eq!(told(&tuples), Some(true));
+        assert_eq!(are_keyed(&tuples), Some(true));
         let mut values = recording.clone();
         values.invoke(1, "cas", pair(1, 2));
-        assert_eq!(told(&values), Some(false));
+        assert_eq!(are_keyed(&values), Some(false));
         recording.invoke(1, "read", Value::Nil);
-        assert_eq!(told(&recording), Some(false));
+        assert_eq!(are_keyed(&recording), Some(false));
     }
 
     /// Writes two keys. Read as a single register, this history would have a lost write.

@@ -235,8 +235,8 @@ mod tests {
             time: None,
         };
         let error = Some(Value::str("no\n\u{1b}[32mvalid"));
-        let told = Refusal { end, error }.to_string();
-        assert!(told.contains(r#"("no\n\u{1b}[32mvalid")"#), "{told}");
+        let message = Refusal { end, error }.to_string();
+        assert!(message.contains(r#"("no\n\u{1b}[32mvalid")"#), "{message}");
     }
 
     #[test]

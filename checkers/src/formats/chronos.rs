@@ -62,11 +62,11 @@ fn transaction(object: &Value) -> Option<Parsed<Call>> {
     let end = stamp(object.get("cts")?)?;
     let client = other_names::process(object.get("sid")?)?;
     let ops = object.get("ops")?.as_items()?;
-    let told = |kind| -> Option<Value> {
+    let value_for = |kind| -> Option<Value> {
         let ops = ops.iter().map(|op| micro_op(op, kind));
         ops.collect::<Option<Vec<Value>>>().map(Value::List)
     };
-    let (Some(argument), Some(value)) = (told(OpType::Invoke), told(OpType::Ok)) else {
+    let (Some(argument), Some(value)) = (value_for(OpType::Invoke), value_for(OpType::Ok)) else {
         return Some(Err(ParseError::bad(0, OPERATION)));
     };
     Some(Ok(Call {
@@ -100,8 +100,8 @@ fn micro_op(op: &Value, kind: OpType) -> Option<Value> {
         "a" | "append" => "append",
         _ => return None,
     };
-    let is_told = name != "r" || kind != OpType::Invoke;
-    let value = op.get("v").filter(|_| is_told).cloned();
+    let has_value = name != "r" || kind != OpType::Invoke;
+    let value = op.get("v").filter(|_| has_value).cloned();
     let key = op.get("k")?.clone();
     Some(Value::List(vec![
         Value::keyword(name),

@@ -181,7 +181,7 @@ mod tests {
         let mut in_order = InOrder::default();
         calls
             .into_iter()
-            .for_each(|call| in_order.push(call).expect("few calls"));
+            .for_each(|call| in_order.push(call).expect("the calls fit in the buffer"));
         let mut op = Op::default();
         let next = || {
             let event = in_order.next(&mut op, CONTEXT);

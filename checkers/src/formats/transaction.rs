@@ -33,8 +33,8 @@ pub(super) struct MicroOp {
 impl MicroOp {
     /// The value to include in an event of type `kind`. Invocations omit the results of reads.
     fn known(&self, kind: OpType) -> Option<i64> {
-        let is_told = self.writes || kind != OpType::Invoke;
-        self.value.filter(|_| is_told)
+        let has_value = self.writes || kind != OpType::Invoke;
+        self.value.filter(|_| has_value)
     }
 }
 

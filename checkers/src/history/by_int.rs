@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn small_large_and_negative_integers_are_told_apart() {
+    fn small_large_and_negative_integers_are_distinct() {
         let mut table = ByInt::default();
         let ints = [0, 7, DENSE, DENSE + 3, -1, i64::MIN];
         for (value, int) in (1..).zip(ints) {

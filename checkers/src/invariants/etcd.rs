@@ -146,7 +146,7 @@ impl Etcd {
         if *same == change {
             return;
         }
-        let [one, other] = [same, &change].map(|change| change.told(&self.values));
+        let [one, other] = [same, &change].map(|change| change.describe(&self.values));
         self.found.add(WATCHES_DISAGREE, || {
             let summary = format!(
                 "one watch reported revision {revision} as {one}, but another reported it as \

@@ -214,10 +214,10 @@ fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool,
 
 /// Runs `default` cases, unless `PROPTEST_CASES` is set.
 pub(super) fn cases(default: u32) -> ProptestConfig {
-    let told = ProptestConfig::default().cases;
-    let is_told = std::env::var_os("PROPTEST_CASES").is_some();
+    let from_env = ProptestConfig::default().cases;
+    let is_set = std::env::var_os("PROPTEST_CASES").is_some();
     ProptestConfig {
-        cases: if is_told { told } else { default },
+        cases: if is_set { from_env } else { default },
         failure_persistence: None,
         ..ProptestConfig::default()
     }
@@ -256,7 +256,7 @@ fn the_small_histories_are_both_valid_and_invalid() {
         for _ in 0..400 {
             let steps = steps(5, 20)
                 .new_tree(&mut runner)
-                .expect("a draw")
+                .expect("the strategy generates a value")
                 .current();
             valid +=
                 u32::from(agree(&record(&steps, distinct), &Params::default(), distinct).unwrap());

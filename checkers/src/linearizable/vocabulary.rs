@@ -48,7 +48,7 @@ pub trait Vocabulary: Send + Sync {
     /// Describes an operation, such as "read of 3".
     fn describe(&self, op: &Self::Op) -> String;
 
-    /// Describes the contents of the object in this state.
+    /// Describes a state, to complete "the register could only have had ... at that point".
     fn describe_state(&self, state: &<Self::Model as Model>::State) -> String;
 
     /// Removes operations that cannot affect the verdict.

@@ -172,7 +172,7 @@ impl Checker for Combined {
             }
             report
         });
-        let mut report = Report::joined(reports).expect("there are parts");
+        let mut report = Report::joined(reports).expect("there is at least one report");
         let names: Vec<&str> = report.claims.iter().map(|claim| claim.model).collect();
         report.promise = format!("{} {object}", names.join(", "));
         report

@@ -60,7 +60,7 @@ impl<'o> Sample<'o> {
     }
 
     fn fits(&self, model: &str) -> bool {
-        let kind = model_named(model).expect("a model of the table");
+        let kind = model_named(model).expect("a registered model");
         self.functions.iter().all(|f| kind.functions.contains(f))
     }
 
@@ -365,7 +365,7 @@ fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
         "mutex" => which_lock(&Sample::of(&said)).model,
         name => name,
     };
-    let told: Vec<String> = functions
+    let descriptions: Vec<String> = functions
         .iter()
         .filter(|(theirs, ours)| theirs != ours.name)
         .map(|(theirs, ours)| format!("{theirs} as {}", ours.name))
@@ -373,7 +373,7 @@ fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
     Some(Detected {
         notes: vec![format!(
             "model {model}, treating {}; use --model to override",
-            told.join(", ")
+            descriptions.join(", ")
         )],
         functions,
         ..Detected::of(model)

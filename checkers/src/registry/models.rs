@@ -60,7 +60,7 @@ impl ModelKind {
 
     /// Whether the operation shows that values are `[key value]` pairs. `None` if it is ambiguous.
     pub fn detect_keys(&self, op: &Op) -> Option<bool> {
-        keys::told([op])
+        keys::are_keyed([op])
     }
 
     /// Whether ambiguous pairs in this model's histories may be `[key value]` pairs.

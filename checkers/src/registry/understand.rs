@@ -71,8 +71,8 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
 
 /// Interprets a history whose clients are numbered.
 fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
-    let told = keys::told(ops).filter(|_| asked.independent.is_none());
-    let separated = match asked.independent.or(told) {
+    let inferred = keys::are_keyed(ops).filter(|_| asked.independent.is_none());
+    let separated = match asked.independent.or(inferred) {
         Some(true) => separated(ops),
         _ => Cow::Borrowed(ops),
     };
@@ -83,7 +83,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         None if seen.ops.is_empty() => Detected::fallback(),
         None => detect::detect(&seen)?,
     };
-    let model = model_named(choice.model).expect("a model of the table");
+    let model = model_named(choice.model).expect("a registered model");
     let mut notes = choice.notes;
     let together = model.name == "counter-inc" && together::fits(&seen.ops, &seen.functions);
     let (clock, guessed) = clock::clock(&seen.ops, asked.time_unit);
@@ -103,20 +103,22 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         count_totals(&mut words, &ops);
     }
     if model.functions == lock_safety::FUNCTIONS {
-        let is_named = asked.independent.or((told == Some(true)).then_some(false));
+        let is_named = asked
+            .independent
+            .or((inferred == Some(true)).then_some(false));
         let (locks, said) = Locks::of(&said(&words), model, is_named);
         words.locks = locks;
         notes.extend(said);
     }
     let ours = said(&words);
-    let told = told.filter(|_| !words.locks.are_named());
+    let inferred = inferred.filter(|_| !words.locks.are_named());
     let named = words.locks.are_named().then_some(true);
-    let is_keyed = asked.independent.or(told).or(named).unwrap_or_else(|| {
+    let is_keyed = asked.independent.or(inferred).or(named).unwrap_or_else(|| {
         let seems_keyed = seem_keyed(model, &ours);
         notes.extend(seems_keyed.then(|| SEEM_KEYED.to_owned()));
         seems_keyed
     });
-    let is_noted = told == Some(true) && model.judged != Judged::Registers;
+    let is_noted = inferred == Some(true) && model.judged != Judged::Registers;
     notes.extend(is_noted.then(|| TUPLES.to_owned()));
     let texts = Texts::of(&ours, is_keyed && !is_separated);
     let is_asked = asked.numbers_in_text.is_some();
@@ -259,10 +261,10 @@ fn opening(ops: &[Op]) -> Option<Value> {
         return None;
     };
     let is_call = asked.kind == OpType::Invoke && answered.kind == OpType::Ok;
-    let is_told = is_call && asked.process == answered.process && asked.f == "add-and-get";
+    let returns_sum = is_call && asked.process == answered.process && asked.f == "add-and-get";
     let before = answered
         .value
         .as_int()?
         .checked_sub(asked.value.as_int()?)?;
-    (is_told && before != 0).then_some(Value::Int(before))
+    (returns_sum && before != 0).then_some(Value::Int(before))
 }

@@ -17,7 +17,7 @@ pub(crate) trait Recording {
     fn lower(&mut self, op: &Op, is_ok: bool) -> Result<Self::Done, OpError>;
 
     /// Whether the invocation fully describes the call, so the completion's value can be ignored.
-    fn is_told_by_invocation(&self, _op: &Op, _done: &Self::Done) -> bool {
+    fn is_known_from_invocation(&self, _op: &Op, _done: &Self::Done) -> bool {
         false
     }
 
@@ -63,7 +63,7 @@ impl<R: Recording> Calls<R> {
         let is_known = self
             .open
             .get(&call.number)
-            .is_some_and(|open| !is_ok || self.recording.is_told_by_invocation(op, &open.done));
+            .is_some_and(|open| !is_ok || self.recording.is_known_from_invocation(op, &open.done));
         let lowered = if is_known {
             None
         } else {

@@ -106,7 +106,7 @@ impl Recording for Counters {
         })
     }
 
-    fn is_told_by_invocation(&self, _op: &Op, done: &Done) -> bool {
+    fn is_known_from_invocation(&self, _op: &Op, done: &Done) -> bool {
         !done.is_read
     }
 

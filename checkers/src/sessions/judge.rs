@@ -80,7 +80,7 @@ pub(super) fn judge<H: Judged>(
         _ => judge.together(claims),
     };
     let reports = [Some(alone), together].into_iter().flatten();
-    Report::joined(reports).expect("there is one")
+    Report::joined(reports).expect("there is at least one report")
 }
 
 impl<H, F> Judge<'_, H, F>

@@ -46,12 +46,12 @@ impl Staleness {
     pub fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.overall.text()];
         // Omit nodes and faults without stale reads.
-        let mut tell = |at: &str, parts: &[Stale]| {
+        let mut add_lines = |at: &str, parts: &[Stale]| {
             let stale = parts.iter().filter(|part| part.stale > 0);
             lines.extend(stale.map(|part| format!("{at} {}: {}", part.name, part.text())));
         };
-        tell("at", &self.nodes);
-        tell("under", &self.faults);
+        add_lines("at", &self.nodes);
+        add_lines("under", &self.faults);
         if self.untold > 0 {
             lines.push(format!(
                 "the staleness of {} reads is unknown: their value was written more than once, or never",

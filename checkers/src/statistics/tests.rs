@@ -139,7 +139,10 @@ fn an_outage_soon_after_a_fault_is_attributed_to_it() {
     recording.info(0, "read", 1);
     recording.call(1, "read", 1);
     let outages = collect(&recording).outages;
-    assert_eq!(outages[0].all.expect("somebody waits").text(), "3.0 ms");
+    assert_eq!(
+        outages[0].all.expect("an outage is recorded").text(),
+        "3.0 ms"
+    );
 }
 
 #[test]
@@ -150,6 +153,6 @@ fn an_outage_that_is_not_over_lasts_to_the_end() {
     recording.info(0, "read", 1);
     recording.invoke(1, "read", 1);
     let outages = collect(&recording).outages;
-    let outage = outages[0].all.expect("somebody waits");
+    let outage = outages[0].all.expect("an outage is recorded");
     assert_eq!(outage.text(), "2.0 ms, to the end");
 }

@@ -302,7 +302,7 @@ impl<D: Datatype> Decider<'_, '_, D> {
                 let units = match self.units.take() {
                     Some(units) => units,
                     None => {
-                        let view = D::AXIOMS.expect("an axiom is named only where there is a view");
+                        let view = D::AXIOMS.expect("only datatypes with axioms report an axiom");
                         Units::new(view, self.evidence, meter)?
                     }
                 };

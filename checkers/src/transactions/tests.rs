@@ -346,7 +346,7 @@ fn a_rejected_event_changes_nothing() {
     recording.ok(0, "txn", txn(&bad));
     let mut checker = Transactions::<List>::new(&Params::default());
     let error = each_call(&recording.ops, |call, op| checker.take(call, op));
-    let error = error.expect_err("a number is no list");
+    let error = error.expect_err("a number is not a list");
     assert!(error.to_string().contains("[:r :x 3]"), "{error}");
     assert!(checker.history.results.iter().all(|lists| lists.len() == 0));
 }
@@ -425,14 +425,14 @@ fn a_refutation_lists_its_forced_orders() {
         keys: 2,
         mops_max: 3,
     };
-    let mut told = 0;
+    let mut checked = 0;
     for seed in 0..500 {
         let recording = arbitrary(size, Vocabulary::Registers, seed);
         for claim in [Serializable, SnapshotIsolation, Prefix] {
             let report = judged(&recording, Vocabulary::Registers, claim);
             let findings = report.findings.iter();
             for found in findings.filter(|found| !found.details["forced"].is_null()) {
-                told += 1;
+                checked += 1;
                 assert!(is_closed(&found.details["cycle"]), "{found:#?}");
                 for forced in found.details["forced"].as_array().expect("choices") {
                     let cycle = &forced["cycle"];
@@ -441,7 +441,7 @@ fn a_refutation_lists_its_forced_orders() {
             }
         }
     }
-    assert!(told > 30, "{told}");
+    assert!(checked > 30, "{checked}");
     let mut recording = Recording::default();
     for (process, mops) in (0..).zip([
         [("w", "y", 7.into()), ("w", "x", 8.into())],

@@ -73,7 +73,7 @@ impl Files {
     /// Returns a file's attributes and records the kernel's lookup of it.
     fn entry(&self, path: PathBuf) -> io::Result<FileAttr> {
         let attr = attributes(&fs::symlink_metadata(&path)?)?;
-        self.names().told(attr.ino, path);
+        self.names().record_lookup(attr.ino, path);
         Ok(attr)
     }
 

@@ -16,7 +16,7 @@ struct Known {
     /// Several paths for hard links; none if the file was unlinked while open.
     paths: Vec<PathBuf>,
     /// The FUSE lookup count.
-    told: u64,
+    lookups: u64,
 }
 
 impl Names {
@@ -24,7 +24,7 @@ impl Names {
         let mut names = Names {
             known: HashMap::new(),
         };
-        names.told(INodeNo::ROOT, root.to_owned());
+        names.record_lookup(INodeNo::ROOT, root.to_owned());
         names
     }
 
@@ -33,17 +33,17 @@ impl Names {
         self.known.get(&ino.0)?.paths.last().cloned()
     }
 
-    pub fn told(&mut self, ino: INodeNo, path: PathBuf) {
+    pub fn record_lookup(&mut self, ino: INodeNo, path: PathBuf) {
         let known = self.known.entry(ino.0).or_default();
-        known.told += 1;
+        known.lookups += 1;
         known.paths.retain(|other| *other != path);
         known.paths.push(path);
     }
 
     pub fn forget(&mut self, ino: INodeNo, times: u64) {
         if let Some(known) = self.known.get_mut(&ino.0) {
-            known.told = known.told.saturating_sub(times);
-            if known.told == 0 && ino != INodeNo::ROOT {
+            known.lookups = known.lookups.saturating_sub(times);
+            if known.lookups == 0 && ino != INodeNo::ROOT {
                 self.known.remove(&ino.0);
             }
         }

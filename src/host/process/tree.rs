@@ -46,7 +46,7 @@ impl Tree {
     pub(super) fn new() -> Result<Tree, Refused> {
         // Use a temporary thread, because `unshare` moves the caller into the new namespace.
         let made = std::thread::scope(|scope| scope.spawn(make_namespace).join());
-        made.expect("making a namespace does not panic")
+        made.expect("creating a namespace does not panic")
     }
 
     /// The namespace to start the root process in.

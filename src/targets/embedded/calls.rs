@@ -71,7 +71,7 @@ pub(super) fn outcome(call: &Call, reply: Reply) -> Outcome {
 /// The outcome of a call that asks for a node's status.
 fn status_outcome(call: &Call, status: &protocol::Status) -> Outcome {
     if *call == Call::Breaker {
-        let breaker = serde_json::to_value(&status.breaker).expect("a breaker is plain data");
+        let breaker = serde_json::to_value(&status.breaker).expect("a breaker serializes to JSON");
         return Outcome::Ok(json::value(&breaker));
     }
     match status.leader {

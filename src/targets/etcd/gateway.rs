@@ -158,8 +158,8 @@ mod tests {
             let seat = seat(vec![vec![http("404 Not Found", &refusal)]]).await;
             let mut gateway = Gateway::new(seat, ([127, 0, 0, 1], 2379).into());
             let refused = gateway.ask("/v3/lease/revoke", &json!({ "ID": "7" })).await;
-            let told = refused.unwrap_err().reason();
-            assert_eq!(told, format!("404 Not Found: {why}"));
+            let reported = refused.unwrap_err().reason();
+            assert_eq!(reported, format!("404 Not Found: {why}"));
         }
     }
 

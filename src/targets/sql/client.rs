@@ -117,7 +117,7 @@ impl SqlClient {
         }
         Ok(self.open[purpose]
             .as_deref_mut()
-            .expect("it was opened above"))
+            .expect("the connection was opened above"))
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
@@ -130,7 +130,9 @@ impl SqlClient {
             return error.outcome(call);
         }
         // Take the connection out, so that it is never reused in an unknown state.
-        let mut connection = self.open[purpose].take().expect("it was opened above");
+        let mut connection = self.open[purpose]
+            .take()
+            .expect("the connection was opened above");
         let mut calls = Calls {
             connection: &mut *connection,
             dialect: self.dialect,

@@ -170,15 +170,15 @@ fn action(json: &mut Json<'_>) -> Parsed<Value> {
     if is_prefix {
         asked[1] = after_prefix(asked[0].as_name().unwrap_or_default());
     }
-    let told = |name: &str, arguments: &[Value]| {
+    let micro_op = |name: &str, arguments: &[Value]| {
         let name = [Value::keyword(name)];
         Value::List([&name, arguments].concat())
     };
     let kind = kind.as_name().unwrap_or_default();
     Ok(match kind.strip_suffix("-operation").unwrap_or(kind) {
-        "put" => told("put", &put),
+        "put" => micro_op("put", &put),
         "range" => range(asked),
-        "delete" => told("delete", &[deleted]),
+        "delete" => micro_op("delete", &[deleted]),
         _ => return Err(ParseError::bad(at, "a put, a delete or a range")),
     })
 }
@@ -216,7 +216,7 @@ pub(super) fn response(json: &mut Json<'_>) -> Parsed<Response> {
     let (mut revision, mut is_partial) = (Value::Nil, false);
     let (mut failed, mut results) = (Value::Bool(false), Vec::new());
     json.members(|key, json| {
-        let is_told = json.cursor.peek() == Some(b'{');
+        let is_object = json.cursor.peek() == Some(b'{');
         match key {
             "Revision" => revision = json.value()?,
             "PartialResponse" => is_partial = json.value()? == Value::Bool(true),
@@ -226,7 +226,7 @@ pub(super) fn response(json: &mut Json<'_>) -> Parsed<Response> {
                     response.error = Some(error);
                 }
             }
-            "Txn" if is_told => json.members(|key, json| {
+            "Txn" if is_object => json.members(|key, json| {
                 match key {
                     "Failure" => failed = json.value()?,
                     "Results" => json.items(|json| {
@@ -237,7 +237,7 @@ pub(super) fn response(json: &mut Json<'_>) -> Parsed<Response> {
                 }
                 Ok(true)
             })?,
-            "Range" if is_told => results.push(result(json)?),
+            "Range" if is_object => results.push(result(json)?),
             _ => return Ok(false),
         }
         Ok(true)

@@ -151,13 +151,13 @@ fn read(text: &str, format: &str, packs: bool) -> (Vec<Op>, u64) {
         lenient: true,
         ..ReadOptions::default()
     };
-    let mut reader = reader(text, options).expect("a format that was named");
+    let mut reader = reader(text, options).expect("an explicit format needs no detection");
     if packs {
         reader.pack_transactions();
     }
     let ops = reader
         .by_ref()
-        .map(|op| op.expect("bad lines are left out"))
+        .map(|op| op.expect("malformed lines are skipped"))
         .collect();
     (ops, reader.skipped().count)
 }

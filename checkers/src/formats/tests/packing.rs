@@ -16,20 +16,20 @@ fn outcome(text: &str, packs: bool) -> (String, usize) {
     if packs {
         reader.pack_transactions();
     }
-    let (mut told, mut packed) = (String::new(), 0);
+    let (mut printed, mut packed) = (String::new(), 0);
     let mut op = Op::default();
     loop {
         match reader.next_into(&mut op) {
             Ok(true) => {}
-            Ok(false) => return (told, packed),
-            Err(error) => return (told + &error.to_string(), packed),
+            Ok(false) => return (printed, packed),
+            Err(error) => return (printed + &error.to_string(), packed),
         }
         packed += usize::from(matches!(op.value, Value::Packed(_)));
         let unpacked = Op {
             value: op.value.clone().unpacked(),
             ..op.clone()
         };
-        told += &format!("{unpacked:?} {}\n", op.value);
+        printed += &format!("{unpacked:?} {}\n", op.value);
     }
 }
 

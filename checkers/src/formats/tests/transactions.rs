@@ -20,11 +20,11 @@ fn completions(ops: &[Op]) -> Vec<String> {
         assert_eq!(invocation.index, 2 * n as u64);
         assert_eq!(completion.index, 2 * n as u64 + 1);
         let unread = |value: &str| value.split("[:r ").count();
-        let (asked, told) = (invocation.value.to_string(), completion.value.to_string());
-        assert_eq!(unread(&asked), unread(&told));
+        let (asked, returned) = (invocation.value.to_string(), completion.value.to_string());
+        assert_eq!(unread(&asked), unread(&returned));
         assert_eq!(asked.matches(":r").count(), asked.matches("nil]").count());
         let (process, kind) = (&completion.process, completion.kind.name());
-        lines.push(format!("{process} {kind} {told}"));
+        lines.push(format!("{process} {kind} {returned}"));
     }
     lines
 }

@@ -75,7 +75,7 @@ impl Machine {
         }
     }
 
-    fn told(&self) -> Value {
+    fn reported(&self) -> Value {
         let stage = |(state, since): &(State, i64)| {
             Value::List(vec![Value::keyword(state.name()), Value::Int(*since)])
         };
@@ -101,7 +101,7 @@ struct Completed {
     end: i64,
     kind: OpType,
     /// The result of a `breaker` query.
-    told: Option<Value>,
+    reported: Option<Value>,
 }
 
 /// Runs the calls against a database that is unreachable at times.
@@ -127,7 +127,7 @@ fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Complete
             let (end, of, is_served) = settling.remove(0);
             machine.settle(of, is_served, end);
         }
-        let (ended, kind, told) = if is_write {
+        let (ended, kind, reported) = if is_write {
             match machine.admit(at) {
                 None => (at, OpType::Fail, None),
                 Some(of) => {
@@ -139,13 +139,13 @@ fn simulate(fault: Fault, drawn: &[Drawn], away: i64, back: i64) -> Vec<Complete
                 }
             }
         } else {
-            (at, OpType::Ok, Some(machine.told()))
+            (at, OpType::Ok, Some(machine.reported()))
         };
         went[n] = Some(Completed {
             begin,
             end: ended + home,
             kind,
-            told,
+            reported,
         });
     }
     went.into_iter().flatten().collect()
@@ -161,9 +161,13 @@ fn recorded(went: &[Completed]) -> Recording {
     events.sort_by_key(|(at, n, kind)| (*at, *n, kind.is_completion()));
     let mut recording = Recording::default();
     for (at, n, kind) in events {
-        let told = went[n].told.clone();
-        let f = if told.is_some() { "breaker" } else { "write" };
-        let value = told.filter(|_| kind == OpType::Ok).unwrap_or_default();
+        let reported = went[n].reported.clone();
+        let f = if reported.is_some() {
+            "breaker"
+        } else {
+            "write"
+        };
+        let value = reported.filter(|_| kind == OpType::Ok).unwrap_or_default();
         let op = recording.event(Process::Client(n as i64), kind, f, value);
         op.time = Some(at * MS);
         op.node = Some("n4".into());

@@ -345,7 +345,7 @@ impl<'a> Replay<'a> {
 
     fn unasked(&self, revision: i64, change: &Change, found: &mut Kept<&'static str, Finding>) {
         found.add(UNASKED, || {
-            let change = change.told(self.values);
+            let change = change.describe(self.values);
             let summary = format!(
                 "a watch reported revision {revision} as {change}, but no pending request asked \
                  for that"
@@ -380,8 +380,8 @@ impl<'a> Replay<'a> {
                      would have returned {}",
                     call.request.name(),
                     call.process,
-                    self.told(*failed, shown, &outcome.shown),
-                    self.told(outcome.failed, &outcome.shown, shown),
+                    self.describe(*failed, shown, &outcome.shown),
+                    self.describe(outcome.failed, &outcome.shown, shown),
                 );
                 let details = json!({ "revision": revision });
                 Finding::new(WRONG_ANSWER, summary, &[call.begin, call.end], details)
@@ -392,7 +392,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Describes the first result in `shown` that differs from `other`.
-    fn told(&self, failed: bool, shown: &[Shown], other: &[Shown]) -> String {
+    fn describe(&self, failed: bool, shown: &[Shown], other: &[Shown]) -> String {
         let differs = shown.iter().enumerate();
         let mut differs = differs.filter(|(at, shown)| other.get(*at) != Some(shown));
         let Some((at, shown)) = differs.next() else {

@@ -28,7 +28,7 @@ impl Change {
         })
     }
 
-    pub fn told(&self, values: &Interner) -> String {
+    pub fn describe(&self, values: &Interner) -> String {
         match self.value {
             Some(value) => format!("a put of {} to {}", values.value(value), self.key),
             None => format!("a delete of {}", self.key),

@@ -43,19 +43,19 @@ pub(super) fn judge(
         let mut indices: Vec<u64> = ends.iter().map(|end| end.index).collect();
         indices.sort_unstable();
         let label = |number| indices.partition_point(|index| *index <= end(number).index);
-        let told = cycle.iter().map(|edge| {
+        let reasons = cycle.iter().map(|edge| {
             format!(
                 "T{} polled a message from T{}",
                 label(edge.to),
                 label(edge.from)
             )
         });
-        let told: Vec<String> = told.collect();
+        let reasons: Vec<String> = reasons.collect();
         let summary = format!(
             "{}, so one of them saw an uncommitted message",
-            words::list(&told)
+            words::list(&reasons)
         );
-        Finding::new("G1c", summary, &ends, json!({ "cycle": told }))
+        Finding::new("G1c", summary, &ends, json!({ "cycle": reasons }))
             .with_title("Circular dependency")
             .with_all_wrong()
             .with_labels(indices)

@@ -90,8 +90,8 @@ impl Vocabulary for Logs {
 
     fn answered(&mut self, call: &LogOp, op: &Op) -> Result<Option<LogOp>, OpError> {
         match (call, op.value.as_items()) {
-            (LogOp::Append(value, _), Some([told, offset]))
-                if told == self.values.value(*value) =>
+            (LogOp::Append(value, _), Some([echoed, offset]))
+                if echoed == self.values.value(*value) =>
             {
                 Ok(Some(LogOp::Append(*value, place(offset))))
             }

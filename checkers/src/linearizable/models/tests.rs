@@ -174,7 +174,7 @@ fn shrinks<V: Vocabulary>(
     let shrink = || explain::core(&object, &numbered, before, story, &meter, 1 << 20, steps);
     let core = shrink().expect("a small history");
     prop_assert!(core.is_least);
-    prop_assert_eq!(&core, &shrink().expect("as before"));
+    prop_assert_eq!(&core, &shrink().expect("shrinking succeeds again"));
     let model = vocabulary.model();
     let has_order = |kept: &[u32]| {
         let keeps = |i: u32| kept.contains(&i);
@@ -412,7 +412,7 @@ fn longer<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
         ..Budget::unlimited()
     };
     let direct = vocabulary.decide(&ops, true, &mut budget.meter());
-    let Some(direct) = direct.expect("within the steps") else {
+    let Some(direct) = direct.expect("the step budget suffices") else {
         return Ok(());
     };
     let (object, numbered) = Numbered::of(&vocabulary, ops.iter().cloned());
@@ -454,7 +454,10 @@ fn generated_histories_are_both_valid_and_invalid_and_direct_methods_apply() {
     let vocabulary = Containers::<PriorityQueue>::default();
     let (mut valid, mut direct) = (0, 0);
     for _ in 0..400 {
-        let steps = steps().new_tree(&mut runner).expect("a draw").current();
+        let steps = steps()
+            .new_tree(&mut runner)
+            .expect("the strategy generates a value")
+            .current();
         let (is_valid, is_direct) =
             agree(&vocabulary, run(&vocabulary, &steps, distinct())).expect("agreement");
         valid += u32::from(is_valid);

@@ -168,7 +168,10 @@ fn generated_histories_are_both_valid_and_invalid() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let mut valid = 0;
     for _ in 0..400 {
-        let drawn = drawn().new_tree(&mut runner).expect("a draw").current();
+        let drawn = drawn()
+            .new_tree(&mut runner)
+            .expect("the strategy generates a value")
+            .current();
         let ops = operations(&drawn, &registers());
         valid += u32::from(agree(&Register { init: 0 }, &ops).expect("agreement"));
     }

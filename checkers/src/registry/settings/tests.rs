@@ -55,7 +55,7 @@ fn an_assumption_is_accepted_if_it_orders_writes() {
     }
     let refused = answer("register", &[Model::Linearizable], assume("one-order"));
     assert_eq!(
-        refused.expect_err("nothing is left to assume"),
+        refused.expect_err("the assumption does not apply"),
         "--assume one-order has no meaning for model register with consistency linearizable: it \
          is for registers checked for a session guarantee, pram, a causal model or sequential; \
          select one \

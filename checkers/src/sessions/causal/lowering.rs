@@ -79,7 +79,7 @@ impl Recording for Lowering {
     }
 
     /// The result of a compare-and-set may be just a success flag.
-    fn is_told_by_invocation(&self, op: &Op, _accesses: &Vec<Access>) -> bool {
+    fn is_known_from_invocation(&self, op: &Op, _accesses: &Vec<Access>) -> bool {
         op.f == "cas"
     }
 

@@ -56,7 +56,7 @@ impl History {
         finding
     }
 
-    pub fn told(&self, guarantee: Model, violation: &Violation) -> Finding {
+    pub fn to_finding(&self, guarantee: Model, violation: &Violation) -> Finding {
         match violation {
             Violation::Missing { read, add, why } => self.missing(guarantee, read, *add, *why),
             Violation::Order { read, early, late } => {
@@ -156,12 +156,12 @@ impl History {
     /// Explains a cycle in which each unit must precede the next. Waypoints are skipped.
     fn cycle(&self, cycle: &[Edge]) -> Finding {
         let is_unit = |unit: u32| (unit as usize) < self.units();
-        let mut told = Vec::new();
+        let mut sentences = Vec::new();
         let mut units = Vec::new();
         for edge in cycle.iter().filter(|edge| is_unit(edge.from)) {
             units.push(edge.from);
             let from = self.who_and_when(edge.from);
-            told.push(match edge.kind {
+            sentences.push(match edge.kind {
                 PROCESS => format!("{from} ran before {}", self.who_and_when(edge.to)),
                 WR => format!(
                     "{} saw an element added by {from}",
@@ -185,10 +185,10 @@ impl History {
                      next, and the last must precede the first",
                     units.len()
                 ),
-                proof: told.clone(),
+                proof: sentences.clone(),
                 wrong: units.clone(),
                 units,
-                details: json!({ "steps": told }),
+                details: json!({ "steps": sentences }),
             })
         }
     }

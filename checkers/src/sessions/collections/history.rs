@@ -65,7 +65,7 @@ impl Recording for Lowering {
     }
 
     /// A log answers an append with an offset, so the element comes from the invocation.
-    fn is_told_by_invocation(&self, op: &Op, done: &Done) -> bool {
+    fn is_known_from_invocation(&self, op: &Op, done: &Done) -> bool {
         op.f != "txn" && !done.adds.is_empty()
     }
 

@@ -114,7 +114,7 @@ impl Judged for History {
     }
 
     fn explain(&self, claim: Model, violation: &Violation) -> Finding {
-        self.told(claim, violation)
+        self.to_finding(claim, violation)
     }
 
     fn doubt(&self, _claim: Model) -> Option<String> {

@@ -132,8 +132,8 @@ proptest! {
             let reads: Vec<u64> = whole.findings.iter().map(about).collect();
             for finding in whole.findings.iter().take(FINDINGS_SHRUNK_MAX) {
                 let bound = |finding: &Finding, name: &str| {
-                    let told = finding.details[name].as_str().expect("a bound");
-                    told.parse::<i64>().expect("a number")
+                    let printed = finding.details[name].as_str().expect("a bound");
+                    printed.parse::<i64>().expect("a number")
                 };
                 let value = finding.details["value"].as_i64().expect("a sum");
                 let shows = |ops: &[u64]| {

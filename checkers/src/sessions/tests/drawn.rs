@@ -197,7 +197,7 @@ pub(super) fn meant(calls: &[Call]) -> Meant {
             completed: call.finish,
             time: None,
         };
-        let session = session.expect("listed above") as i64;
+        let session = session.expect("every session is listed") as i64;
         recorder.unit(session, span, Outcome::Committed, &accesses);
     }
     let history = recorder.finish();
@@ -206,7 +206,7 @@ pub(super) fn meant(calls: &[Call]) -> Meant {
         let call = units
             .iter()
             .find(|call| call.begin == begin)
-            .expect("its call");
+            .expect("a call starts at this event");
         let readers = units.iter().filter(|reader| {
             reader.end == OpType::Ok && reader.key == call.key && reader.read == Some(call.write)
         });

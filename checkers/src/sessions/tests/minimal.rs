@@ -21,9 +21,10 @@ fn are_shown(
             )));
         };
         prop_assert!(is_least);
-        let told = finding.details["minimal"]["keys"].as_array().expect("keys");
-        let is_told = |key: &u32| told.contains(&history.data.keys.value(*key).to_string().into());
-        let keys: Vec<u32> = (0..history.keys() as u32).filter(is_told).collect();
+        let reported = finding.details["minimal"]["keys"].as_array().expect("keys");
+        let is_reported =
+            |key: &u32| reported.contains(&history.data.keys.value(*key).to_string().into());
+        let keys: Vec<u32> = (0..history.keys() as u32).filter(is_reported).collect();
         let mut units: Vec<UnitId> = (0..history.units() as UnitId).collect();
         units.retain(|unit| ops.contains(&history.span(*unit).invoked));
         let shows = |units: &[UnitId]| {

@@ -9,7 +9,7 @@ use crate::testing::recording::Recording;
 fn measured(recording: &Recording) -> Staleness {
     let mut collector = Collector::with_staleness();
     recording.paired(|op, paired| collector.push(op, paired));
-    collector.finish().staleness.expect("it was asked for")
+    collector.finish().staleness.expect("staleness is enabled")
 }
 
 fn at_node(recording: &mut Recording, node: &'static str) {
@@ -141,7 +141,7 @@ proptest! {
                 }
                 Some(true) => {
                     let value = recording.ops.iter().rev().find(|op| op.process == crate::Process::Client(process));
-                    let value = value.expect("it was invoked").value.clone();
+                    let value = value.expect("the process has an invocation").value.clone();
                     recording.ok(process, "write", value);
                     *slot = None;
                 }

@@ -22,8 +22,8 @@ pub fn violations(history: &History, meter: &mut Meter) -> Result<Vec<Violation>
     let sweep = |sorted: &[UnitId], constraints: &mut Vec<Constraint>, meter: &mut Meter| {
         sweep(history, &causal, &ranks(sorted), constraints, meter)
     };
-    let mended = refine_order(history, &causal, Vec::new(), meter, sweep)?;
-    Ok(mended.err().unwrap_or_default())
+    let refined = refine_order(history, &causal, Vec::new(), meter, sweep)?;
+    Ok(refined.err().unwrap_or_default())
 }
 
 /// Checks the candidate order `rank`. Adds the constraints it violates to `constraints` and returns

@@ -4,7 +4,7 @@ use super::*;
 
 fn is_found(recording: &Recording) -> bool {
     let transactions = taken(recording, &Params::default());
-    let look = Register::SERIAL_ORDER.expect("registers have one");
+    let look = Register::SERIAL_ORDER.expect("registers have a serial-order search");
     look(&transactions.history, &mut Budget::unlimited().meter()).is_some()
 }
 

@@ -240,7 +240,7 @@ fn arbitrary_lists_keep_and_break_each_weak_level() {
 #[test]
 fn stale_reads_name_the_write_that_was_seen() {
     let list = |items: &[i64]| crate::testing::recording::ints(items);
-    let told = |first: [(&str, Value); 2]| {
+    let results_for = |first: [(&str, Value); 2]| {
         let mut recording = Recording::default();
         let appends = [("append", "x", 1.into()), ("append", "y", 2.into())];
         recording.call(0, "txn", txn(&appends));
@@ -266,12 +266,12 @@ fn stale_reads_name_the_write_that_was_seen() {
     let why = "T2 read key :y = [] and missed T1's append of 2, though T2 saw T1's append of 1 in \
                key :x = [1]";
     let (x, y) = (("x", list(&[1])), ("y", Value::Nil));
-    let [view, atomic, causal] = told([x.clone(), y.clone()]);
+    let [view, atomic, causal] = results_for([x.clone(), y.clone()]);
     assert_eq!(view, [("nonatomic-view", why.to_owned())]);
     assert_eq!(atomic[0], ("fractured-reads", why.to_owned()));
     assert_eq!(causal[0], ("noncausal", why.to_owned()));
     // The stale read comes first, before the transaction has seen the writer.
-    let [view, atomic, _] = told([y, x]);
+    let [view, atomic, _] = results_for([y, x]);
     assert_eq!(view, []);
     assert_eq!(atomic, [("fractured-reads", why.to_owned())]);
 }

@@ -10,7 +10,7 @@ use crate::registry::model_named;
 fn reread(text: &[u8], vocabulary: Vocabulary, packs: bool) -> (serde_json::Value, usize) {
     let input = Box::new(Cursor::new(text.to_vec()));
     let mut reader = open(input, "history", ReadOptions::default()).expect("a history");
-    let model = model_named(vocabulary.model()).expect("a model of the table");
+    let model = model_named(vocabulary.model()).expect("a registered model");
     let mut checker = model.checker(&Params::default());
     if packs {
         reader.pack_transactions();
@@ -38,8 +38,8 @@ proptest! {
             let (same, all) = reread(&text, shape.vocabulary, true);
             prop_assert_eq!(plain, same);
             let holds_any = |op: &&Op| op.value.as_items().is_some_and(|mops| !mops.is_empty());
-            let told = recording.ops.iter().filter(holds_any).count();
-            prop_assert_eq!((none, all), (0, told));
+            let packable = recording.ops.iter().filter(holds_any).count();
+            prop_assert_eq!((none, all), (0, packable));
         }
     }
 }
@@ -64,7 +64,7 @@ fn packing_does_not_change_errors() {
             if packs {
                 reader.pack_transactions();
             }
-            let model = model_named(vocabulary.model()).expect("a model of the table");
+            let model = model_named(vocabulary.model()).expect("a registered model");
             let mut checker = model.checker(&Params::default());
             reader
                 .map(|op| checker.push(&op.expect("a readable history")))

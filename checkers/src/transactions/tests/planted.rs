@@ -254,7 +254,7 @@ fn other_micro_operations_are_rejected() {
         let recording = history(&[(0, "invoke", mops)]);
         let error = recording
             .try_check(model, &Params::default())
-            .expect_err("no such thing");
+            .expect_err("the history is rejected");
         assert!(error.to_string().contains("micro-operations [:"), "{error}");
     }
 }

@@ -66,7 +66,7 @@ fn reads_reveal_order(recording: &Recording) -> bool {
 /// read committed.
 fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
     let registers = registers(recording);
-    let is_told = reads_reveal_order(recording);
+    let is_revealed = reads_reveal_order(recording);
     for claim in implications::all() {
         let of_list = judged(recording, Vocabulary::Lists, claim);
         let of_register = judged(&registers, Vocabulary::Registers, claim);
@@ -79,7 +79,7 @@ fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
             (Validity::Valid, Validity::Invalid) => false,
             (Validity::Invalid, Validity::Valid) => {
                 let allows_all_reads = weaker_or_equal(StrongReadUncommitted).contains(claim);
-                !is_told || is_internal || allows_all_reads
+                !is_revealed || is_internal || allows_all_reads
             }
             _ => true,
         };
@@ -112,10 +112,10 @@ fn some_histories_reveal_their_version_order() {
         mops_max: 2,
     };
     let recordings = (0..400).map(|seed| arbitrary(size, Vocabulary::Lists, seed));
-    let told = recordings.filter(|recording| {
+    let revealing = recordings.filter(|recording| {
         let writes = txns(recording).into_iter().flat_map(|txn| txn.mops);
         reads_reveal_order(recording) && writes.filter(|(_, mop)| mop.is_ok()).count() > 1
     });
-    let told = told.count();
-    assert!(told > 10, "{told}");
+    let revealing = revealing.count();
+    assert!(revealing > 10, "{revealing}");
 }

@@ -22,7 +22,10 @@ fn plant<V: Vocabulary>(
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let events = proptest::collection::vec(step(1.0), EVENTS);
     for _ in 0..planted_seeds(10) {
-        let mut steps = events.new_tree(&mut runner).expect("a draw").current();
+        let mut steps = events
+            .new_tree(&mut runner)
+            .expect("the strategy generates a value")
+            .current();
         // Avoid unknown outcomes, which could explain the anomaly.
         steps.iter_mut().for_each(|step| step.outcome = u8::MAX);
         let valid = run(vocabulary, &steps, &mut pool);
@@ -147,7 +150,7 @@ fn call(recording: &mut Recording, f: &'static str, arguments: Value, result: Va
 fn every_model_reads_its_functions_and_finds_a_planted_anomaly() {
     type Calls = Vec<(&'static str, Value, Value)>;
     let (nil, one, two) = (Value::Nil, Value::Int(1), Value::Int(2));
-    let told = |e: i64, there| Value::List(vec![Value::Int(e), Value::Bool(there)]);
+    let membership = |e: i64, there| Value::List(vec![Value::Int(e), Value::Bool(there)]);
     let micro = |f, v: &Value| {
         let micro = vec![Value::keyword(f), Value::keyword("x"), v.clone()];
         Value::List(vec![Value::List(micro)])
@@ -182,8 +185,11 @@ fn every_model_reads_its_functions_and_finds_a_planted_anomaly() {
         ),
         (
             "linearizable-set",
-            vec![alike("add", &one), ("contains", one.clone(), told(1, true))],
-            ("contains", one.clone(), told(1, false)),
+            vec![
+                alike("add", &one),
+                ("contains", one.clone(), membership(1, true)),
+            ],
+            ("contains", one.clone(), membership(1, false)),
         ),
         (
             "kv",
