@@ -238,12 +238,10 @@ impl SkewedClocks {
         }
         read.extend(unseen);
         let changed = changes.map_or(String::new(), |times| format!(", changed {times} times"));
-        Evidence::Installed {
-            observed: format!(
-                "measured clock offsets: {}{changed} (processes affected: {processes})",
-                read.join(", ")
-            ),
-        }
+        Evidence::installed(format!(
+            "measured clock offsets: {}{changed} (processes affected: {processes})",
+            read.join(", ")
+        ))
     }
 }
 

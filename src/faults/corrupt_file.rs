@@ -7,7 +7,6 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -17,7 +16,6 @@ use super::kill::Down;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Outage, Scope, Strength};
-use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "corrupt-file",
@@ -63,7 +61,7 @@ impl Action for CorruptFile {
         selected: &SelectedNodes,
     ) -> Result<Box<dyn Injected>, String> {
         let kill = |node| testbed.kill(node);
-        let down = Down::bring(&self.to_string(), testbed, selected, kill)?;
+        let mut down = Down::bring(&self.to_string(), testbed, selected, kill)?;
         let mut rng = ChaCha8Rng::seed_from_u64(self.0);
         let mut flipped = Vec::new();
         for node in down.silenced() {
@@ -72,7 +70,13 @@ impl Action for CorruptFile {
                 flip(&data, &mut rng).map_err(|error| format!("{}: {error}", data.display()))?;
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
         }
-        Ok(Box::new(Corrupted { down, flipped }))
+        // Report the flipped bits as evidence instead of the kill.
+        down.evidence = if flipped.is_empty() {
+            Evidence::indeterminate("there were no non-empty files to corrupt")
+        } else {
+            Evidence::installed(format!("flipped a bit in {}", flipped.join(", ")))
+        };
+        Ok(Box::new(down))
     }
 }
 
@@ -110,35 +114,4 @@ fn list(dir: &Path, files: &mut Vec<(PathBuf, u64)>) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-struct Corrupted {
-    down: Down,
-    flipped: Vec<String>,
-}
-
-impl Injected for Corrupted {
-    fn what(&self) -> String {
-        self.down.what()
-    }
-
-    fn silenced(&self) -> Vec<NodeId> {
-        self.down.silenced()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            // Report the flipped bits as evidence instead of the kill.
-            let _ = Box::new(self.down).heal().await;
-            if self.flipped.is_empty() {
-                Evidence::Indeterminate {
-                    reason: "there were no non-empty files to corrupt".to_owned(),
-                }
-            } else {
-                Evidence::Installed {
-                    observed: format!("flipped a bit in {}", self.flipped.join(", ")),
-                }
-            }
-        })
-    }
 }

@@ -101,13 +101,9 @@ impl Injected for ActiveFault {
                 }
             }
             if held_back.is_empty() {
-                Evidence::Indeterminate {
-                    reason: not.join("; "),
-                }
+                Evidence::indeterminate(not.join("; "))
             } else {
-                Evidence::Installed {
-                    observed: [held_back, not].concat().join("; "),
-                }
+                Evidence::installed([held_back, not].concat().join("; "))
             }
         })
     }

@@ -135,12 +135,8 @@ impl Injected for ActiveFault {
                 }
             }
             match hit {
-                0 => Evidence::Indeterminate {
-                    reason: "no file operation hit the fault".to_owned(),
-                },
-                hit => Evidence::Installed {
-                    observed: format!("{hit} file operations hit the fault"),
-                },
+                0 => Evidence::indeterminate("no file operation hit the fault"),
+                hit => Evidence::installed(format!("{hit} file operations hit the fault")),
             }
         })
     }

@@ -32,6 +32,15 @@ pub enum Evidence {
 }
 
 impl Evidence {
+    pub(crate) fn installed(observed: String) -> Evidence {
+        Evidence::Installed { observed }
+    }
+
+    pub(crate) fn indeterminate(reason: impl Into<String>) -> Evidence {
+        let reason = reason.into();
+        Evidence::Indeterminate { reason }
+    }
+
     /// The observed effect, or the reason there was none.
     pub fn reason(&self) -> &str {
         match self {

@@ -33,7 +33,8 @@ pub struct Down {
     testbed: Arc<dyn Testbed>,
     what: String,
     nodes: Vec<NodeId>,
-    observed: Vec<String>,
+    /// Reported when the fault heals. Defaults to a description of how the nodes exited.
+    pub evidence: Evidence,
 }
 
 impl Down {
@@ -45,23 +46,22 @@ impl Down {
         selected: &SelectedNodes,
         end: impl Fn(NodeId) -> Result<Option<String>, String>,
     ) -> Result<Down, String> {
-        let mut down = Down {
-            testbed: Arc::clone(testbed),
-            what: String::new(),
-            nodes: Vec::new(),
-            observed: Vec::new(),
-        };
+        let (mut nodes, mut exits) = (Vec::new(), Vec::new());
         for &node in &selected.nodes {
-            if let Some(observed) = end(node)? {
-                down.nodes.push(node);
-                down.observed.push(observed);
+            if let Some(exit) = end(node)? {
+                nodes.push(node);
+                exits.push(exit);
             }
         }
-        if down.nodes.is_empty() {
+        if nodes.is_empty() {
             return Err(format!("{} already down", selected.nodes_in_words));
         }
-        down.what = format!("{family} {}", names(&down.nodes));
-        Ok(down)
+        Ok(Down {
+            testbed: Arc::clone(testbed),
+            what: format!("{family} {}", names(&nodes)),
+            nodes,
+            evidence: Evidence::installed(exits.join(", ")),
+        })
     }
 }
 
@@ -83,9 +83,7 @@ impl Injected for Down {
                     tracing::warn!("{error}");
                 }
             }
-            Evidence::Installed {
-                observed: self.observed.join(", "),
-            }
+            self.evidence
         })
     }
 }

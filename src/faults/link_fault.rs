@@ -176,20 +176,16 @@ impl Injected for ActiveFault {
                 return Evidence::Installed { observed };
             }
             match probed {
-                Ok(()) if links == all => Evidence::Installed {
-                    observed: format!(
-                        "probes {how} on all {all} links (the nodes sent no traffic on them)"
-                    ),
-                },
-                Ok(()) => Evidence::Indeterminate {
-                    reason: format!(
-                        "{packets} of {} packets on {all} links were {how}",
-                        sum.packets
-                    ),
-                },
-                Err(error) => Evidence::Indeterminate {
-                    reason: format!("the nodes used none of the {all} links: {error}"),
-                },
+                Ok(()) if links == all => Evidence::installed(format!(
+                    "probes {how} on all {all} links (the nodes sent no traffic on them)"
+                )),
+                Ok(()) => Evidence::indeterminate(format!(
+                    "{packets} of {} packets on {all} links were {how}",
+                    sum.packets
+                )),
+                Err(error) => Evidence::indeterminate(format!(
+                    "the nodes used none of the {all} links: {error}"
+                )),
             }
         })
     }

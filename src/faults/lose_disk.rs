@@ -60,12 +60,8 @@ impl Injected for Lost {
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
             match self.contents {
-                Contents { bytes: 0, .. } => Evidence::Indeterminate {
-                    reason: "the disk was already empty".to_owned(),
-                },
-                contents => Evidence::Installed {
-                    observed: format!("{contents} lost"),
-                },
+                Contents { bytes: 0, .. } => Evidence::indeterminate("the disk was already empty"),
+                contents => Evidence::installed(format!("{contents} lost")),
             }
         })
     }

@@ -77,8 +77,6 @@ impl MemoryLimited {
                 tracing::warn!("{error}");
             }
         }
-        Evidence::Installed {
-            observed: observed.join("; "),
-        }
+        Evidence::installed(observed.join("; "))
     }
 }

@@ -79,9 +79,7 @@ impl Injected for Paused {
                      {threads}){killed}"
                 ));
             }
-            Evidence::Installed {
-                observed: observed.join("; "),
-            }
+            Evidence::installed(observed.join("; "))
         })
     }
 }

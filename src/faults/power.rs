@@ -5,7 +5,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::future::BoxFuture;
 use rand::Rng;
 
 use super::evidence::{Evidence, Injected};
@@ -13,7 +12,6 @@ use super::kill::Down;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Outage, Scope, Strength};
-use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "power",
@@ -117,37 +115,12 @@ impl Action for Cut {
                 testbed.resume(*node, pause)?;
             }
         }
-        let down = down?;
-        Ok(Box::new(PoweredOff {
-            down,
-            forgot: forgot.into_inner(),
-        }))
-    }
-}
-
-struct PoweredOff {
-    down: Down,
-    /// Unsynced data was lost. Otherwise the fault was equivalent to a kill.
-    forgot: bool,
-}
-
-impl Injected for PoweredOff {
-    fn what(&self) -> String {
-        self.down.what()
-    }
-
-    fn silenced(&self) -> Vec<NodeId> {
-        self.down.silenced()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            match Box::new(self.down).heal().await {
-                Evidence::Installed { observed } if !self.forgot => Evidence::Indeterminate {
-                    reason: format!("all data was synced, so this was just a kill: {observed}"),
-                },
-                evidence => evidence,
-            }
-        })
+        let mut down = down?;
+        if !forgot.into_inner() {
+            let exits = down.evidence.reason();
+            let reason = format!("all data was synced, so this was just a kill: {exits}");
+            down.evidence = Evidence::Indeterminate { reason };
+        }
+        Ok(Box::new(down))
     }
 }

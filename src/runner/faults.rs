@@ -126,14 +126,12 @@ async fn run_fault(
 
 /// Downgrades a fault's evidence because supposedly stopped nodes still responded.
 fn contradicted(answered: &[NodeId], evidence: &Evidence) -> Evidence {
-    Evidence::Indeterminate {
-        reason: format!(
-            "clients of {} got responses while the node was stopped: either one of its processes \
-             kept running, or the clients also use other nodes ({})",
-            names(answered),
-            evidence.reason()
-        ),
-    }
+    Evidence::indeterminate(format!(
+        "clients of {} got responses while the node was stopped: either one of its processes \
+         kept running, or the clients also use other nodes ({})",
+        names(answered),
+        evidence.reason()
+    ))
 }
 
 async fn inject_by(

@@ -244,7 +244,7 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
 fn number(message: &Message) -> Result<i64, String> {
     let text = String::from_utf8_lossy(&message.body);
     text.parse()
-        .map_err(|_| format!("the stream holds {text:?}, which nobody published"))
+        .map_err(|_| format!("the stream holds {text:?}, which no client published"))
 }
 
 /// Every message of the stream, in order.

@@ -134,7 +134,7 @@ async fn drain(channel: &mut Channel, drained: &Drained) -> Result<(), String> {
 fn element(delivery: &Delivery) -> Result<i64, String> {
     delivery.body.parse().map_err(|_| {
         format!(
-            "the queue holds {:?}, which nobody put there",
+            "the queue holds {:?}, which no client enqueued",
             delivery.body
         )
     })

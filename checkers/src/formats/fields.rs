@@ -123,7 +123,7 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
             at += 1;
         }
         let slot = slot_of(word);
-        assert!(slots[slot].length == 0, "two names in one slot");
+        assert!(slots[slot].length == 0, "two names hash to the same slot");
         slots[slot] = Usual {
             field,
             length: name.len() + 1,

@@ -182,5 +182,5 @@ fn number(held: &Znode) -> Result<i64, Problem> {
 }
 
 fn unreadable(data: &str) -> Problem {
-    Problem::Lost(format!("a znode holds {data:?}, which nobody wrote there"))
+    Problem::Lost(format!("a znode holds {data:?}, which no client wrote"))
 }

@@ -199,7 +199,10 @@ fn reads_find_their_writers() {
     assert_eq!(history.units(), 4, "the write of 9 was never seen");
     let sources: Vec<u32> = history.reads(2).iter().map(|read| read.source).collect();
     assert_eq!(sources, [0, 0, 1, INIT]);
-    assert!(history.reads(0).is_empty(), "an own value says nothing");
+    assert!(
+        history.reads(0).is_empty(),
+        "reads of own writes are ignored"
+    );
     let faults: Vec<Fault> = history
         .data
         .misreads
