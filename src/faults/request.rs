@@ -309,8 +309,8 @@ impl Request {
                 let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
                 let known = known.join(", ");
                 format!(
-                    "{selector:?} is not a mode or node choice for {family}; use one of {known}, or \
-                     nodes such as n1+n3"
+                    "{selector:?} is not a mode or node choice for {family}; use one of {known}, \
+                     or nodes such as n1+n3"
                 )
             })
     }

@@ -71,8 +71,8 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
 
 /// Interprets a history whose clients are numbered.
 fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
-    let inferred = keys::are_keyed(ops).filter(|_| asked.independent.is_none());
-    let separated = match asked.independent.or(inferred) {
+    let hint = keys::are_keyed(ops).filter(|_| asked.independent.is_none());
+    let separated = match asked.independent.or(hint) {
         Some(true) => separated(ops),
         _ => Cow::Borrowed(ops),
     };
@@ -103,22 +103,20 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         count_totals(&mut words, &ops);
     }
     if model.functions == lock_safety::FUNCTIONS {
-        let is_named = asked
-            .independent
-            .or((inferred == Some(true)).then_some(false));
+        let is_named = asked.independent.or((hint == Some(true)).then_some(false));
         let (locks, said) = Locks::of(&said(&words), model, is_named);
         words.locks = locks;
         notes.extend(said);
     }
     let ours = said(&words);
-    let inferred = inferred.filter(|_| !words.locks.are_named());
+    let hint = hint.filter(|_| !words.locks.are_named());
     let named = words.locks.are_named().then_some(true);
-    let is_keyed = asked.independent.or(inferred).or(named).unwrap_or_else(|| {
+    let is_keyed = asked.independent.or(hint).or(named).unwrap_or_else(|| {
         let seems_keyed = seem_keyed(model, &ours);
         notes.extend(seems_keyed.then(|| SEEM_KEYED.to_owned()));
         seems_keyed
     });
-    let is_noted = inferred == Some(true) && model.judged != Judged::Registers;
+    let is_noted = hint == Some(true) && model.judged != Judged::Registers;
     notes.extend(is_noted.then(|| TUPLES.to_owned()));
     let texts = Texts::of(&ours, is_keyed && !is_separated);
     let is_asked = asked.numbers_in_text.is_some();
