@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# Runs a command beside a Slurm cluster of two nodes, both on this machine. Needs root, slurm-wlm and
-# munge. Nothing of it is left afterwards.
+# Runs a command with a temporary two-node Slurm cluster on this machine. Needs root, slurm-wlm and
+# munge. The cluster is removed afterwards.
 #
 #     ci/slurm.sh faultbench gate gate.toml --on slurm
 #
-# With LOSE_NODE=yes one of the nodes is lost while it carries out its first job.
+# With LOSE_NODE=yes, one node is killed during its first job.
 set -euo pipefail
 
 dir=$(mktemp -d)
 pids=()
 end() {
     scancel --user="$(id -un)" 2>/dev/null || true
-    # Nothing of the cluster is worth a farewell, and unshare ignores other signals.
+    # The cluster needs no clean shutdown, and unshare ignores signals other than SIGKILL.
     for pid in "${pids[@]}"; do
         kill -KILL "$pid" 2>/dev/null || true
     done
@@ -33,7 +33,7 @@ SlurmctldHost=$host(127.0.0.1)
 SlurmctldPort=16817
 SlurmUser=root
 AuthType=auth/munge
-# A job that lost its node waits for cred_expire before it begins again.
+# A job that lost its node waits for cred_expire before it restarts.
 AuthInfo=socket=$dir/munge.socket,cred_expire=5
 StateSaveLocation=$dir/state
 SlurmdSpoolDir=$dir/%n
@@ -58,7 +58,7 @@ start munged --foreground --force --key-file="$dir/munge.key" --socket="$dir/mun
     --pid-file="$dir/munged.pid" --seed-file="$dir/munged.seed" --log-file="$dir/munged.log"
 until test -S "$dir/munge.socket"; do sleep 0.1; done
 start slurmctld -D
-# A node that is lost takes all with it that runs there.
+# Each node has its own PID namespace, so killing a node also kills its jobs.
 node() { start unshare --pid --fork --kill-child --mount-proc slurmd -D -N "$1"; }
 node w1
 node w2
@@ -76,7 +76,7 @@ if test -n "${LOSE_NODE:-}"; then
     (
         until squeue --noheader --nodelist=w2 --states=running | grep -q .; do sleep 0.1; done
         sleep 1
-        echo "ci/slurm.sh: node w2 is lost" >&2
+        echo "ci/slurm.sh: killing node w2" >&2
         kill -KILL "$lost"
     ) &
     pids+=($!)
