@@ -1,60 +1,67 @@
 //! The command line: argument parsing and dispatch, with one module per subcommand.
 
 mod check;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod compare;
 mod completions;
 mod convert;
+#[cfg(feature = "run")]
 mod doctor;
 mod elle_cli;
 mod explain;
+#[cfg(feature = "run")]
 mod fabric;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod findings;
 mod fixture;
 mod folder;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod gate;
 mod index;
 mod input;
+#[cfg(feature = "run")]
 mod list;
-#[cfg(target_os = "linux")]
+mod man;
+#[cfg(can_run)]
 mod matrix;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod node;
+#[cfg(feature = "run")]
 mod options;
+#[cfg(feature = "run")]
 mod plan;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod probe;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod replay;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod run;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod selftest;
 mod serve;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod shrink;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod sim;
 mod store_dir;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod time;
 mod typed;
 
 use std::ffi::OsString;
 
 use clap::{CommandFactory, Parser, Subcommand};
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 use serde::Serialize;
 
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 use crate::plan::Plan;
 use crate::verdict::Exit;
 
 /// Property-based fault injection for distributed stores.
 #[derive(Parser)]
-#[command(name = "faultbench", version, about, max_term_width = 100)]
+#[command(name = "faultbench", version = crate::version::LONG, about)]
+#[command(max_term_width = 100)]
 #[command(after_help = format!("{EXAMPLES}\n\n{}", Exit::help()))]
 struct Cli {
     #[command(subcommand)]
@@ -76,39 +83,44 @@ Examples:
 
 #[derive(Subcommand)]
 enum Command {
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Run(run::RunArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Probe(probe::ProbeArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Compare(compare::CompareArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Gate(gate::GateArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Selftest(selftest::SelftestArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Findings(findings::FindingsArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Sim(sim::SimArgs),
     Check(check::CheckArgs),
     Convert(convert::ConvertArgs),
     Fixture(fixture::FixtureArgs),
+    #[cfg(feature = "run")]
     Plan(plan::PlanArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Replay(replay::ReplayArgs),
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     Shrink(shrink::ShrinkArgs),
     Serve(serve::ServeArgs),
     Index(index::IndexArgs),
+    #[cfg(feature = "run")]
     List(list::ListArgs),
     Explain(explain::ExplainArgs),
+    #[cfg(feature = "run")]
     Doctor(doctor::DoctorArgs),
     Completions(completions::CompletionsArgs),
-    #[cfg(target_os = "linux")]
+    #[command(hide = true)]
+    Man(man::ManArgs),
+    #[cfg(can_run)]
     #[command(hide = true)]
     Node(node::NodeArgs),
     /// Print the wall clock's offset from the monotonic clock, in nanoseconds
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     #[command(hide = true)]
     Time,
 }
@@ -134,37 +146,41 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         }
     };
     let result = match cli.command {
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Run(args) => run::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Probe(args) => probe::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Compare(args) => compare::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Gate(args) => gate::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Selftest(args) => selftest::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Findings(args) => findings::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Sim(args) => sim::main(&args),
         Command::Check(args) => check::main(&args),
         Command::Convert(args) => convert::main(&args),
         Command::Fixture(args) => fixture::main(&args),
+        #[cfg(feature = "run")]
         Command::Plan(args) => plan::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Replay(args) => replay::main(args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Shrink(args) => shrink::main(&args),
         Command::Serve(args) => serve::main(&args),
         Command::Index(args) => index::main(&args),
+        #[cfg(feature = "run")]
         Command::List(args) => list::main(&args),
         Command::Explain(args) => explain::main(&args),
+        #[cfg(feature = "run")]
         Command::Doctor(args) => doctor::main(&args),
         Command::Completions(args) => completions::main(&args),
-        #[cfg(target_os = "linux")]
+        Command::Man(args) => man::main(&args),
+        #[cfg(can_run)]
         Command::Node(args) => node::main(&args),
-        #[cfg(target_os = "linux")]
+        #[cfg(can_run)]
         Command::Time => time::main(),
     };
     result.unwrap_or_else(|failure| {
@@ -174,7 +190,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
 }
 
 /// The plan that `faultbench sim` generates for these arguments and this seed.
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub fn simulated_plan(args: &[&str], seed: u64) -> Result<Plan, String> {
     let source = options::PlanSource::parse(args);
     let plan = source.and_then(|source| source.plan(seed, crate::simulation::CANNOT));
@@ -207,14 +223,14 @@ impl Failure {
 type CommandResult = Result<Exit, Failure>;
 
 /// Prints `data` as one line of JSON.
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 fn print_json(data: &impl Serialize) {
     let text = serde_json::to_string(data).expect("it is plain data");
     print(format!("{text}\n").as_bytes());
 }
 
 /// Prints a command's result as JSON or as text.
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 fn print_either<T: Serialize>(data: &T, json: bool, in_words: impl FnOnce(&T) -> String) {
     if json {
         print_json(data);

@@ -22,6 +22,7 @@ pub mod record;
 pub mod records;
 pub mod resources;
 pub mod seeds;
+#[cfg(feature = "run")]
 pub mod selftest;
 pub mod service;
 pub mod shard;

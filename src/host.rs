@@ -14,6 +14,8 @@ mod listener;
 pub mod machine;
 mod mark;
 pub mod memory;
+#[cfg(target_env = "gnu")]
+pub mod nss;
 pub mod process;
 pub mod refused;
 pub mod sandbox;

@@ -12,26 +12,26 @@ mod terminal;
 
 pub mod analysis;
 pub mod cli;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod cluster;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod compare;
 mod duration;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod execute;
 pub mod explanation;
 pub mod faults;
 pub mod fixture;
 pub mod gate;
 pub mod glossary;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 #[expect(unsafe_code)]
 pub mod host;
 pub mod link;
 pub mod log;
 mod names;
 pub mod node;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod outcome;
 pub mod plan;
 pub mod probe;
@@ -42,7 +42,7 @@ pub mod seed;
 pub mod serve;
 pub mod shell;
 pub mod shrink;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod simulation;
 pub mod skew;
 pub mod store;
@@ -50,3 +50,4 @@ pub mod targets;
 pub mod trouble;
 mod typed;
 pub mod verdict;
+pub mod version;

@@ -2,13 +2,15 @@
 
 use std::process::ExitCode;
 
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 #[global_allocator]
 static ALLOCATOR: faultbench::host::memory::Memory = faultbench::host::memory::Memory;
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(can_run))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    #[cfg(all(can_run, target_env = "gnu", target_feature = "crt-static"))]
+    faultbench::host::nss::use_builtin_services();
     ExitCode::from(faultbench::cli::main(std::env::args_os()).code())
 }

@@ -96,6 +96,7 @@ impl FinishedRun {
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
+            build: crate::version::BUILD,
             started: humantime::format_rfc3339_millis(started).to_string(),
             sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
             setting,

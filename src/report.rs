@@ -1,9 +1,9 @@
 //! Human-readable output: terminal summaries, report pages and progress.
 
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod compare;
 pub mod diagram;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod doctor;
 pub mod explanation;
 pub mod findings;

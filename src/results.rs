@@ -22,6 +22,8 @@ pub struct Results {
     pub version: u32,
     /// The version of faultbench that wrote it.
     pub faultbench: &'static str,
+    /// The commit, target and features of that faultbench binary.
+    pub build: &'static str,
     /// When the run began, RFC 3339 in UTC.
     pub started: String,
     pub setting: Setting,

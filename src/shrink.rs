@@ -10,16 +10,16 @@
 
 pub mod example;
 pub mod odds;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod of_run;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod progress;
 pub mod recorded;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod report;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub mod reruns;
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod simulations;
 pub mod smaller;
 pub mod violation;

@@ -5,6 +5,7 @@
 
 pub mod description;
 mod drained;
+#[cfg(feature = "run")]
 pub mod embedded;
 mod etcd;
 pub mod http;
@@ -33,6 +34,7 @@ mod zookeeper;
 
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
+#[cfg(feature = "run")]
 use std::convert::Infallible;
 use std::ffi::OsString;
 use std::net::Ipv4Addr;
@@ -186,6 +188,7 @@ pub fn typed(name: &str) -> Result<String, Infallible> {
 }
 
 /// Normalizes the spelling of a bug's name. Unknown names are returned unchanged.
+#[cfg(feature = "run")]
 pub fn typed_bug(name: &str) -> Result<String, Infallible> {
     let bugs = TARGETS.iter().flat_map(TargetKind::bugs);
     let known = bugs.map(|bug| bug.name);
@@ -209,15 +212,13 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         let what = format!("workload of target {name}");
         return Err(names::missing(&what, &setting.workload, workloads));
     }
-    let bugs = kind.map_or(&[][..], TargetKind::bugs);
-    let bug = setting.bug.as_deref();
-    if let Some(bug) = bug.filter(|bug| bugs.iter().all(|kind| kind.name != *bug)) {
-        let what = format!("bug of target {name}");
-        return Err(names::missing(
-            &what,
-            bug,
-            bugs.iter().map(|kind| kind.name),
-        ));
+    #[cfg(feature = "run")]
+    if let Some(bug) = setting.bug.as_deref() {
+        let bugs = kind.map_or(&[][..], TargetKind::bugs);
+        let known = bugs.iter().map(|kind| kind.name);
+        if !known.clone().any(|known| known == bug) {
+            return Err(names::missing(&format!("bug of target {name}"), bug, known));
+        }
     }
     let (min, max) = (description.nodes.min, description.nodes.max);
     if !(min..=max).contains(&setting.nodes) {

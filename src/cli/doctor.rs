@@ -19,7 +19,7 @@ pub struct DoctorArgs {
     json: bool,
 
     /// Directory where runs will be saved
-    #[cfg(target_os = "linux")]
+    #[cfg(can_run)]
     #[arg(
         long,
         default_value = "store",
@@ -29,7 +29,7 @@ pub struct DoctorArgs {
     store: std::path::PathBuf,
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub fn main(args: &DoctorArgs) -> CommandResult {
     use super::Failure;
     use crate::host::abilities;
@@ -53,7 +53,7 @@ pub fn main(args: &DoctorArgs) -> CommandResult {
     })
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(can_run))]
 pub fn main(args: &DoctorArgs) -> Ended {
     super::print(if args.json {
         b"{\"can_run\":false}\n"

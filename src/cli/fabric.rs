@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 pub use linux::{cannot, enter_sandbox};
 
 /// A value of `--fabric`.
@@ -17,12 +17,12 @@ pub enum FabricArg {
 }
 
 /// Excludes no faults, because a plan generated on this system will run on another.
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(can_run))]
 pub fn cannot(_: Option<Wanted>) -> Vec<&'static str> {
     Vec::new()
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(can_run)]
 mod linux {
     use std::path::Path;
 
@@ -94,7 +94,7 @@ mod linux {
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(all(test, can_run))]
 mod tests {
     use super::*;
     use crate::faults::in_place::{InPlace, Members};

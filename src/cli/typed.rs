@@ -52,6 +52,7 @@ pub fn consistency(typed: &str) -> Result<Model, String> {
 }
 
 /// Like [`consistency`], but returns the model's canonical name.
+#[cfg(feature = "run")]
 pub fn consistency_name(typed: &str) -> Result<String, String> {
     consistency(typed).map(|model| model.name().to_owned())
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use faultbench_checkers::check::Assume;
 use faultbench_checkers::consistency::Model;
 use faultbench_checkers::registry::model_named;
+#[cfg(feature = "run")]
 use faultbench_stores::store_named;
 use faultbench_workloads::{WORKLOADS, workload_named};
 use serde::Deserialize;
@@ -331,6 +332,7 @@ impl Description {
     }
 
     /// Whether the target has no leader, or no way to identify it.
+    #[cfg(feature = "run")]
     pub fn is_leaderless(&self) -> bool {
         match store_named(&self.name).filter(|_| self.client == ClientKind::Embedded) {
             Some(store) => !store.has_leader,

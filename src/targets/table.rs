@@ -1,9 +1,13 @@
 //! The table of built-in targets.
 
+#[cfg(feature = "run")]
 use faultbench_stores::store::BugKind;
+#[cfg(feature = "run")]
 use faultbench_stores::store_named;
 
-use super::{Driver, Options, embedded, etcd, nats, rabbitmq, redis, tarantool, zookeeper};
+#[cfg(feature = "run")]
+use super::embedded;
+use super::{Driver, Options, etcd, nats, rabbitmq, redis, tarantool, zookeeper};
 use crate::plan::Setting;
 
 /// A built-in target.
@@ -16,6 +20,7 @@ pub struct TargetKind {
     pub(super) driver: Option<MakeDriver>,
 }
 
+#[cfg(feature = "run")]
 impl TargetKind {
     /// The bugs that can be planted. Only embedded stores have any.
     pub fn bugs(&self) -> &'static [BugKind] {
@@ -25,36 +30,41 @@ impl TargetKind {
 
 type MakeDriver = fn(&Setting, &Options) -> Result<Box<dyn Driver>, String>;
 
+#[cfg(feature = "run")]
+const EMBEDDED: Option<MakeDriver> = Some(embedded::driver);
+#[cfg(not(feature = "run"))]
+const EMBEDDED: Option<MakeDriver> = None;
+
 pub const TARGETS: &[TargetKind] = &[
     TargetKind {
         name: "raft",
         about: "embedded: a replicated, durable, linearizable transactional store on openraft",
         description: include_str!("files/raft.toml"),
-        driver: Some(embedded::driver),
+        driver: EMBEDDED,
     },
     TargetKind {
         name: "quorum",
         about: "embedded: an always writable, eventually consistent store modeled on Dynamo",
         description: include_str!("files/quorum.toml"),
-        driver: Some(embedded::driver),
+        driver: EMBEDDED,
     },
     TargetKind {
         name: "primary-replica",
         about: "embedded: a primary with replicas that answer reads; sessions see their own writes",
         description: include_str!("files/primary-replica.toml"),
-        driver: Some(embedded::driver),
+        driver: EMBEDDED,
     },
     TargetKind {
         name: "causal",
         about: "embedded: a causally consistent store modeled on COPS; isolated nodes keep serving",
         description: include_str!("files/causal.toml"),
-        driver: Some(embedded::driver),
+        driver: EMBEDDED,
     },
     TargetKind {
         name: "cached",
         about: "embedded: app servers with a cache (n1), a primary (n2) and a replica (n3)",
         description: include_str!("files/cached.toml"),
-        driver: Some(embedded::driver),
+        driver: EMBEDDED,
     },
     TargetKind {
         name: "etcd",
