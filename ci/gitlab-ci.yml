@@ -1,5 +1,5 @@
-# An example: a gate spread over four jobs of GitLab CI, and judged by a fifth. The image is made by
-# ci/Containerfile. Give it your own gate file.
+# Example for GitLab CI: four jobs each run a shard of gate.toml, and a fifth gives the verdict.
+# Build the image with `ci/release.sh --image` and push it to your registry.
 stages: [runs, verdict]
 
 default:

@@ -1,0 +1,54 @@
+# Builds, tests, attests and uploads the packages when a tag such as v0.1.0 is pushed.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - name: Check that the tag matches Cargo.toml
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: Install tools
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y buildah busybox-static debian-archive-keyring debootstrap \
+            python3-venv python3-yaml
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: cargo package --workspace --locked
+      - run: ci/release.sh --image
+      - run: ci/action/test.py --build
+      - run: sudo ci/test-packages.sh busybox bookworm
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist
+          path: dist
+
+  publish:
+    needs: build
+    runs-on: ubuntu-latest
+    permissions:
+      attestations: write
+      contents: write
+      id-token: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: dist
+      - uses: actions/attest-build-provenance@v2
+        with:
+          subject-path: dist/faultbench*
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." dist/*
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - name: Move the tag that workflows refer to, such as v0.1
+        run: git push --force origin "HEAD:refs/tags/${GITHUB_REF_NAME%.*}"

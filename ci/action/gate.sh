@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# A step of action.yml: runs a gate, runs one shard, or merges shards. Exits as faultbench does.
+set -euo pipefail
+shopt -s nullglob
+fail() {
+    echo "::error::$1"
+    exit 254
+}
+
+work=$(mktemp -d "$RUNNER_TEMP/gate.XXXX")
+mkdir "$work/store"
+read -ra options <<<"${INPUT_ARGS//$'\n'/ }"
+
+if [ "$INPUT_MERGE" = true ]; then
+    [ -z "$INPUT_SHARD" ] || fail "Set either 'shard' or 'merge', not both."
+    command=(merge)
+    for archive in "$RUNNER_TEMP/$INPUT_NAME-shards"/*.tar.gz; do
+        tar xzf "$archive" --directory "$work" --one-top-level
+        command+=("$work/$(basename "$archive" .tar.gz)/store")
+    done
+    [ ${#command[@]} -gt 1 ] || fail "No shards of '$INPUT_NAME' found. Check 'needs' and 'name'."
+else
+    [ -n "$INPUT_GATE" ] || fail "'shard' requires 'gate', the path of the gate file."
+    command=("$INPUT_GATE")
+    faultbench doctor || true
+fi
+
+if [ -n "$INPUT_SHARD" ]; then
+    artifact=$INPUT_NAME-shard-${INPUT_SHARD//\//-of-}
+    options+=(--shard "$INPUT_SHARD" --unjudged)
+else
+    artifact=$INPUT_NAME-unexpected
+    options+=(--junit "$work/junit.xml" --markdown "$GITHUB_STEP_SUMMARY")
+    echo "junit=$work/junit.xml" >>"$GITHUB_OUTPUT"
+fi
+
+code=0
+faultbench gate "${command[@]}" --store "$work/store" "${options[@]}" || code=$?
+
+# The store is archived because artifacts cannot hold symbolic links or file names with colons.
+if [ -n "$INPUT_SHARD" ] || [ $code -ne 0 ]; then
+    tar czf "$RUNNER_TEMP/$artifact.tar.gz" --directory "$work" store
+    echo "artifact=$artifact" >>"$GITHUB_OUTPUT"
+fi
+exit $code

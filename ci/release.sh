@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# Builds the release packages in dist/: a tarball, a .deb, a wheel and their checksums. All of them
+# contain the same static binary. Nothing is published.
+#
+#     ci/release.sh                        # needs Debian 12 or Ubuntu 22.04+, and python3-venv
+#     ci/release.sh --image [BUILDAH_ARG]  # also builds ci/Containerfile, which needs buildah
+set -euo pipefail
+cd "$(dirname "$0")/.."
+umask 022
+if [ "${1:---image}" != --image ]; then
+    echo "usage: ci/release.sh [--image [BUILDAH_ARG...]]" >&2
+    exit 2
+fi
+
+# Archives record the date of the commit instead of the time of the build.
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+export SOURCE_DATE_EPOCH
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+rm -rf dist
+
+if ! test -x target/maturin/bin/maturin; then
+    python3 -m venv target/maturin
+    target/maturin/bin/pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2'
+fi
+
+# The static flag applies to the final crate only, so an existing release build is just relinked.
+# A static binary needs no libc, so the wheel is tagged for both glibc and musl systems.
+target/maturin/bin/maturin build --release --locked --out dist --auditwheel skip \
+    --compatibility manylinux2014 musllinux_1_1 -- -C target-feature=+crt-static
+python3 -m zipfile --extract dist/*.whl "$stage/wheel"
+
+# The tarball and the .deb share one layout: bin/ and share/.
+prefix=$stage/deb/usr
+faultbench=$prefix/bin/faultbench
+install -D "$stage"/wheel/*.data/scripts/faultbench "$faultbench"
+version=$("$faultbench" --version | cut -d' ' -f2)
+(
+    mkdir -p "$prefix"/share/{bash-completion/completions,fish/vendor_completions.d}
+    cd "$prefix/share"
+    mkdir -p zsh/vendor-completions doc/faultbench
+    "$faultbench" completions bash >bash-completion/completions/faultbench
+    "$faultbench" completions fish >fish/vendor_completions.d/faultbench.fish
+    "$faultbench" completions zsh >zsh/vendor-completions/_faultbench
+    "$faultbench" man man/man1
+    gzip -9n man/man1/*
+)
+cp README.md CHANGELOG.md LICENSE-* ci/copyright "$prefix/share/doc/faultbench"
+
+name=faultbench-$version-$(uname -m)-linux
+tar --create --gzip --file "dist/$name.tar.gz" --directory "$stage/deb" \
+    --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" --transform "s/^usr/$name/" usr
+
+# cargo-deb would have to be compiled first, only to write this file.
+mkdir "$stage/deb/DEBIAN"
+cat >"$stage/deb/DEBIAN/control" <<END
+Package: faultbench
+Version: ${version/-/\~}
+Architecture: $(dpkg --print-architecture)
+Maintainer: The faultbench developers
+Installed-Size: $(du -sk "$prefix" | cut -f1)
+Section: devel
+Priority: optional
+Description: fault-injection test harness for distributed stores
+ Starts a cluster on one machine, injects faults while clients use it, and
+ checks the recorded history against a consistency model.
+END
+# Ubuntu compresses with zstd by default, which Debian 11 cannot unpack.
+dpkg-deb --root-owner-group -Zgzip -z6 --build "$stage/deb" dist
+
+if [ "${1:-}" = --image ]; then
+    buildah build "${@:2}" --file ci/Containerfile --tag "faultbench:$version" .
+    buildah push --quiet "faultbench:$version" \
+        "docker-archive:dist/faultbench-$version-image.tar:faultbench:$version"
+    gzip -n dist/*-image.tar
+fi
+
+cd dist
+sha256sum faultbench* | tee SHA256SUMS
