@@ -34,7 +34,6 @@ mod zookeeper;
 
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
-#[cfg(feature = "run")]
 use std::convert::Infallible;
 use std::ffi::OsString;
 use std::net::Ipv4Addr;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::{Ended, Failure};
+use super::{CommandResult, Failure};
 use crate::verdict::Exit;
 
 /// Write a man page for each command
@@ -15,7 +15,7 @@ pub struct ManArgs {
     dir: PathBuf,
 }
 
-pub fn main(args: &ManArgs) -> Ended {
+pub fn main(args: &ManArgs) -> CommandResult {
     let command = super::command().version(env!("CARGO_PKG_VERSION"));
     fs::create_dir_all(&args.dir)
         .and_then(|()| clap_mangen::generate_to(command, &args.dir))
