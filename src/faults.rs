@@ -1,6 +1,6 @@
 //! Faults. Each family's module defines how its faults are generated, injected and observed.
 //!
-//! A fault is an [`Action`] plus the nodes or links it targets ([`NodeSelector`]). It has the same syntax
+//! A fault is an [`Action`] plus a [`NodeSelector`] for its nodes or links. It has the same syntax
 //! in `--nemesis`, schedules and plans. Faults act on nodes and links only through a [`Testbed`],
 //! never directly on processes or packets.
 
@@ -14,8 +14,6 @@ pub mod in_place;
 mod kill;
 mod link_fault;
 mod lose_disk;
-mod manners;
-mod meanwhile;
 mod memory;
 mod packets;
 mod partition;
@@ -26,6 +24,8 @@ mod replace;
 pub mod request;
 mod restart;
 mod rolling_restart;
+mod start_modes;
+mod task;
 pub mod testbed;
 pub mod whom;
 
@@ -40,9 +40,9 @@ use tokio::task::block_in_place;
 use crate::node::NodeId;
 use evidence::Injected;
 use link_fault::Effect;
-pub use manners::{CONFIG_DRIFT, UPGRADE};
 use plain::Inject;
 pub use replace::FAMILY as REPLACE;
+pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;
 use whom::{NodeSelector, SelectedNodes};
 

@@ -78,7 +78,7 @@ mod tests {
                 (7000, "set bank".to_owned())
             );
         }
-        for (wrong, told) in [
+        for (wrong, expected) in [
             ("port = 70000", "70000 is too large"),
             ("port = 'many'", "not \"many\""),
             ("port = 7000.5", "not \"7000.5\""),
@@ -87,7 +87,10 @@ mod tests {
         ] {
             let text = format!("{wrong}\nworkloads = []");
             let error = toml::from_str::<File>(&text).err().unwrap().to_string();
-            assert!(error.contains(told) && error.contains("line 1"), "{error}");
+            assert!(
+                error.contains(expected) && error.contains("line 1"),
+                "{error}"
+            );
         }
     }
 }

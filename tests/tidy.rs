@@ -285,6 +285,7 @@ fn no_source_file_is_dead() {
                 text.lines().any(|line| {
                     let line = line
                         .trim_start_matches("pub(crate) ")
+                        .trim_start_matches("pub(super) ")
                         .trim_start_matches("pub ");
                     line.trim() == format!("mod {stem};")
                 })

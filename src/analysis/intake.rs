@@ -145,9 +145,9 @@ impl<'a> Intake<'a> {
         let skipped = reader.skipped();
         self.left_out += skipped.count;
         self.checker.leave_out(skipped.count);
-        let told = skipped.first.iter();
+        let shown = skipped.first.iter();
         self.warnings
-            .extend(told.map(|error| format!("left out: {error}")));
+            .extend(shown.map(|error| format!("left out: {error}")));
     }
 }
 

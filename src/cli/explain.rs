@@ -17,7 +17,7 @@ Examples:
   faultbench explain stale read
   faultbench explain snapshot-isolation")]
 pub struct ExplainArgs {
-    /// A name from a finding, from `faultbench list anomalies` or from `faultbench list consistency`
+    /// An anomaly or a consistency model; `faultbench list` shows all names
     #[arg(required = true)]
     name: Vec<String>,
 }

@@ -166,7 +166,7 @@ impl MatrixOptions {
         let conduct = GateRun {
             run: &mut |case, seed| run(case, seed, &cannot, &options),
             shrink: &mut |run, within| self.shrink(run, within),
-            watch: &mut |ended| printer.tell(&ended),
+            watch: &mut |ended| printer.print(&ended),
             journal,
             records,
             until: self.time_limit.map(|limit| started + limit),
@@ -174,7 +174,7 @@ impl MatrixOptions {
             keep: self.keep,
         };
         let summary = conduct.carry_out(&mine).map_err(Failure::harness)?;
-        self.tell(&summary, words)?;
+        self.print(&summary, words)?;
         Ok(Some(summary))
     }
 
@@ -204,15 +204,15 @@ impl MatrixOptions {
     }
 
     /// Writes the report files and prints the summary.
-    pub fn tell(&self, summary: &Summary, words: &Formatters) -> Result<(), Failure> {
+    pub fn print(&self, summary: &Summary, words: &Formatters) -> Result<(), Failure> {
         self.files.write(summary)?;
-        tell(summary, words, self.output.json);
+        print(summary, words, self.output.json);
         Ok(())
     }
 }
 
 /// Prints the summary.
-pub fn tell(summary: &Summary, words: &Formatters, json: bool) {
+pub fn print(summary: &Summary, words: &Formatters, json: bool) {
     super::print_either(summary, json, words.summary);
 }
 
@@ -249,7 +249,7 @@ impl<'a> ProgressPrinter<'a> {
         }
     }
 
-    pub fn tell(&mut self, ended: &conduct::GateEvent<'_>) {
+    pub fn print(&mut self, ended: &conduct::GateEvent<'_>) {
         self.number += usize::from(matches!(ended, conduct::GateEvent::Run { .. }));
         let line = (self.words.ended)(ended).filter(|_| !self.quiet);
         if let Some(line) = line {

@@ -104,7 +104,7 @@ impl ShrinkOptions {
         Ok(Exit::Valid)
     }
 
-    /// Like [`shrink`](ShrinkOptions::shrink), but updates the report page without printing the result.
+    /// Shrinks and updates the report page without printing the result.
     pub fn find(&self, run: &Path) -> Result<Shrunk, Failure> {
         let missing = |error| {
             let run = run.display();

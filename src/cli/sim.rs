@@ -162,7 +162,10 @@ impl SeriesResults<'_> {
     /// Counts a run, saves and prints it if needed, and decides whether to continue.
     fn take(&mut self, judged: Result<Judged, Failure>) -> ControlFlow<()> {
         self.bar.inc(1);
-        match (judged.and_then(|judged| self.tell(judged)), &mut self.ended) {
+        match (
+            judged.and_then(|judged| self.print(judged)),
+            &mut self.ended,
+        ) {
             (Ok(exit), Ok(tally)) => {
                 tally.push(exit);
                 if self.args.until.ends_with(exit) {
@@ -179,7 +182,7 @@ impl SeriesResults<'_> {
         }
     }
 
-    fn tell(&mut self, judged: Judged) -> Result<Exit, Failure> {
+    fn print(&mut self, judged: Judged) -> Result<Exit, Failure> {
         let exit = judged.results.verdict.exit();
         let results = if self.is_one || fails(exit) && self.kept < KEPT_MAX {
             self.kept += 1;

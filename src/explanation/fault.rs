@@ -32,20 +32,24 @@ pub fn sentence(
         .filter(|window| wrong_during(window).next().is_some());
     if let Some(faults) = list(active.clone()) {
         let cut_off = active.into_iter().find_map(|window| {
-            let record = records
-                .iter()
-                .find(|record| u64::from(record.id) == window.fault)?;
-            wrong_during(window).find_map(|op| cut_off(op, record, statistics))
+            wrong_during(window).find_map(|op| cut_off(op, window, statistics, records))
         });
         return Some(match cut_off {
             Some(cut_off) => format!("{cut_off} at the time: {faults}."),
             None => format!("Fault at the time: {faults}."),
         });
     }
-    if let Some(faults) = list(windows.iter().filter(|window| overlaps(window, whole))) {
-        return Some(format!(
-            "Fault between the first and the last operation: {faults}."
-        ));
+    let between = windows.iter().filter(|window| overlaps(window, whole));
+    for window in between.clone().rev() {
+        let mut later = operations
+            .iter()
+            .filter(|op| op.wrong && op.begin_ns > Some(window.begin));
+        if let Some(cut_off) = later.find_map(|op| cut_off(op, window, statistics, records)) {
+            return Some(format!("Earlier, {cut_off}: {}.", describe(window)));
+        }
+    }
+    if let Some(faults) = list(between) {
+        return Some(format!("Fault between these operations: {faults}."));
     }
     let earlier = windows.iter().filter(|window| window.begin < whole.0);
     match list(earlier.max_by_key(|window| window.end).into_iter()) {
@@ -66,7 +70,16 @@ fn overlaps(window: &FaultWindow, (begin, end): (i64, i64)) -> bool {
 }
 
 /// "n3 was cut off from the leader", if the fault left the operation's node without a majority.
-fn cut_off(op: &Operation, fault: &FaultRecord, statistics: &Statistics) -> Option<String> {
+fn cut_off(
+    op: &Operation,
+    window: &FaultWindow,
+    statistics: &Statistics,
+    records: &[FaultRecord],
+) -> Option<String> {
+    let fault = records
+        .iter()
+        .find(|record| u64::from(record.id) == window.fault)?;
+    let then = op.begin_ns?.min(window.end.unwrap_or(i64::MAX));
     let is_minority = |name: &str| {
         fault
             .minority_side
@@ -80,7 +93,7 @@ fn cut_off(op: &Operation, fault: &FaultRecord, statistics: &Statistics) -> Opti
     let leader = statistics
         .leaders
         .iter()
-        .rfind(|leader| Some(leader.since) <= op.begin_ns);
+        .rfind(|leader| leader.since <= then);
     Some(match leader.map(|leader| leader.node.as_str()) {
         Some(leader) if leader == node => format!("{node}, the leader, could not reach a majority"),
         Some(leader) if !is_minority(leader) => {

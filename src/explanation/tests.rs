@@ -95,7 +95,8 @@ fn the_fault_is_placed_in_time() {
             "n3 was cut off from the leader n1 at the time: partition, 5.00–8.00 s.",
         ),
         (5, 8, 2, "Fault at the time"),
-        (4, 5, 3, "Fault between the first and the last operation"),
+        (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
+        (4, 5, 2, "Fault between these operations"),
         (
             0,
             1,

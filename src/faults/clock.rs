@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injected};
-use super::meanwhile::FaultTask;
+use super::task::FaultTask;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength};

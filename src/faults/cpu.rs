@@ -12,7 +12,7 @@ use rand::Rng;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injected};
-use super::meanwhile::{FaultEnd, FaultTask};
+use super::task::{FaultEnd, FaultTask};
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength, aside};

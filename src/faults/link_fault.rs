@@ -31,9 +31,9 @@ pub struct LinkFault {
 #[derive(Debug)]
 pub struct Effect {
     /// Counts the affected packets.
-    pub met: fn(&LinkCounters) -> u64,
+    pub affected: fn(&LinkCounters) -> u64,
     /// Describes what happened to those packets, such as "dropped".
-    pub told: fn(&LinkCounters) -> String,
+    pub describe: fn(&LinkCounters) -> String,
     /// The fault affects every packet, so one probe packet proves that it is active.
     pub spares_none: bool,
 }
@@ -147,14 +147,14 @@ impl Injected for ActiveFault {
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
             let Effect {
-                met,
-                told,
+                affected,
+                describe,
                 spares_none,
             } = self.effect;
             let node_traffic: LinkCounters = self.counted().into_iter().sum();
             // Send probes if the nodes did not use these links. That happens, for example, when the
             // leader is the bridge between two sides.
-            let probed = if met(&node_traffic) == 0 && *spares_none {
+            let probed = if affected(&node_traffic) == 0 && *spares_none {
                 self.probe().await
             } else {
                 Ok(())
@@ -162,10 +162,10 @@ impl Injected for ActiveFault {
             let counted = self.counted();
             self.testbed.lift(self.imposed);
             let all = self.links.len();
-            let links = counted.iter().filter(|link| met(link) > 0).count();
+            let links = counted.iter().filter(|link| affected(link) > 0).count();
             let sum: LinkCounters = counted.into_iter().sum();
-            let (packets, how) = (met(&sum), told(&sum));
-            if met(&node_traffic) > 0 {
+            let (packets, how) = (affected(&sum), describe(&sum));
+            if affected(&node_traffic) > 0 {
                 let of_all = if *spares_none {
                     String::new()
                 } else {
@@ -208,7 +208,7 @@ impl ActiveFault {
         let sent = self.testbed.probe(&self.links);
         sent.map_err(|error| format!("probes could not be sent: {error}"))?;
         let start = Instant::now();
-        let met = |link: &LinkCounters| (self.effect.met)(link) > 0;
+        let met = |link: &LinkCounters| (self.effect.affected)(link) > 0;
         while !self.counted().iter().all(met) && start.elapsed() < PROBE_TIMEOUT {
             sleep(PROBE_POLL).await;
         }

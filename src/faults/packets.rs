@@ -27,8 +27,8 @@ pub const DELAY: Family = Family {
             }
         },
         effect: Effect {
-            told: late,
-            met: |link| link.delayed_packets,
+            describe: late,
+            affected: |link| link.delayed_packets,
             spares_none: true,
         },
     })],
@@ -46,8 +46,8 @@ pub const LOSS: Family = Family {
             in_a_row => format!("{}x{in_a_row}", percent(rng, 5..30)),
         },
         effect: Effect {
-            told: |_| "lost".to_owned(),
-            met: |link| link.lost_packets,
+            describe: |_| "lost".to_owned(),
+            affected: |link| link.lost_packets,
             spares_none: false,
         },
     })],
@@ -62,8 +62,8 @@ pub const DUPLICATE: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
-            told: |_| "duplicated".to_owned(),
-            met: |link| link.duplicated_packets,
+            describe: |_| "duplicated".to_owned(),
+            affected: |link| link.duplicated_packets,
             spares_none: false,
         },
     })],
@@ -78,8 +78,8 @@ pub const REORDER: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
-            told: |_| "reordered".to_owned(),
-            met: |link| link.reordered_packets,
+            describe: |_| "reordered".to_owned(),
+            affected: |link| link.reordered_packets,
             spares_none: false,
         },
     })],
@@ -94,8 +94,8 @@ pub const CORRUPT: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..20),
         effect: Effect {
-            told: |_| "corrupted".to_owned(),
-            met: |link| link.corrupted_packets,
+            describe: |_| "corrupted".to_owned(),
+            affected: |link| link.corrupted_packets,
             spares_none: false,
         },
     })],
@@ -110,8 +110,8 @@ pub const TAMPER: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
         effect: Effect {
-            told: |_| "tampered with".to_owned(),
-            met: |link| link.tampered_packets,
+            describe: |_| "tampered with".to_owned(),
+            affected: |link| link.tampered_packets,
             spares_none: false,
         },
     })],
@@ -126,11 +126,11 @@ pub const RATE: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| format!("{}kbit", log_uniform(rng, 64..10_000)),
         effect: Effect {
-            told: |links| match links.busy_packets {
+            describe: |links| match links.busy_packets {
                 0 => late(links),
                 _ => "rate-limited".to_owned(),
             },
-            met: |link| link.delayed_packets + link.busy_packets,
+            affected: |link| link.delayed_packets + link.busy_packets,
             spares_none: true,
         },
     })],
@@ -145,8 +145,8 @@ pub const MTU: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| rng.random_range(200..1400).to_string(),
         effect: Effect {
-            told: |_| "dropped as too large".to_owned(),
-            met: |link| link.too_big_packets,
+            describe: |_| "dropped as too large".to_owned(),
+            affected: |link| link.too_big_packets,
             spares_none: false,
         },
     })],
@@ -161,8 +161,8 @@ pub const RESET: Family = Family {
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
         effect: Effect {
-            told: |_| "turned into resets".to_owned(),
-            met: |link| link.reset_packets,
+            describe: |_| "turned into resets".to_owned(),
+            affected: |link| link.reset_packets,
             spares_none: false,
         },
     })],
@@ -186,8 +186,8 @@ pub const HOLD: Family = Family {
 };
 
 const HELD: Effect = Effect {
-    told: |_| "held".to_owned(),
-    met: |link| link.held_packets,
+    describe: |_| "held".to_owned(),
+    affected: |link| link.held_packets,
     spares_none: true,
 };
 

@@ -27,11 +27,11 @@ pub const FAMILY: Family = Family {
 };
 
 const CUT: Effect = Effect {
-    told: |counters| match counters.held_packets {
+    describe: |counters| match counters.held_packets {
         0 => "dropped".to_owned(),
         _ => "dropped or held back".to_owned(),
     },
     // A fabric that carries streams cannot drop data, so it holds the data instead.
-    met: |counters| counters.cut_packets + counters.held_packets,
+    affected: |counters| counters.cut_packets + counters.held_packets,
     spares_none: true,
 };

@@ -159,7 +159,7 @@ impl NodeSelector {
         };
         let named = names(&who);
         Ok(SelectedNodes {
-            links_in_words: format!("{} ({named})", self.as_links()),
+            links_in_words: format!("{self} ({named}) | the rest"),
             nodes_in_words: named,
             links: border(&who, all),
             nodes: who,

@@ -302,9 +302,9 @@ mod tests {
             (&["kill", "partition", "pause:one"], 9, "pause:one"),
         ] {
             let refused = drawn(requests, load_s, RHYTHM).unwrap_err();
-            let told = format!("no time for {left_out}");
+            let expected = format!("no time for {left_out}");
             assert!(
-                refused.contains(&told) && refused.contains("--time-limit"),
+                refused.contains(&expected) && refused.contains("--time-limit"),
                 "{refused}"
             );
         }

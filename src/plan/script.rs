@@ -187,12 +187,12 @@ mod tests {
         let faults =
             faults("partition:halves 5 s every 10s; Kill:leader AT 12s; pause on n2+n4 at 1")
                 .unwrap();
-        let told: Vec<_> = faults
+        let expected: Vec<_> = faults
             .iter()
             .map(|f| (f.start_ms, f.end_ms, f.fault.family()))
             .collect();
         assert_eq!(
-            told,
+            expected,
             [
                 (1_000, 4_000, "pause"),
                 (10_000, 15_000, "partition"),
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn invalid_schedules_are_rejected() {
-        for (text, told) in [
+        for (text, expected) in [
             ("", "at least one"),
             ("earthquake at 3s", "earthquake"),
             ("kill at", "ends after `at`"),
@@ -217,7 +217,7 @@ mod tests {
             ("kill on n9 at 1s", "n5"),
         ] {
             let refused = faults(text).unwrap_err();
-            assert!(refused.contains(told), "{text}: {refused}");
+            assert!(refused.contains(expected), "{text}: {refused}");
         }
     }
 }

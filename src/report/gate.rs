@@ -22,7 +22,7 @@ pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
         Some(_) => (BAD, "UNEXPECTED"),
     };
     let from = if *again { " (reused result)" } else { "" };
-    let mut told = format!(
+    let mut shown = format!(
         "{style}{judged}{style:#} {}, seed {}{from}: {}: {}",
         record.case,
         record.seed,
@@ -38,9 +38,9 @@ pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
         .iter()
         .map(|warning| format!("warning: {warning}"));
     for more in service.chain(warnings) {
-        let _ = write!(told, "\n  {DIM}{more}{DIM:#}");
+        let _ = write!(shown, "\n  {DIM}{more}{DIM:#}");
     }
-    Some(told)
+    Some(shown)
 }
 
 pub fn summary(summary: &Summary) -> String {

@@ -24,8 +24,8 @@ pub fn longest(outages: &Outages) -> String {
     if worse.is_empty() {
         all.text()
     } else {
-        let told = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
-        format!("{} (clients of {told}{more})", all.text())
+        let shown = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
+        format!("{} (clients of {shown}{more})", all.text())
     }
 }
 
@@ -47,8 +47,8 @@ mod tests {
                 .map(|(node, ms)| ((*node).to_owned(), outage(*ms)))
                 .collect(),
         };
-        let told = longest(&outages(12, &[("n1", 5000), ("n2", 30)]));
-        assert_eq!(told, "12 ms (clients of n1 5.00 s)");
+        let shown = longest(&outages(12, &[("n1", 5000), ("n2", 30)]));
+        assert_eq!(shown, "12 ms (clients of n1 5.00 s)");
         assert_eq!(longest(&outages(1240, &[("n1", 1300)])), "1.24 s");
     }
 }

@@ -89,7 +89,7 @@ impl Drop for Bar {
 
 #[derive(Default)]
 struct Plain {
-    told: Mutex<Duration>,
+    shown: Mutex<Duration>,
 }
 
 impl Progress for Plain {
@@ -98,9 +98,9 @@ impl Progress for Plain {
     }
 
     fn load(&self, load: LoadSoFar) {
-        let mut told = self.told.lock().expect("no holder of this lock panics");
-        if load.elapsed >= *told + PLAIN_EVERY {
-            *told = load.elapsed;
+        let mut shown = self.shown.lock().expect("no holder of this lock panics");
+        if load.elapsed >= *shown + PLAIN_EVERY {
+            *shown = load.elapsed;
             errln!("  {}", figures(load));
         }
     }

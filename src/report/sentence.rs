@@ -41,22 +41,10 @@ pub fn of_run(
              {target} does not promise that: another run may show one"
         ),
         Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
-        Exit::Safety => {
-            let (mut broken, unpromised) = (with(Validity::Invalid), unpromised(setting));
-            if broken.is_empty() {
-                broken = models(&setting.consistency);
-            }
-            let promised = broken.without(unpromised);
-            match (names(promised.iter(), ", "), names(broken.iter(), ", ")) {
-                (None, Some(broken)) => {
-                    format!("{target} violated {broken} {faults}; {target} does not promise that")
-                }
-                (Some(some), _) if setting.consistency.len() > 1 => {
-                    format!("{target} broke its promise of {some} {faults}")
-                }
-                _ => format!("{target} broke its promise of {promise} {faults}"),
-            }
-        }
+        Exit::Safety => format!(
+            "{target} {} {faults}",
+            violation(setting, with(Validity::Invalid), promise)
+        ),
         Exit::Unknown => {
             let why = report.and_then(|report| report.unknown.as_deref());
             let why = why.unwrap_or("there is no history to check");
@@ -80,6 +68,21 @@ pub fn of_run(
             "{target} is not judged: {}",
             first_problem(&verdict.harness)
         ),
+    }
+}
+
+/// Names the broken models. A model that the target never promised is not a broken promise.
+fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
+    if broken.is_empty() {
+        broken = models(&setting.consistency);
+    }
+    let promised = broken.without(unpromised(setting));
+    match (names(promised.iter(), ", "), names(broken.iter(), ", ")) {
+        (None, Some(broken)) => {
+            format!("violated {broken} consistency, which it does not promise,")
+        }
+        (Some(some), _) if setting.consistency.len() > 1 => format!("broke its promise of {some}"),
+        _ => format!("broke its promise of {promise}"),
     }
 }
 

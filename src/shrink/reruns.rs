@@ -307,8 +307,12 @@ async fn replay(mut command: Command) -> Result<Results, String> {
     match code.and_then(Exit::from_code) {
         Some(Exit::Usage) => return Ok(Results::default()),
         None | Some(Exit::Harness) => {
-            let told = String::from_utf8_lossy(&ended.stderr);
-            return Err(format!("a run failed ({}): {}", ended.status, told.trim()));
+            let stderr = String::from_utf8_lossy(&ended.stderr);
+            return Err(format!(
+                "a run failed ({}): {}",
+                ended.status,
+                stderr.trim()
+            ));
         }
         Some(_) => {}
     }

@@ -8,7 +8,7 @@ mod shape;
 use serde_json::{Value as Json, json};
 
 pub(crate) use self::shape::headline;
-use super::history::{History, Mop, MopKind, NEVER, TxnId};
+use super::history::{History, Mop, MopKind, NEVER, Outcome, TxnId};
 use super::{Datatype, Reason, Step};
 use crate::check::report::Finding;
 use crate::check::words;
@@ -175,11 +175,31 @@ impl<D: Datatype> History<D> {
             "rules_out": weakest,
         });
         let (title, summary) = headline(cycle);
+        let summary = self.missed_finished_write(cycle).unwrap_or(summary);
         self.finding(anomaly, summary, labels.txns(), details)
             .with_title(title)
             .with_proof(&proof(cycle))
             .with_wrong(self.completions(&culprits(cycle)))
             .with_labels(self.completions(labels.numbered()))
+    }
+
+    /// A simpler summary for a long cycle, if its only missed write had finished before the read.
+    fn missed_finished_write(&self, cycle: &[Explained]) -> Option<String> {
+        let mut misses = cycle.iter().filter(|edge| edge.step.kind == RW);
+        let miss = misses.next().filter(|_| misses.next().is_none())?;
+        let (reader, writer) = (self.txn(miss.step.from), self.txn(miss.step.to));
+        let had_finished = writer.outcome == Outcome::Ok && writer.end < reader.begin;
+        (had_finished && !self.sessions_only && cycle.len() > 3).then(|| {
+            let Explained {
+                from, to, reason, ..
+            } = miss;
+            let before = words::before(writer.times[1], reader.times[0]);
+            format!(
+                "{}, though {to} finished {before} {from} began. The other transactions confirm \
+                 that {to} came first",
+                reason.why
+            )
+        })
     }
 
     pub fn reason(&self, step: &Step, from: &str, to: &str) -> Reason {

@@ -49,6 +49,6 @@ pub fn main(args: &MergeArgs) -> CommandResult {
     let (cases, records) = known.map_err(|error| matrix::broken(&folder, error))?;
     let summary = Summary::of(&cases, &records);
     args.files.write(&summary)?;
-    matrix::tell(&summary, &WORDS, args.json);
+    matrix::print(&summary, &WORDS, args.json);
     Ok(summary.exit())
 }

@@ -110,7 +110,7 @@ impl OnOptions {
         let known = Summary::of(&gate.cases, &known.map_err(broken)?);
         if known.complete() && !is_endless {
             // Nothing is left to submit.
-            matrix.tell(&known, &WORDS)?;
+            matrix.print(&known, &WORDS)?;
             return Ok(known.exit());
         }
         let running = Running::begin(engine, &described, &job.folder, matrix.resume)?;
@@ -126,7 +126,7 @@ impl OnOptions {
         let mut printer = ProgressPrinter::new(&WORDS, &gate.cases, matrix.output.quiet);
         let records = running.follow(&gate.cases, &mut printer)?;
         let summary = Summary::of(&gate.cases, &records);
-        matrix.tell(&summary, &WORDS)?;
+        matrix.print(&summary, &WORDS)?;
         running.report_incomplete_shards(&gate.cases, &records, job.resources.count());
         Ok(summary.exit())
     }
@@ -184,7 +184,7 @@ impl<'a> Running<'a> {
                 Ok(over)
             });
             for record in reader.new_records().map_err(broken)? {
-                tell(cases, &records, &record, printer);
+                print(cases, &records, &record, printer);
                 records.add(record);
             }
             match polled {
@@ -209,14 +209,14 @@ fn ended_early(part: &[Case], records: &Records) -> bool {
 }
 
 /// Prints a run's result unless it has already been printed.
-fn tell(cases: &[Case], known: &Records, record: &Record, printer: &mut ProgressPrinter) {
+fn print(cases: &[Case], known: &Records, record: &Record, printer: &mut ProgressPrinter) {
     let case = cases
         .iter()
         .find(|case| case.name == record.case && case.args == record.args);
     let case = case.filter(|case| known.get(case, record.seed).is_none());
     if let Some(case) = case {
         let run = RunOutcome::of(case, record);
-        printer.tell(&conduct::GateEvent::Run {
+        printer.print(&conduct::GateEvent::Run {
             run: &run,
             again: false,
         });

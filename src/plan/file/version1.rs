@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn every_version_1_fault_converts() {
-        for (old, on, told) in [
+        for (old, on, expected) in [
             (
                 r#""partition","shape":"halves","sides":[["n1","n5"],["n2","n3","n4"]]"#,
                 r#"{"nodes":["n1","n5"]}"#,
@@ -188,7 +188,7 @@ mod tests {
             let converted = serde_json::from_str::<OldFault>(&old).unwrap().converted(5);
             let times = (converted.id, converted.start_ms, converted.end_ms);
             assert_eq!(times, (7, 10, 900));
-            assert_eq!(converted.fault.to_string(), told);
+            assert_eq!(converted.fault.to_string(), expected);
             assert_eq!(serde_json::to_string(&converted.fault.on).unwrap(), on);
         }
     }

@@ -24,11 +24,11 @@ const TEMPLATE: &str = include_str!("page.html");
 
 /// Renders the page. `title` describes the test.
 pub fn page(title: &str, rows: &[Row]) -> String {
-    let told = anstream::adapter::strip_str(&table(rows)).to_string();
+    let shown = anstream::adapter::strip_str(&table(rows)).to_string();
     fill(TEMPLATE, |name| match name {
         "title" => escape(title),
         "picture" => picture(title, rows).to_string(),
-        "table" => escape(&told),
+        "table" => escape(&shown),
         other => unreachable!("the template asks for {other}"),
     })
 }

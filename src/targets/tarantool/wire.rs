@@ -2,7 +2,7 @@
 //! length-prefixed MessagePack (`tarantool.io/en/doc/latest/reference`, "Binary protocol").
 //!
 //! The `tarantool-rs` crate (0.0.10) is not used because it requires Tarantool 2.10 and opens its
-//! own sockets, so it cannot connect from a node's side of a partition as [`ClientLocation::dial`] does.
+//! own sockets, so it cannot connect from a node's side of a partition.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

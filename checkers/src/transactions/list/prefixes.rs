@@ -159,32 +159,32 @@ mod tests {
     }
 
     proptest! {
-            #[test]
-            fn lists_round_trip_from_text_and_values(lists in lists()) {
-                let mut codes = Codes::default();
-                let mut mixed = Branches::<Prefixes>::default();
-                let mut plain = Branches::<Prefixes>::default();
-                for (as_digits, items) in &lists {
-                    let text: Vec<String> = items
-                        .iter()
-                        .map(|item| item.to_string().trim_end_matches('N').to_owned())
-                        .collect();
-                    let text = text.join(" ");
-                    let given = if *as_digits {
-    ValueRef::Digits(text.as_bytes())
-    } else {
-    ValueRef::Items(items)
-    };
-                    let Some(Stored::Collection(found, None)) = mixed.store(given, &mut codes) else {
-                        return Err(TestCaseError::fail("expected a collection"));
-                    };
-                    let expected: Vec<Code> = items.iter().map(|item| codes.code(item)).collect();
-                    prop_assert_eq!(mixed.elements(found), expected.as_slice());
-                    let plainly = plain.store(ValueRef::Items(items), &mut codes);
-                    let is_same =
-                        matches!(plainly, Some(Stored::Collection(plainly, None)) if plainly == found);
-                    prop_assert!(is_same);
-                }
+        #[test]
+        fn lists_round_trip_from_text_and_values(lists in lists()) {
+            let mut codes = Codes::default();
+            let mut mixed = Branches::<Prefixes>::default();
+            let mut plain = Branches::<Prefixes>::default();
+            for (as_digits, items) in &lists {
+                let text: Vec<String> = items
+                    .iter()
+                    .map(|item| item.to_string().trim_end_matches('N').to_owned())
+                    .collect();
+                let text = text.join(" ");
+                let given = if *as_digits {
+                    ValueRef::Digits(text.as_bytes())
+                } else {
+                    ValueRef::Items(items)
+                };
+                let Some(Stored::Collection(found, None)) = mixed.store(given, &mut codes) else {
+                    return Err(TestCaseError::fail("expected a collection"));
+                };
+                let expected: Vec<Code> = items.iter().map(|item| codes.code(item)).collect();
+                prop_assert_eq!(mixed.elements(found), expected.as_slice());
+                let plainly = plain.store(ValueRef::Items(items), &mut codes);
+                let is_same =
+                    matches!(plainly, Some(Stored::Collection(plainly, None)) if plainly == found);
+                prop_assert!(is_same);
             }
         }
+    }
 }
