@@ -1,7 +1,7 @@
 //! Runs the commands in the README, the tutorial and `docs/see-it-yourself.md`.
 //!
-//! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0, or with
-//! the code in a trailing `# exit N`. The lines below it must appear in its output, in order.
+//! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0, or
+//! as a trailing `# exit 1 or 3` says. The lines below it must appear in its output, in order.
 //! Spacing and punctuation are ignored, `…` matches any text, and a number matches any number.
 //!
 //! If the figures matter, `<!-- expect: served 40..60 % -->` after the block checks them for the
@@ -104,11 +104,13 @@ fn run(lab: &Lab, steps: Vec<Step>) -> Outcome {
             .unwrap();
         let [stdout, stderr] =
             [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        let code = command
-            .split_once("# exit ")
-            .map_or(0, |(_, code)| code.parse().unwrap());
+        let (_, codes) = command.split_once("# exit ").unwrap_or(("", "0"));
         let missing = first_missing(&shown, &stdout).or(first_missing(&expected, &stdout));
-        if output.status.code() != Some(code) || missing.is_some() {
+        if !codes
+            .split(" or ")
+            .any(|code| Some(code.parse().unwrap()) == output.status.code())
+            || missing.is_some()
+        {
             let status = output.status;
             failures.push(format!(
                 "$ {command}\n{status}, missing: {missing:?}\n{stdout}{stderr}"

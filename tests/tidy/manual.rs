@@ -103,6 +103,7 @@ fn built_in_targets() -> String {
     let row = |kind: &TargetKind| {
         let target = targets::describe(kind.name).unwrap();
         let mut packages: Vec<&str> = target.programs().filter_map(|(_, name)| name).collect();
+        packages.sort_unstable();
         packages.dedup();
         assert_eq!(
             packages.is_empty(),
