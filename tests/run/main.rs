@@ -44,8 +44,8 @@ fn main() -> std::process::ExitCode {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [
-        real::TESTS,
         manual::TESTS,
+        real::TESTS,
         faults::TESTS,
         compare::TESTS,
         shrink::TESTS,
