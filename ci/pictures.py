@@ -21,7 +21,7 @@ import termios
 
 PICTURES = pathlib.Path(__file__).resolve().parent.parent / "docs/pictures"
 RUN = "run --target redis-sentinel --workload set --nemesis partition:leader --time-limit 12s --seed 3"
-PAGE = (1240, 1010)
+PAGE = (1240, 1450)
 
 COLUMNS = 122
 ROW, COLUMN, EDGE = 18, 7.83, 14
