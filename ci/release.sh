@@ -12,23 +12,26 @@ if [ "${1:---image}" != --image ]; then
     exit 2
 fi
 
-# Archives record the date of the commit instead of the time of the build.
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
-export SOURCE_DATE_EPOCH
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 rm -rf dist
 
-if ! test -x target/maturin/bin/maturin; then
+if ! test -x target/maturin/bin/wheel; then
     python3 -m venv target/maturin
-    target/maturin/bin/pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2'
+    target/maturin/bin/pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2' wheel
 fi
 
 # The static flag applies to the final crate only, so an existing release build is just relinked.
-# A static binary needs no libc, so the wheel is tagged for both glibc and musl systems.
 target/maturin/bin/maturin build --release --locked --out dist --auditwheel skip \
-    --compatibility manylinux2014 musllinux_1_1 -- -C target-feature=+crt-static
+    --compatibility manylinux2014 -- -C target-feature=+crt-static
+# A static binary needs no libc, so the wheel also suits musl systems such as Alpine.
+target/maturin/bin/wheel tags --remove --platform-tag "+musllinux_1_1_$(uname -m)" dist/*.whl
 python3 -m zipfile --extract dist/*.whl "$stage/wheel"
+
+# Archives record the date of the commit instead of the time of the build. Setting this before the
+# build would make Cargo recompile the allocator and everything that depends on it.
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+export SOURCE_DATE_EPOCH
 
 # The tarball and the .deb share one layout: bin/ and share/.
 prefix=$stage/deb/usr

@@ -25,7 +25,7 @@ create_root() {
         unshare --mount debootstrap --variant=minbase --include=python3-pip,python3-venv \
             "$system" "$new"
     fi
-    echo 'user:x:1000:1000::/tmp:/bin/sh' >>"$new/etc/passwd"
+    echo 'user:*:1000:1000::/tmp:/bin/sh' >>"$new/etc/passwd"
     mv "$new" "$root"
 }
 

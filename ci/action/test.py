@@ -113,7 +113,7 @@ def test(hub):
     for shard in "1/2", "2/2":
         assert Job(hub, gate="bad.toml", shard=shard).code == 0
     job = Job(hub, merge="true")
-    assert job.code == 1 and "wrong-total" in (job.temp / "summary").read_text()
+    assert job.code == 1 and "VIOLATION" in (job.temp / "summary").read_text()
     archive = next(hub.glob("faultbench-unexpected/*"))
     assert b"results.json" in subprocess.check_output(["tar", "tf", archive])
 
