@@ -34,9 +34,18 @@ pub fn sentence(
         let cut_off = active.into_iter().find_map(|window| {
             wrong_during(window).find_map(|op| cut_off(op, window, statistics, records))
         });
+        // For a lost write, the time of the write matters, not the time of the read that missed it.
+        let time = match operations.iter().rfind(|op| op.wrong) {
+            Some(op)
+                if op.label.is_none() && op.steps[0].1 == "ok" && Some(op) != operations.last() =>
+            {
+                format!("at the time of \"{}\"", op.steps[0].0)
+            }
+            _ => "at the time".to_owned(),
+        };
         return Some(match cut_off {
-            Some(cut_off) => format!("{cut_off} at the time: {faults}."),
-            None => format!("Fault at the time: {faults}."),
+            Some(cut_off) => format!("{cut_off} {time}: {faults}."),
+            None => format!("Fault {time}: {faults}."),
         });
     }
     let between = windows.iter().filter(|window| overlaps(window, whole));

@@ -226,7 +226,7 @@ impl Vocabulary for KeyValues {
     fn describe_state(&self, state: &Held) -> String {
         match state {
             Held::Seen(text) => Value::str(text).to_string(),
-            Held::Unseen => "a string that no client ever read".to_owned(),
+            Held::Unseen => "a different string".to_owned(),
         }
     }
 }
