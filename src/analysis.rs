@@ -291,11 +291,7 @@ pub fn analyse_watched(
     let model = understood.model;
     let params = request.params_for(&understood, reader.format());
     let params = params.map_err(problem)?;
-    let statistics = if request.staleness {
-        Collector::with_staleness()
-    } else {
-        Collector::new()
-    };
+    let statistics = if request.staleness { Collector::with_staleness() } else { Collector::new() };
     let statistics = statistics.observing(model.functions);
     let words = understood.words;
     let mut intake = Intake::new(model.checker(&params), words.clone(), statistics, watch);

@@ -174,11 +174,7 @@ async fn bring_up(
 ) -> Option<Result<(Duration, Option<NodeId>), String>> {
     let serves = async {
         let took = cluster.bring_up(within).await?;
-        let leader = if ask_leader {
-            cluster.leader().await
-        } else {
-            None
-        };
+        let leader = if ask_leader { cluster.leader().await } else { None };
         Ok((took, leader))
     };
     tokio::select! {

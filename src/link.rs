@@ -37,11 +37,7 @@ impl FromStr for Link {
             || format!("{text:?} is not a link; expected n1>n2, or a list such as n1>n2+n3>n1");
         let (from, to) = text.split_once('>').ok_or_else(expected)?;
         let (from, to): (NodeId, NodeId) = (from.trim_end().parse()?, to.trim_start().parse()?);
-        if from == to {
-            Err(expected())
-        } else {
-            Ok(Link { from, to })
-        }
+        if from == to { Err(expected()) } else { Ok(Link { from, to }) }
     }
 }
 

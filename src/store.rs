@@ -54,11 +54,7 @@ impl RunDir {
     /// Finds a run by its path, or by a path relative to `store`, such as `latest`.
     pub fn named(name: &Path, store: &Path) -> RunDir {
         let in_store = store.join(name);
-        let path = if name.exists() || !in_store.exists() {
-            name
-        } else {
-            &in_store
-        };
+        let path = if name.exists() || !in_store.exists() { name } else { &in_store };
         RunDir::open(path)
     }
 

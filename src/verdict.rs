@@ -91,11 +91,7 @@ impl Exit {
     /// outrank effects: a broken harness can cause an unavailable store, which can cause low
     /// coverage, which can cause an undecided check.
     pub fn worse(self, other: Exit) -> Exit {
-        if self.rank() <= other.rank() {
-            self
-        } else {
-            other
-        }
+        if self.rank() <= other.rank() { self } else { other }
     }
 
     /// Severity rank; 0 is the worst.

@@ -126,11 +126,7 @@ fn united(claims: &[Model]) -> Vec<Model> {
         Pram => !united.contains(&WritesFollowReads),
         _ => false,
     };
-    if claims.iter().any(has_order) {
-        Vec::new()
-    } else {
-        united
-    }
+    if claims.iter().any(has_order) { Vec::new() } else { united }
 }
 
 /// The name of the anomaly that violates `guarantee`.

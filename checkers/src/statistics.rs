@@ -213,11 +213,7 @@ impl Collector {
             self.spend(&call, time, served);
         }
         let seen = self.observer.seen(op);
-        self.observations += if self.has_update {
-            seen.observations
-        } else {
-            0
-        };
+        self.observations += if self.has_update { seen.observations } else { 0 };
         self.has_update |= seen.is_update;
         self.each(&call, |tally| {
             tally.complete(call.f, op.kind, served, latency)

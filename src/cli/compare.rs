@@ -89,10 +89,6 @@ pub fn main(args: &CompareArgs) -> CommandResult {
 fn title(plan: &Plan, seed: u64) -> String {
     let setting = &plan.setting;
     let faults: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
-    let faults = if faults.is_empty() {
-        "no faults".to_owned()
-    } else {
-        faults.join(", ")
-    };
+    let faults = if faults.is_empty() { "no faults".to_owned() } else { faults.join(", ") };
     format!("Workload {} under {faults}, seed {seed}", setting.workload)
 }

@@ -46,11 +46,7 @@ pub fn main(args: &DoctorArgs) -> CommandResult {
         crate::report::doctor::text(&found)
     };
     out!("{text}");
-    Ok(if found.can_run() {
-        Exit::Valid
-    } else {
-        Exit::Harness
-    })
+    Ok(if found.can_run() { Exit::Valid } else { Exit::Harness })
 }
 
 #[cfg(not(can_run))]

@@ -139,11 +139,7 @@ pub fn main(args: Vec<OsString>) -> Exit {
         Ok(args) => args,
         Err(error) => {
             let _ = error.print();
-            return if error.use_stderr() {
-                Exit::Safety
-            } else {
-                Exit::Valid
-            };
+            return if error.use_stderr() { Exit::Safety } else { Exit::Valid };
         }
     };
     let Some(request) = args.request() else {

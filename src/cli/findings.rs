@@ -72,11 +72,7 @@ impl FindingsArgs {
         let only = self.only.as_deref().unwrap_or_default();
         let is_whole = all.iter().any(|case| case.name == only);
         let is_asked = |case: &&Case| {
-            if is_whole {
-                case.name == only
-            } else {
-                case.name.contains(only)
-            }
+            if is_whole { case.name == only } else { case.name.contains(only) }
         };
         let mut cases: Vec<Case> = all.iter().filter(is_asked).cloned().collect();
         if let Some(versions) = &self.versions {

@@ -54,11 +54,7 @@ pub fn histories(path: &Path) -> Vec<PathBuf> {
     if path.is_dir() && !is_run(path) {
         gather(path, DEPTH_MAX, &mut found);
     }
-    if found.is_empty() {
-        vec![path.to_owned()]
-    } else {
-        found
-    }
+    if found.is_empty() { vec![path.to_owned()] } else { found }
 }
 
 fn gather(dir: &Path, depth: usize, found: &mut Vec<PathBuf>) {

@@ -313,11 +313,7 @@ impl PlanOptions {
 
     /// Fault families to exclude from a random mix because the host or fabric lacks them.
     pub fn cannot(&self, on: Option<FabricArg>) -> Vec<&'static str> {
-        if self.is_swarm() {
-            fabric::cannot(on)
-        } else {
-            Vec::new()
-        }
+        if self.is_swarm() { fabric::cannot(on) } else { Vec::new() }
     }
 
     fn requests(&self, seed: Seed, cannot: &[&str]) -> Vec<Request> {

@@ -35,11 +35,7 @@ pub struct ReplayArgs {
 
 pub fn main(args: ReplayArgs) -> CommandResult {
     let started = Instant::now();
-    let path = if args.run.is_dir() {
-        RunDir::open(&args.run).plan()
-    } else {
-        args.run
-    };
+    let path = if args.run.is_dir() { RunDir::open(&args.run).plan() } else { args.run };
     let plan = Plan::load(&path).map_err(Failure::usage)?;
     if plan.setting.simulated {
         return sim::replay(

@@ -151,11 +151,7 @@ impl OutputOptions {
             capture: self.pcap,
             fabric,
             log: log::init(self.verbose),
-            progress: if self.quiet {
-                || Box::new(progress::Silent)
-            } else {
-                progress
-            },
+            progress: if self.quiet { || Box::new(progress::Silent) } else { progress },
             started,
         })
     }

@@ -110,11 +110,7 @@ pub fn main(args: &SimArgs) -> CommandResult {
 
 /// Simulates a plan again.
 pub fn replay(plan: &Plan, store: &Path, json: bool, verbose: bool) -> CommandResult {
-    let summary = if verbose {
-        text::summary_in_full
-    } else {
-        text::summary
-    };
+    let summary = if verbose { text::summary_in_full } else { text::summary };
     let judged = simulate_checked(plan, Limits::default(), true)?;
     let results = judged.keep(store).map_err(Failure::harness)?;
     super::print_either(&results, json, |results| fitted(&summary(results)));

@@ -71,11 +71,7 @@ fn value(arg: &Arg, typed: &str) -> String {
         return meant(typed).to_owned();
     }
     let list: Vec<&str> = names::list(typed).map(meant).collect();
-    if list.is_empty() {
-        typed.to_owned()
-    } else {
-        list.join(",")
-    }
+    if list.is_empty() { typed.to_owned() } else { list.join(",") }
 }
 
 #[cfg(test)]

@@ -77,11 +77,7 @@ impl Member {
             thread::sleep(EXIT_POLL);
         }
         let mut state = self.lock();
-        if state.ending {
-            state.kill(node)
-        } else {
-            Ok(None)
-        }
+        if state.ending { state.kill(node) } else { Ok(None) }
     }
 }
 
@@ -206,11 +202,8 @@ impl State {
         if self.paused {
             return Ok(());
         }
-        let stopped: Result<Vec<_>, _> = if back {
-            self.running().map(Process::pause).collect()
-        } else {
-            Ok(Vec::new())
-        };
+        let stopped: Result<Vec<_>, _> =
+            if back { self.running().map(Process::pause).collect() } else { Ok(Vec::new()) };
         if !back || stopped.is_err() {
             // Do not leave the node partly stopped.
             self.resume_processes()

@@ -199,10 +199,6 @@ impl Testbed for Cluster {
             let healed = [refused, resumed, self.start(node)];
             failures.extend(healed.into_iter().filter_map(Result::err));
         }
-        if failures.is_empty() {
-            Ok(())
-        } else {
-            Err(failures.join("; "))
-        }
+        if failures.is_empty() { Ok(()) } else { Err(failures.join("; ")) }
     }
 }

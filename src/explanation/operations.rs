@@ -88,11 +88,7 @@ fn call(f: &str, key: Option<&Value>, argument: &Value) -> String {
 fn single(first: &Op, last: &Op) -> (String, String) {
     let is_read = matches!(&*first.f, "read" | "get");
     let is_echoed = first.value == last.value;
-    let argument = if is_read && is_echoed {
-        &Value::Nil
-    } else {
-        &first.value
-    };
+    let argument = if is_read && is_echoed { &Value::Nil } else { &first.value };
     let has_result = is_read || !is_echoed && !last.value.is_nil();
     let key = first.key.as_ref().or(last.key.as_ref());
     (

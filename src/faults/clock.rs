@@ -93,11 +93,7 @@ enum ClockFault {
 fn signed(rng: &mut ChaCha8Rng, min: i64, max: i64) -> i64 {
     let magnitude = rng.random_range((min as f64).ln()..(max as f64).ln()).exp();
     let whole_ms = (magnitude as i64 / MS).max(1) * MS;
-    if rng.random_bool(0.5) {
-        whole_ms
-    } else {
-        -whole_ms
-    }
+    if rng.random_bool(0.5) { whole_ms } else { -whole_ms }
 }
 
 fn round(rate: f64) -> f64 {

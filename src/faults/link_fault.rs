@@ -166,11 +166,8 @@ impl Injected for ActiveFault {
             let sum: LinkCounters = counted.into_iter().sum();
             let (packets, how) = (affected(&sum), describe(&sum));
             if affected(&node_traffic) > 0 {
-                let of_all = if *spares_none {
-                    String::new()
-                } else {
-                    format!("of {} ", sum.packets)
-                };
+                let of_all =
+                    if *spares_none { String::new() } else { format!("of {} ", sum.packets) };
                 let observed =
                     format!("{packets} {of_all}packets {how}, on {links} of {all} links");
                 return Evidence::Installed { observed };

@@ -189,11 +189,7 @@ async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
     let nodes = testbed.nodes();
     let majority = largest_side(nodes, |a, b| connected(testbed, a, b)).map(|side| {
-        if side.len() > nodes / 2 {
-            side
-        } else {
-            Vec::new()
-        }
+        if side.len() > nodes / 2 { side } else { Vec::new() }
     });
     let Some(majority) = majority else {
         return Vec::new();

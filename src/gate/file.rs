@@ -250,11 +250,7 @@ impl OptionValue<'_> {
 /// Merges a case's options over the common ones, with `NAMING_OPTIONS` first.
 fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
     // A plan file fixes all settings, so the common options do not apply.
-    let mut all = if own.contains_key("plan") {
-        Table::new()
-    } else {
-        common.clone()
-    };
+    let mut all = if own.contains_key("plan") { Table::new() } else { common.clone() };
     all.extend(own.clone());
     let mut axes = Vec::new();
     for (typed, value) in all {

@@ -139,11 +139,7 @@ impl Summary {
 
     /// The exit code of the worst unexpected result. An incomplete gate is at best not covered.
     pub fn exit(&self) -> Exit {
-        let least = if self.complete() {
-            Exit::Valid
-        } else {
-            Exit::Coverage
-        };
+        let least = if self.complete() { Exit::Valid } else { Exit::Coverage };
         let surprises = self.surprises();
         let exits = surprises.map(|s| Exit::from_code(s.exit_code).unwrap_or(Exit::Harness));
         exits.fold(least, Exit::worse)

@@ -30,11 +30,7 @@ fn history(entry: &Entry, transactions: bool) -> Option<String> {
         let process = client.bytes().last()?;
         let finished = open.extract_if(.., |(p, _)| *p == process || client.starts_with("then"));
         history.extend(finished.map(|(_, completion)| completion));
-        let outcome = if steps.ends_with("abort") {
-            "fail"
-        } else {
-            "ok"
-        };
+        let outcome = if steps.ends_with("abort") { "fail" } else { "ok" };
         let mut steps = steps.trim_end_matches(", abort").split(", ").map(step);
         let call = if transactions {
             let steps = steps

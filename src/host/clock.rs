@@ -150,11 +150,7 @@ fn clamped(host_ns: i64, node_ns: i64, rate: f64) -> Line {
     Line {
         host_ns,
         node_ns: node_ns.clamp(NODE_S_MIN * NS_PER_S, NODE_S_MAX * NS_PER_S),
-        rate: if rate.is_nan() {
-            1.0
-        } else {
-            rate.clamp(1.0 / RATE_MAX, RATE_MAX)
-        },
+        rate: if rate.is_nan() { 1.0 } else { rate.clamp(1.0 / RATE_MAX, RATE_MAX) },
     }
 }
 

@@ -87,13 +87,9 @@ impl Conditions {
             reorder: self.reorder.map(Share::half),
             corrupt: self.corrupt.map(Share::half),
             tamper: self.tamper.map(Share::half),
-            rate_bits_per_s: self.rate_bits_per_s.map(|rate| {
-                if rate < FAST_BITS_PER_S {
-                    rate * 2
-                } else {
-                    rate
-                }
-            }),
+            rate_bits_per_s: self
+                .rate_bits_per_s
+                .map(|rate| if rate < FAST_BITS_PER_S { rate * 2 } else { rate }),
             reset: self.reset.map(Share::half),
             ..*self
         }

@@ -87,11 +87,7 @@ pub fn draw(
     let Some(request) = left_out.filter(|_| !rhythm.mixed || faults.is_empty()) else {
         return Ok(faults);
     };
-    let overlap = if timelines.len() < requests.len() {
-        ", or pass --overlap"
-    } else {
-        ""
-    };
+    let overlap = if timelines.len() < requests.len() { ", or pass --overlap" } else { "" };
     Err(format!(
         "a run of {load:?} has no time for {request}, with faults of {:?} and gaps of {:?}; raise \
          --time-limit or lower --fault-duration and --fault-gap{overlap}",

@@ -48,11 +48,7 @@ pub fn summary(summary: &Summary) -> String {
     let exit = summary.exit();
     let _ = writeln!(out, "{}: {}\n", word(exit), summary.headline());
     for case in &summary.cases {
-        let style = if case.surprises().next().is_none() {
-            GOOD
-        } else {
-            BAD
-        };
+        let style = if case.surprises().next().is_none() { GOOD } else { BAD };
         let _ = writeln!(
             out,
             "  {style}{}{style:#}  {DIM}expected {}{DIM:#}  {}",

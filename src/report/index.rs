@@ -171,11 +171,7 @@ fn row(out: &mut String, run: &Entry, place: &Place<'_>) {
     };
     let time = run.path.rsplit('/').next().unwrap_or_default();
     let is_live = place.is_served && run.state == State::GoingOn;
-    let mut links = if run.has_page || is_live {
-        link("/report.html", time)
-    } else {
-        escape(time)
-    };
+    let mut links = if run.has_page || is_live { link("/report.html", time) } else { escape(time) };
     links += &format!(" <small>{}", link("/run.log", "log"));
     if place.is_served {
         links += &format!(" {} {}", link("/", "files"), link(".tar.gz", "download"));

@@ -145,11 +145,7 @@ fn still_holds(report: &Report) -> String {
             .filter_map(|name| name.as_str()),
     );
     let strongest = standing.or(claims(report, Validity::Valid)).strongest();
-    let verb = if strongest.len() == 1 {
-        "holds"
-    } else {
-        "hold"
-    };
+    let verb = if strongest.len() == 1 { "holds" } else { "hold" };
     names(strongest, ",").map_or_else(String::new, |option| {
         let listed = option.replace(',', " and ");
         format!("; {listed} still {verb} (`--consistency {option}`)")

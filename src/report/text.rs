@@ -227,11 +227,7 @@ fn figures(out: &mut String, report: &Report, in_full: bool) {
 }
 
 fn measures(out: &mut String, statistics: &Statistics, in_full: bool) {
-    let lines = if in_full {
-        statistics.lines()
-    } else {
-        service::lines(statistics)
-    };
+    let lines = if in_full { statistics.lines() } else { service::lines(statistics) };
     for (n, line) in lines.iter().enumerate() {
         field(out, if n == 0 { "clients" } else { "" }, line);
     }

@@ -132,11 +132,7 @@ impl Worker {
             _ => self.context.plan.setting.op_timeout(),
         };
         let starts = !self.client.is_started();
-        let allowance = if starts {
-            self.context.start_allowance.get()
-        } else {
-            Duration::ZERO
-        };
+        let allowance = if starts { self.context.start_allowance.get() } else { Duration::ZERO };
         let within = timeout + allowance;
         let begun = Instant::now();
         let answer = tokio::time::timeout(within, self.client.call(call)).await;

@@ -23,11 +23,7 @@ pub struct Searching {
 impl Searching {
     pub fn begin(quiet: bool) -> Searching {
         Searching {
-            bar: if quiet {
-                ProgressBar::hidden()
-            } else {
-                spinner("{spinner} {elapsed} {msg}")
-            },
+            bar: if quiet { ProgressBar::hidden() } else { spinner("{spinner} {elapsed} {msg}") },
             in_lines: !quiet && !io::stderr().is_terminal(),
             smallest: RefCell::new("none yet".to_owned()),
         }

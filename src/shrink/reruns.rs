@@ -140,11 +140,7 @@ impl<'a> Reruns<'a> {
             seen.shown += usize::from(results.shows(violation));
             seen.anomalies.extend(results.anomalies());
             watch.measuring(&seen);
-            if is_enough(&seen) {
-                0
-            } else {
-                runs - seen.runs
-            }
+            if is_enough(&seen) { 0 } else { runs - seen.runs }
         });
         seen
     }

@@ -250,11 +250,7 @@ impl Entry {
                 None => name.to_owned(),
             },
             workload: setting.workload.clone(),
-            nemesis: if nemesis.is_empty() {
-                "none".to_owned()
-            } else {
-                nemesis.join(", ")
-            },
+            nemesis: if nemesis.is_empty() { "none".to_owned() } else { nemesis.join(", ") },
             nodes: setting.nodes,
             seed: setting.seed,
             ..self

@@ -182,11 +182,7 @@ impl Description {
         let text = fs::read_to_string(path).map_err(|error| named(&error))?;
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         let dir = path.parent().unwrap_or(Path::new("."));
-        let dir = if dir.as_os_str().is_empty() {
-            Path::new(".")
-        } else {
-            dir
-        };
+        let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
         let dir = dir.canonicalize().map_err(|error| named(&error))?;
         Description::parse(&text, &stem, dir).map_err(|error| named(&error))
     }

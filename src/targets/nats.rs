@@ -151,11 +151,7 @@ async fn create(wire: &mut Wire, nodes: usize) -> Result<(), String> {
 
 /// Sends a JetStream API request.
 async fn request(wire: &mut Wire, what: &str, body: &Json) -> Result<Json, String> {
-    let body = if body.is_null() {
-        String::new()
-    } else {
-        body.to_string()
-    };
+    let body = if body.is_null() { String::new() } else { body.to_string() };
     let answer = wire
         .ask(&format!("$JS.API.{what}"), body.as_bytes())
         .await?;

@@ -122,11 +122,7 @@ fn knossos(initial: &str) -> Params {
 
 /// The peer's verdict, or `unknown` if the history tests nothing. Peers call such histories valid.
 fn unless_untested(report: &Report, verdict: &str) -> Validity {
-    if report.shows_nothing {
-        Validity::Unknown
-    } else {
-        validity(verdict)
-    }
+    if report.shows_nothing { Validity::Unknown } else { validity(verdict) }
 }
 
 /// Checks each row of `expected.tsv`. The array gives the column indices.

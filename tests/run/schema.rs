@@ -8,11 +8,7 @@ const OPEN_ENDED: [&str; 3] = ["details", "observed", "reason"];
 /// Returns the first mismatch with its path. Panics on an unsupported keyword.
 pub fn compare(path: &str, document: &Value, schema: &Value, root: &Value) -> Result<(), String> {
     let unless = |kept: bool, rule: &str| {
-        if kept {
-            Ok(())
-        } else {
-            Err(format!("{path}: {document} is not {rule}"))
-        }
+        if kept { Ok(()) } else { Err(format!("{path}: {document} is not {rule}")) }
     };
     for (keyword, rule) in schema.as_object().unwrap() {
         let each = || rule.as_array().unwrap().iter();

@@ -73,11 +73,7 @@ impl Workload for Transactions {
         vec(step, 1..=self.steps_max)
             .prop_map(move |steps| {
                 let step = |(value, (key, is_read)): (i64, (i64, bool))| {
-                    if is_read {
-                        read(first + key)
-                    } else {
-                        write(first + key, value)
-                    }
+                    if is_read { read(first + key) } else { write(first + key, value) }
                 };
                 let ops = (unique..).zip(steps).map(step).collect();
                 Call::Txn { ops }

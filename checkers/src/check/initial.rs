@@ -20,11 +20,7 @@ impl InitialValue {
     pub fn new(params: &Params) -> InitialValue {
         InitialValue {
             stated: params.init.clone(),
-            usual: if params.sessions_only {
-                Value::Int(0)
-            } else {
-                Value::Nil
-            },
+            usual: if params.sessions_only { Value::Int(0) } else { Value::Nil },
         }
     }
 

@@ -103,11 +103,7 @@ fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
     };
     members.iter().find_map(|(name, value)| {
         let name = plain(name.as_name()?);
-        let (stem, unit) = if names.contains(&&*name) {
-            (&*name, 0)
-        } else {
-            times::named(&name)
-        };
+        let (stem, unit) = if names.contains(&&*name) { (&*name, 0) } else { times::named(&name) };
         let is_time = names.contains(&stem);
         let time = times::time(value, unit).map(Some);
         time.or_else(|| value.is_nil().then_some(None))

@@ -90,11 +90,7 @@ impl<'t> Cursor<'t> {
     #[inline]
     pub fn count(&mut self) -> Parsed<()> {
         self.values += 1;
-        if self.values > OP_VALUES_MAX {
-            Err(self.too_many())
-        } else {
-            Ok(())
-        }
+        if self.values > OP_VALUES_MAX { Err(self.too_many()) } else { Ok(()) }
     }
 
     #[cold]

@@ -116,11 +116,7 @@ impl Transaction {
         packed.keywords = true;
         for micro_op in &self.micro_ops {
             packed.push(value::MicroOp {
-                f: if micro_op.writes {
-                    MicroF::Write
-                } else {
-                    MicroF::Read
-                },
+                f: if micro_op.writes { MicroF::Write } else { MicroF::Read },
                 key: micro_op.key,
                 value: micro_op
                     .known(kind)

@@ -16,11 +16,8 @@ pub(crate) struct ByInt<T> {
 impl<T: Copy + Default> ByInt<T> {
     #[inline]
     pub fn get(&self, int: i64) -> T {
-        let found = if is_dense(int) {
-            self.dense.get(int as usize)
-        } else {
-            self.sparse.get(&int)
-        };
+        let found =
+            if is_dense(int) { self.dense.get(int as usize) } else { self.sparse.get(&int) };
         found.copied().unwrap_or_default()
     }
 

@@ -133,11 +133,7 @@ impl Pairing {
         let State::Open { number, index, f } = self.processes.get(process) else {
             let number = self.calls;
             let call = CallId { number, process };
-            return Ok(if is_invocation {
-                Paired::Invoked(call)
-            } else {
-                Paired::Alone(call)
-            });
+            return Ok(if is_invocation { Paired::Invoked(call) } else { Paired::Alone(call) });
         };
         if is_invocation {
             return Err(OpError::new(

@@ -198,11 +198,7 @@ impl Bank {
         if is_whole {
             self.judge_total(op, call, balances);
         }
-        let negative = if self.negative_balances {
-            Vec::new()
-        } else {
-            negative
-        };
+        let negative = if self.negative_balances { Vec::new() } else { negative };
         let odd = [
             (NEGATIVE, "saw a negative balance in", negative, ""),
             (MISSING, "did not see", missing, ""),

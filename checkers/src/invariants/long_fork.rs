@@ -94,11 +94,7 @@ impl LongFork {
                 .map(|key| self.keys.value(*key).clone())
                 .unwrap_or_default()
         };
-        let (one, other) = if one.at.index < other.at.index {
-            (one, other)
-        } else {
-            (other, one)
-        };
+        let (one, other) = if one.at.index < other.at.index { (one, other) } else { (other, one) };
         let (of_one, of_other) = (only(one, other), only(other, one));
         let summary = format!(
             "T1 and T2 saw two writes in opposite orders. T1 saw the write to key {of_one} but \

@@ -168,11 +168,7 @@ impl Checker for TotalQueue {
             "Duplicate element",
             "was dequeued more often than it was enqueued",
             |c| {
-                if c.is_unexpected() {
-                    0
-                } else {
-                    c.dequeued.saturating_sub(c.attempts)
-                }
+                if c.is_unexpected() { 0 } else { c.dequeued.saturating_sub(c.attempts) }
             },
         );
         report.figure("lost", lost);

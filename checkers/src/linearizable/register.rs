@@ -175,11 +175,7 @@ impl Vocabulary for Registers {
     /// [`InitialValue`](crate::check::InitialValue).
     fn settled(&self, call: &RegisterOp) -> RegisterOp {
         let settled = |value| {
-            if self.blank.contains(&value) {
-                self.init
-            } else {
-                value
-            }
+            if self.blank.contains(&value) { self.init } else { value }
         };
         match *call {
             RegisterOp::Read(value) => RegisterOp::Read(settled(value)),

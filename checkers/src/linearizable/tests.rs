@@ -63,28 +63,16 @@ fn record(steps: &[Step], distinct: bool) -> Recording {
             fresh += 1;
             let written = Value::Int(if distinct { fresh } else { step.b });
             let guess = if distinct { fresh - 1 - step.a } else { step.a };
-            let old = if step.honest {
-                state.clone()
-            } else {
-                Value::Int(guess)
-            };
+            let old = if step.honest { state.clone() } else { Value::Int(guess) };
             let (f, value) = match step.f {
                 0 | 1 => (
                     "read",
-                    if step.honest {
-                        Value::Nil
-                    } else {
-                        Value::Int(guess)
-                    },
+                    if step.honest { Value::Nil } else { Value::Int(guess) },
                 ),
                 2 => ("write", written),
                 _ => ("cas", Value::List(vec![old, written])),
             };
-            let invoked = if f == "read" {
-                Value::Nil
-            } else {
-                value.clone()
-            };
+            let invoked = if f == "read" { Value::Nil } else { value.clone() };
             recording.invoke(processes[slot], f, invoked);
             busy[slot] = Some((processes[slot], f, value));
             continue;
@@ -95,11 +83,7 @@ fn record(steps: &[Step], distinct: bool) -> Recording {
             _ => OpType::Ok,
         };
         let honest_read = f == "read" && value.is_nil();
-        let result = if honest_read {
-            state.clone()
-        } else {
-            value.clone()
-        };
+        let result = if honest_read { state.clone() } else { value.clone() };
         recording.event(Process::Client(process), kind, f, result);
         if kind == OpType::Info {
             processes[slot] = next_process;

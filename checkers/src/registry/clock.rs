@@ -142,11 +142,7 @@ mod tests {
     fn ops(zero: i64, step: i64) -> Vec<Op> {
         let op = |n: i64| Op {
             time: Some(zero + n * step),
-            kind: if n % 2 == 0 {
-                OpType::Invoke
-            } else {
-                OpType::Ok
-            },
+            kind: if n % 2 == 0 { OpType::Invoke } else { OpType::Ok },
             process: Process::Client(0),
             ..Op::default()
         };

@@ -171,11 +171,7 @@ fn reads_alone(seen: &Sample<'_>) -> &'static str {
         Some([_, _, read]) => read.as_items().is_some(),
         _ => false,
     };
-    if micro_ops.any(is_list) {
-        "list-append"
-    } else {
-        "rw-register"
-    }
+    if micro_ops.any(is_list) { "list-append" } else { "rw-register" }
 }
 
 /// Whether each transaction either only reads, or writes 1 to a key that is written only once.

@@ -226,11 +226,8 @@ impl OrderCheck<'_> {
                     return Ok(None);
                 };
                 let past = Visibility::Past(&causality.clocks);
-                let read = if with_writes {
-                    past
-                } else {
-                    Visibility::ReadBefore(&causality.clocks)
-                };
+                let read =
+                    if with_writes { past } else { Visibility::ReadBefore(&causality.clocks) };
                 self.kept(Some(past), read, &broken, meter)?
             }
         };

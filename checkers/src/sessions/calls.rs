@@ -64,11 +64,7 @@ impl<R: Recording> Calls<R> {
             .open
             .get(&call.number)
             .is_some_and(|open| !is_ok || self.recording.is_known_from_invocation(op, &open.done));
-        let lowered = if is_known {
-            None
-        } else {
-            Some(self.recording.lower(op, is_ok)?)
-        };
+        let lowered = if is_known { None } else { Some(self.recording.lower(op, is_ok)?) };
         let open = self.open.remove(&call.number);
         let invoked = open.as_ref().map_or(op.index, |open| open.invoked);
         let span = Span {

@@ -97,11 +97,7 @@ impl Recording for Counters {
         })?;
         Ok(Done {
             key: self.keys.intern(keys::of(op)),
-            value: if op.f == "decrement" {
-                value.saturating_neg()
-            } else {
-                value
-            },
+            value: if op.f == "decrement" { value.saturating_neg() } else { value },
             is_read,
         })
     }

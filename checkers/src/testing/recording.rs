@@ -75,11 +75,7 @@ impl Recording {
         self.invoke(
             process,
             f,
-            if f == "read" {
-                Value::Nil
-            } else {
-                value.clone().into()
-            },
+            if f == "read" { Value::Nil } else { value.clone().into() },
         );
         self.ok(process, f, value);
     }

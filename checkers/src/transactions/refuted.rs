@@ -165,11 +165,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
     /// Explains an edge that follows from a chosen write order.
     fn chosen(&self, step: &Step, choice: WriterPair, from: &str, to: &str) -> Reason {
         let key = self.history.key_text(choice.key);
-        let writer = if choice.one == step.to {
-            choice.other
-        } else {
-            choice.one
-        };
+        let writer = if choice.one == step.to { choice.other } else { choice.one };
         let value = self.left(step.to, choice.key);
         let old = match writer {
             INIT => self.history.codes.text(self.history.initial),

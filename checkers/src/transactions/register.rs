@@ -216,11 +216,7 @@ impl Register {
         if !all.any_cycle() {
             return Ok(());
         }
-        let assumed = if inference.assume.wfr_keys {
-            Kinds::MAX
-        } else {
-            Kinds::MAX & !WFR
-        };
+        let assumed = if inference.assume.wfr_keys { Kinds::MAX } else { Kinds::MAX & !WFR };
         let broken = versions::cyclic(versions, &self.orders, assumed, meter)?;
         if broken.any_cycle() {
             let members = (0..versions).filter(|version| broken.is_cyclic(*version));

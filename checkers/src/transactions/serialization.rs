@@ -237,11 +237,7 @@ pub(crate) fn search<D: Datatype>(
         recorded: accesses,
         accesses: None,
         units: None,
-        turns: if history.sessions_only {
-            turns(history)
-        } else {
-            Vec::new()
-        },
+        turns: if history.sessions_only { turns(history) } else { Vec::new() },
     };
     let mut unclaimed = meter.fresh(if is_short(history) {
         STEPS_UNCLAIMED_MAX

@@ -50,11 +50,7 @@ impl TimingOptions {
         }
         let fault = self.fault_duration.unwrap_or(fault);
         let calm = self.fault_gap.unwrap_or(calm);
-        let load = if notices.is_zero() {
-            USUAL.load
-        } else {
-            USUAL.load.max(all(fault, calm))
-        };
+        let load = if notices.is_zero() { USUAL.load } else { USUAL.load.max(all(fault, calm)) };
         Times {
             fault,
             calm,

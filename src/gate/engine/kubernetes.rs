@@ -171,11 +171,7 @@ fn script(job: &Job) -> String {
 /// Converts `name` to a valid Kubernetes name.
 fn label(name: &str) -> String {
     let allowed = |c: char| {
-        if c.is_ascii_alphanumeric() {
-            c.to_ascii_lowercase()
-        } else {
-            '-'
-        }
+        if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' }
     };
     let name: String = name.chars().map(allowed).take(40).collect();
     name.trim_matches('-').to_owned()

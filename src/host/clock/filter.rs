@@ -159,11 +159,7 @@ impl Rule {
         for (place, leaves_if) in exits {
             let out = (body.len() - place - 1) as u8;
             let jump = &mut body[place];
-            *(if leaves_if {
-                &mut jump.jt
-            } else {
-                &mut jump.jf
-            }) = out;
+            *(if leaves_if { &mut jump.jt } else { &mut jump.jf }) = out;
         }
         // A failed condition leaves an argument in the accumulator, so reload the number.
         body.push(load(NUMBER));

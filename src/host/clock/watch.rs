@@ -64,11 +64,7 @@ impl Watch {
     /// Run the installer last in the child, because the filter applies to everything after it.
     /// `self` must outlive that call.
     pub(in crate::host) fn installer(&self) -> Installer {
-        let others: &[_] = if self.diverts {
-            &[libc::SYS_connect]
-        } else {
-            &[]
-        };
+        let others: &[_] = if self.diverts { &[libc::SYS_connect] } else { &[] };
         Installer {
             program: filter::program(others),
             parent: self.pipe.as_raw_fd(),

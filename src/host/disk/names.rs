@@ -62,11 +62,7 @@ impl Names {
         let paths = self.known.values_mut().flat_map(|known| &mut known.paths);
         for path in paths {
             if let Ok(below) = path.strip_prefix(from) {
-                *path = if below.as_os_str().is_empty() {
-                    to.to_owned()
-                } else {
-                    to.join(below)
-                };
+                *path = if below.as_os_str().is_empty() { to.to_owned() } else { to.join(below) };
             }
         }
     }

@@ -157,11 +157,7 @@ impl Links {
 }
 
 pub(super) fn port_address(index: usize, nodes: usize) -> Ipv4Addr {
-    let octet = if index == nodes {
-        HUB_OCTET
-    } else {
-        index as u8 + 1
-    };
+    let octet = if index == nodes { HUB_OCTET } else { index as u8 + 1 };
     Ipv4Addr::new(10, 77, 0, octet)
 }
 

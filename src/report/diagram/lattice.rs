@@ -161,11 +161,7 @@ impl Standing {
     fn drawn_box(&self, model: Model, x: f64, y: f64) -> Group {
         let state = self.state(model);
         let (mark, colour) = state.look();
-        let dashes = if state == State::Undecided {
-            "4 3"
-        } else {
-            "none"
-        };
+        let dashes = if state == State::Undecided { "4 3" } else { "none" };
         let frame = ink::frame(x, y, box_width(model), HEIGHT, colour, dashes);
         let name = format!("{mark} {}", model.name());
         Group::new()

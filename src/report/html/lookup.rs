@@ -35,11 +35,7 @@ pub fn details(survey: Survey, history: &Path, report: Option<&Report>) -> io::R
     rows.sort_unstable();
     rows.dedup();
     let count = survey.calls.len() as u32;
-    let room = if survey.calls.len() <= WHOLE_MAX {
-        WHOLE_MAX
-    } else {
-        CHOSEN_MAX
-    };
+    let room = if survey.calls.len() <= WHOLE_MAX { WHOLE_MAX } else { CHOSEN_MAX };
     let chosen = window::widest(&rows, count, room);
     let stretches = stretches(&survey, &chosen, &failing.unwrap_or_default());
     let mut lookup = Lookup {

@@ -82,11 +82,7 @@ fn workload(setting: &Setting) -> String {
 
 fn faults(setting: &Setting) -> String {
     let kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
-    if kinds.is_empty() {
-        "none".to_owned()
-    } else {
-        kinds.join(", ")
-    }
+    if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") }
 }
 
 #[cfg(test)]

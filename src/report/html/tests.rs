@@ -331,11 +331,7 @@ fn the_calls_of_a_run_are_looked_up_in_its_history() {
             assert_eq!(text(&picture, bar), text(&all, same));
             assert_eq!((bar.end, bar.complete), (same.end, same.complete));
         }
-        let expected = if calls == 100 {
-            100..=100
-        } else {
-            9_000..=10_000
-        };
+        let expected = if calls == 100 { 100..=100 } else { 9_000..=10_000 };
         assert!(
             expected.contains(&picture.ops.len()),
             "{}",

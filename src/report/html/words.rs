@@ -58,11 +58,7 @@ pub fn explained(explained: &Explanation) -> String {
     out += "<div class=\"table calls\" tabindex=\"0\"><table>\n";
     for (n, row) in explanation::table(&explained.operations).iter().enumerate() {
         let tag = if n == 0 { "th" } else { "td" };
-        out += if row[0].starts_with(WRONG) {
-            "<tr class=\"wrong\">"
-        } else {
-            "<tr>"
-        };
+        out += if row[0].starts_with(WRONG) { "<tr class=\"wrong\">" } else { "<tr>" };
         out.extend(
             row.iter()
                 .map(|cell| format!("<{tag}>{}</{tag}>", escape(cell))),
@@ -185,11 +181,7 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
         ]
     };
     let rows = picture.faults.iter().enumerate().take(SCOPES_MAX).map(row);
-    let open = if picture.faults.len() > FAULTS_OPEN {
-        ""
-    } else {
-        " open"
-    };
+    let open = if picture.faults.len() > FAULTS_OPEN { "" } else { " open" };
     format!(
         "<section id=\"faults\">\n<h2>Faults</h2>\n<details{open}><summary>{} injected</summary>\n\
          {}{}</details>\n</section>\n",

@@ -232,11 +232,7 @@ impl Channel {
 
     async fn expect(&mut self, name: Name) -> Result<Received, String> {
         let method = self.receive().await?;
-        if method.name == name {
-            Ok(method)
-        } else {
-            Err(unexpected(method.name))
-        }
+        if method.name == name { Ok(method) } else { Err(unexpected(method.name)) }
     }
 
     /// Reads the next method from the server.

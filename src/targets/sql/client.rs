@@ -121,11 +121,7 @@ impl SqlClient {
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
-        let purpose = if call.is_read() && self.reads_elsewhere() {
-            READS
-        } else {
-            ALL
-        };
+        let purpose = if call.is_read() && self.reads_elsewhere() { READS } else { ALL };
         if let Err(error) = self.connection(purpose).await {
             return error.outcome(call);
         }

@@ -229,11 +229,7 @@ impl<'t> Edn<'t> {
             }
             self.cursor.at += 1;
         }
-        if self.text_is_whole {
-            Ok(())
-        } else {
-            Err(self.cursor.unexpected(expected))
-        }
+        if self.text_is_whole { Ok(()) } else { Err(self.cursor.unexpected(expected)) }
     }
 
     /// The keyword at the cursor, without its colon.

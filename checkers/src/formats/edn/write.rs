@@ -84,11 +84,7 @@ fn is_tag(text: &str) -> bool {
 
 /// Writes a keyword, or a string if the name is not a valid keyword.
 fn write_name(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
-    if is_keyword(name) {
-        write!(f, ":{name}")
-    } else {
-        write_string(f, name)
-    }
+    if is_keyword(name) { write!(f, ":{name}") } else { write_string(f, name) }
 }
 
 fn write_float(f: &mut fmt::Formatter<'_>, float: f64) -> fmt::Result {

@@ -77,11 +77,7 @@ pub(super) fn head(accounts: &[i64]) -> &[i64] {
 pub(super) fn listed(accounts: &[i64]) -> String {
     let names: Vec<String> = head(accounts).iter().map(i64::to_string).collect();
     let more = accounts.len() - names.len();
-    let noun = if accounts.len() == 1 {
-        "account"
-    } else {
-        "accounts"
-    };
+    let noun = if accounts.len() == 1 { "account" } else { "accounts" };
     match more {
         0 => format!("{noun} {}", names.join(", ")),
         _ => format!("{noun} {} and {more} more", names.join(", ")),

@@ -162,11 +162,7 @@ fn recorded(went: &[Completed]) -> Recording {
     let mut recording = Recording::default();
     for (at, n, kind) in events {
         let reported = went[n].reported.clone();
-        let f = if reported.is_some() {
-            "breaker"
-        } else {
-            "write"
-        };
+        let f = if reported.is_some() { "breaker" } else { "write" };
         let value = reported.filter(|_| kind == OpType::Ok).unwrap_or_default();
         let op = recording.event(Process::Client(n as i64), kind, f, value);
         op.time = Some(at * MS);

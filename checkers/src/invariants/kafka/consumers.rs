@@ -123,11 +123,7 @@ impl Operation<'_> {
         position: u32,
         found: &mut Found,
     ) {
-        let [back, skip] = if by.is_some() {
-            names.between
-        } else {
-            names.within
-        };
+        let [back, skip] = if by.is_some() { names.between } else { names.within };
         let anomaly = match position {
             ahead if ahead <= before => back,
             next if next == before + 1 => return,

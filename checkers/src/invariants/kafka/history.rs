@@ -73,11 +73,7 @@ impl History {
         }
         let (begun, invoked) = self.invoked.remove(&call.number).unwrap_or_default();
         // A completion may omit the invocation's messages.
-        let messages = if messages.is_empty() {
-            invoked
-        } else {
-            messages
-        };
+        let messages = if messages.is_empty() { invoked } else { messages };
         for sent in messages.iter().filter(|message| !message.is_polled) {
             self.attempts.ended((sent.key, sent.value), begun, op);
         }

@@ -229,11 +229,8 @@ impl Orders {
                         "process {} polled {value} from key {key}, {what}",
                         done.process
                     );
-                    let title = if is_own || end.is_some() {
-                        "Dirty read"
-                    } else {
-                        "Value never written"
-                    };
+                    let title =
+                        if is_own || end.is_some() { "Dirty read" } else { "Value never written" };
                     let details = json!({ "key": key, "value": value });
                     let ends: Vec<Moment> = end.into_iter().chain([done.end]).collect();
                     Finding::new(anomaly, summary, &ends, details).with_title(title)

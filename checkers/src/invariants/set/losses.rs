@@ -113,11 +113,7 @@ impl<'a> Losses<'a> {
         let (first, last) = (&windows[first], &windows[last]);
         let begin = seconds(first.begin);
         let end = last.end.map_or("the end".to_owned(), seconds);
-        let when = if last.end.is_some_and(|end| end < loss.there) {
-            "after"
-        } else {
-            "during"
-        };
+        let when = if last.end.is_some_and(|end| end < loss.there) { "after" } else { "during" };
         if first.fault == last.fault {
             format!(
                 ", {when} fault {} ({}, {begin} to {end})",

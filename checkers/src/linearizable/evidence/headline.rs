@@ -90,11 +90,7 @@ impl Explainer<'_> {
             self.history.describe(*first),
             self.history.call(*first).process
         );
-        let title = if evidence.is_read {
-            "Dirty read"
-        } else {
-            "Failed write applied"
-        };
+        let title = if evidence.is_read { "Dirty read" } else { "Failed write applied" };
         Some(Headline::new(title, summary, op))
     }
 

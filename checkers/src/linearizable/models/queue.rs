@@ -156,12 +156,9 @@ pub(super) fn never_empty(items: &Items<'_>, gaps: &mut Gaps) -> Option<Contradi
 
 /// The position of the last event.
 pub(super) fn last(items: &Items<'_>) -> u32 {
-    let ends = items.ops.iter().map(|op| {
-        if op.is_indefinite() {
-            op.start
-        } else {
-            op.finish
-        }
-    });
+    let ends = items
+        .ops
+        .iter()
+        .map(|op| if op.is_indefinite() { op.start } else { op.finish });
     ends.max().unwrap_or(0)
 }

@@ -80,22 +80,14 @@ impl Visited {
 /// Peak memory of a hash table during the next insertion. Growing holds both the old table and a
 /// new one of twice the size.
 pub(crate) fn table_bytes<T>(len: usize, capacity: usize) -> usize {
-    let grown = if len == capacity {
-        3 * capacity
-    } else {
-        capacity
-    };
+    let grown = if len == capacity { 3 * capacity } else { capacity };
     grown * (size_of::<T>() + 1) * 8 / 7
 }
 
 /// Peak memory of a vector while `more` entries are pushed.
 pub(crate) fn list_bytes<T>(list: &Vec<T>, more: usize) -> usize {
     let grows = list.len() + more > list.capacity();
-    let places = if grows {
-        3 * list.capacity()
-    } else {
-        list.capacity()
-    };
+    let places = if grows { 3 * list.capacity() } else { list.capacity() };
     places * size_of::<T>()
 }
 

@@ -272,11 +272,7 @@ impl History {
 
     fn old_value(&self, source: UnitId, key: u32) -> String {
         let value = self.value(source, key);
-        let initial = if source == INIT {
-            "the initial value "
-        } else {
-            ""
-        };
+        let initial = if source == INIT { "the initial value " } else { "" };
         format!("{initial}{value} {}", self.source_key(key))
     }
 

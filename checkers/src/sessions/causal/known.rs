@@ -39,11 +39,7 @@ pub fn merge_sources(
         let their = history.session_of(source) as usize;
         let source_past = clocks.past(source);
         for other in 0..past.len() {
-            let target = if other == their {
-                history.position(source)
-            } else {
-                source_past[other]
-            };
+            let target = if other == their { history.position(source) } else { source_past[other] };
             if past[other] < target {
                 learn(other as u32, past[other]..target);
                 past[other] = target;

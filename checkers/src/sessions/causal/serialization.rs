@@ -152,11 +152,7 @@ impl Pass<'_> {
         let at = at - usize::from(previous.is_some());
         let is_read_by_it =
             self.extends == Extends::Causality || self.history.session_of(unit) == self.session;
-        let reads = if is_read_by_it {
-            self.history.reads(unit)
-        } else {
-            &[]
-        };
+        let reads = if is_read_by_it { self.history.reads(unit) } else { &[] };
         let mut steps = steps_to(unit, reads, self.constraints);
         steps.nth(at).map(|step| (step.source, Some(step)))
     }

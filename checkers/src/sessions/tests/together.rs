@@ -91,11 +91,7 @@ impl Together<'_> {
     fn holds(&self, agreement: Agreement) -> bool {
         let real_time = agreement == Agreement::RealTime;
         let both = self.has(ReadYourWrites) && self.has(MonotonicReads);
-        let odd = if both {
-            Vec::new()
-        } else {
-            self.meant.contradicted(&self.naive, real_time)
-        };
+        let odd = if both { Vec::new() } else { self.meant.contradicted(&self.naive, real_time) };
         let sessions = 0..self.meant.history.sessions() as u32;
         let sessions: Vec<u32> = sessions.filter(|session| !odd.contains(session)).collect();
         match agreement {

@@ -50,11 +50,7 @@ pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
             sentence(cycle)
         ),
     };
-    let title = if is_lost_update(cycle) {
-        "Lost update"
-    } else {
-        title(&kinds)
-    };
+    let title = if is_lost_update(cycle) { "Lost update" } else { title(&kinds) };
     (title, summary)
 }
 

@@ -55,21 +55,13 @@ impl WriterPair {
     /// The choice between two writers, and the side on which `first` comes first.
     pub fn between(key: u32, first: u32, second: u32) -> (WriterPair, bool) {
         let first_is_one = first == INIT || second != INIT && first < second;
-        let (one, other) = if first_is_one {
-            (first, second)
-        } else {
-            (second, first)
-        };
+        let (one, other) = if first_is_one { (first, second) } else { (second, first) };
         (WriterPair { key, one, other }, first_is_one)
     }
 
     /// Returns the two writers in the order that the side selects.
     pub fn side(self, one_first: bool) -> (u32, u32) {
-        if one_first {
-            (self.one, self.other)
-        } else {
-            (self.other, self.one)
-        }
+        if one_first { (self.one, self.other) } else { (self.other, self.one) }
     }
 }
 

@@ -126,10 +126,6 @@ impl Best {
 
     /// The best value that does not belong to `owner`.
     fn excluding(&self, owner: u32) -> u32 {
-        if owner == self.owner {
-            self.second
-        } else {
-            self.first
-        }
+        if owner == self.owner { self.second } else { self.first }
     }
 }

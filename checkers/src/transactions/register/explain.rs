@@ -60,12 +60,5 @@ fn overwritten<'h>(
         return Some((0, next));
     }
     let written = |other: &Mop| other.kind == MopKind::Write && same(other);
-    Some((
-        if history.mops.iter().any(written) {
-            2
-        } else {
-            1
-        },
-        next,
-    ))
+    Some((if history.mops.iter().any(written) { 2 } else { 1 }, next))
 }

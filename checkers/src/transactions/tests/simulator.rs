@@ -255,11 +255,7 @@ impl Run {
                 _ => self.apply(&writes),
             }
         }
-        let seen = if txn.writes.is_empty() {
-            txn.snapshot
-        } else {
-            self.states.len() - 1
-        };
+        let seen = if txn.writes.is_empty() { txn.snapshot } else { self.states.len() - 1 };
         self.floors.insert(process, seen);
         let kind = match (aborted, unknown) {
             (true, _) => OpType::Fail,

@@ -120,11 +120,7 @@ impl ProxyListener {
         let Some(shut) = &state.shut else { return };
         let live = network.live(shut.by.link);
         live.packets.fetch_add(new, Ordering::Relaxed);
-        let counter = if shut.by.is_cut {
-            &live.cut_packets
-        } else {
-            &live.held_packets
-        };
+        let counter = if shut.by.is_cut { &live.cut_packets } else { &live.held_packets };
         counter.fetch_add(new, Ordering::Relaxed);
     }
 

@@ -123,11 +123,7 @@ impl<'a> Lane<'a> {
         if self.queue_bytes >= QUEUE_BYTES_MAX {
             return pending().await;
         }
-        let bytes = if self.conditions.are_none() {
-            READ_BYTES
-        } else {
-            PACKET_BYTES
-        };
+        let bytes = if self.conditions.are_none() { READ_BYTES } else { PACKET_BYTES };
         loop {
             self.from.readable().await?;
             match self.from.try_read(&mut buffer[..bytes]) {

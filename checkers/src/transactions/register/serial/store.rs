@@ -143,11 +143,7 @@ impl Recorder {
         if (touch.found, touch.left) == (none, none) {
             touch.found = version;
         }
-        let seen = if touch.left == none {
-            touch.found
-        } else {
-            touch.left
-        };
+        let seen = if touch.left == none { touch.found } else { touch.left };
         (seen == version).then_some(())
     }
 
