@@ -70,6 +70,7 @@ impl Context<'_> {
                 explanation.operations.push(Operation {
                     label: label.map(str::to_owned),
                     wrong: indices.iter().any(|index| wrong.contains(index)),
+                    steps: relevant_steps(operation, finding),
                     ..operation.clone()
                 });
             }
@@ -116,6 +117,30 @@ impl Explanation {
             )
         })
     }
+}
+
+/// Folds away a transaction's steps on keys that the finding does not name.
+fn relevant_steps(operation: &Operation, finding: &Finding) -> Vec<(String, String)> {
+    let text = format!(
+        "{} {}",
+        finding.summary,
+        finding.proof().unwrap_or_default()
+    );
+    let is_named = |key: &str| {
+        let mut mentions = text.split("key ").filter_map(|rest| rest.strip_prefix(key));
+        mentions.any(|rest| !rest.starts_with(char::is_alphanumeric))
+    };
+    let mut steps = operation.steps.clone();
+    steps.retain(|(call, _)| {
+        call.rsplit_once("key ")
+            .is_none_or(|(_, key)| is_named(key))
+    });
+    let folded = operation.steps.len() - steps.len();
+    if steps.is_empty() || folded < 2 {
+        return operation.steps.clone();
+    }
+    steps.push((format!("({folded} steps on other keys)"), String::new()));
+    steps
 }
 
 fn events(finding: &Finding) -> Vec<u64> {

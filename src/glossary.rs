@@ -51,6 +51,11 @@ pub fn anomaly_name(typed: &str) -> Result<String, String> {
     found.ok_or_else(|| names::missing("anomaly", typed, known()))
 }
 
+/// Where to look first, for the most common everyday names.
+pub fn usual_cause(title: &str) -> Option<&'static str> {
+    rows("finding").find_map(|[name, cause]| (name == title).then_some(cause))
+}
+
 pub fn model(model: Model) -> Entry {
     let [name, definition, forbidden, _] = model_row(model);
     Entry {
@@ -61,13 +66,13 @@ pub fn model(model: Model) -> Entry {
 }
 
 fn model_row(model: Model) -> [&'static str; 4] {
-    rows("model")
+    rows::<4>("model")
         .find(|[name, ..]| *name == model.name())
         .expect("the glossary has every model")
 }
 
 /// The rows of all tables whose first column has this heading.
-fn rows(heading: &'static str) -> impl Iterator<Item = [&'static str; 4]> {
+fn rows<const N: usize>(heading: &'static str) -> impl Iterator<Item = [&'static str; N]> {
     let mut table = "";
     PAGE.lines().filter_map(move |line| {
         let cells = line.strip_prefix("| ")?.split_terminator('|');

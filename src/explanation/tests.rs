@@ -119,3 +119,26 @@ fn cells_are_short_and_free_of_control_characters() {
         "[1000, 1001, … 1095, 1096, 1097, 1098, 1099]"
     );
 }
+
+#[test]
+fn steps_on_other_keys_are_folded() {
+    let steps = [1, 12, 3]
+        .map(|key| (format!("read key {key}"), String::new()))
+        .to_vec();
+    let finding = Finding {
+        anomaly: "G1a",
+        summary: "T1 read key 12 = 7".into(),
+        ops: Vec::new(),
+        time: None,
+        details: serde_json::Value::Null,
+    };
+    let steps = relevant_steps(
+        &Operation {
+            steps,
+            ..Operation::default()
+        },
+        &finding,
+    );
+    let calls: Vec<&str> = steps.iter().map(|(call, _)| call.as_str()).collect();
+    assert_eq!(calls, ["read key 12", "(2 steps on other keys)"]);
+}

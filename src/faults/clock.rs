@@ -155,7 +155,7 @@ impl Action for ClockFault {
         let strobe = matches!(self, ClockFault::Strobe(_))
             .then(|| strobe(testbed, &selected.nodes, self.skew()));
         Ok(Box::new(ActiveFault {
-            what: format!("{self} {}", selected.nodes_in_words),
+            what: format!("{self} on {}", selected.nodes_in_words),
             clocks: SkewedClocks {
                 testbed: Arc::clone(testbed),
                 nodes: selected.nodes.clone(),

@@ -7,7 +7,8 @@ const NODES_SHOWN_MAX: usize = 3;
 const WORSE_TIMES: u64 = 2;
 const WORSE_NS: u64 = 100_000_000;
 
-/// The overall outage and any much longer per-node outages: `1.24 s (clients of n1 5.00 s)`.
+/// The outage of all clients, and any much longer outages of single nodes:
+/// `1.24 s (longer for clients of n1: 5.00 s)`.
 pub fn longest(outages: &Outages) -> String {
     let Some(all) = &outages.all else {
         return "no requests".to_owned();
@@ -15,7 +16,7 @@ pub fn longest(outages: &Outages) -> String {
     let is_worse = |outage: &Outage| outage.ns() >= (all.ns() * WORSE_TIMES).max(WORSE_NS);
     let worse = outages.nodes.iter().filter(|(_, outage)| is_worse(outage));
     let worse: Vec<String> = worse
-        .map(|(node, outage)| format!("{node} {}", outage.text()))
+        .map(|(node, outage)| format!("{node}: {}", outage.text()))
         .collect();
     let more = match worse.len().saturating_sub(NODES_SHOWN_MAX) {
         0 => String::new(),
@@ -25,7 +26,7 @@ pub fn longest(outages: &Outages) -> String {
         all.text()
     } else {
         let shown = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
-        format!("{} (clients of {shown}{more})", all.text())
+        format!("{} (longer for clients of {shown}{more})", all.text())
     }
 }
 
@@ -48,7 +49,7 @@ mod tests {
                 .collect(),
         };
         let shown = longest(&outages(12, &[("n1", 5000), ("n2", 30)]));
-        assert_eq!(shown, "12 ms (clients of n1 5.00 s)");
+        assert_eq!(shown, "12 ms (longer for clients of n1: 5.00 s)");
         assert_eq!(longest(&outages(1240, &[("n1", 1300)])), "1.24 s");
     }
 }

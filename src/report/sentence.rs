@@ -37,8 +37,8 @@ pub fn of_run(
             }
         }
         Exit::Valid if !unpromised(setting).is_empty() => format!(
-            "this run of {target} on {nodes} {faults} showed no violation of {promise}, but \
-             {target} does not promise that: another run may show one"
+            "{target} showed no violation of {promise} on {nodes} {faults}. {target} makes no such \
+             promise, so other runs may fail"
         ),
         Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
         Exit::Safety => format!(

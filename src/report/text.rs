@@ -142,6 +142,11 @@ fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: b
     let mut all = Explanation::of_each(&report.findings, known);
     for (finding, explained) in all.by_ref().take(if in_full { FINDINGS_SHOWN } else { 1 }) {
         explanation::write(out, &explained);
+        fields(
+            out,
+            "usual cause",
+            finding.title().and_then(glossary::usual_cause),
+        );
         let name = finding.anomaly;
         let hint =
             glossary::anomaly(name).map(|_| format!("; `faultbench explain {name}` defines it"));
@@ -235,7 +240,7 @@ fn measures(out: &mut String, statistics: &Statistics, in_full: bool) {
 
 fn recovery(out: &mut String, results: &Results) {
     let times = &results.times_ms;
-    if let Some(ms) = times.recovery {
+    if let Some(ms) = times.recovery.filter(|_| !results.faults.is_empty()) {
         let text = format!("all nodes were serving {ms} ms after the last fault healed");
         field(out, "recovery", &text);
     }

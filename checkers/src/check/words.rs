@@ -214,7 +214,11 @@ fn in_words(error: &Value) -> String {
     let name = |part: &Value| part.as_name().map(str::to_owned);
     let parts = error.as_items().unwrap_or(std::slice::from_ref(error));
     let names: Option<Vec<String>> = parts.iter().map(name).collect();
-    names.map_or_else(|| error.to_string(), |names| names.join(": "))
+    match names.as_deref() {
+        Some([kind, message]) if message.starts_with(kind) => message.clone(),
+        Some(names) => names.join(": "),
+        None => error.to_string(),
+    }
 }
 
 #[cfg(test)]

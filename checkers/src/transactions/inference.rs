@@ -245,7 +245,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
                 Case {
                     summary: format!(
                         "T1 and T2 both read key {key} = {seen} and then {did} it{}. Both \
-                         committed, though neither saw the other's update",
+                         committed, so one of them acted on an outdated value",
                         others(txns.len() - 2)
                     ),
                     txns,

@@ -52,8 +52,8 @@ const CASES: &[Case] = &[
             (1, "txn", r#"[["r",7,null], ["w",7,2]]"#),
         ],
         title: "Lost update",
-        summary: "T1 and T2 both read key 7 = nil and then wrote it. Both committed, though \
-                  neither saw the other's update",
+        summary: "T1 and T2 both read key 7 = nil and then wrote it. Both committed, so \
+                  one of them acted on an outdated value",
         wrong: &[1, 3],
     },
     Case {
@@ -91,9 +91,8 @@ const CASES: &[Case] = &[
             (3, "txn", r#"[["r",7,null], ["r",8,2]]"#),
         ],
         title: "Long fork",
-        summary: "T3 and T4 saw two writes in opposite orders. T3 saw T1's write of 1 to key 7, \
-                  but T3 read key 8 = nil and missed T2's write of 2. T4 saw T2's write of 2 to \
-                  key 8, but T4 read key 7 = nil and missed T1's write of 1",
+        summary: "two readers disagree on which write came first. T3 saw T1's write to key 7, but \
+                  not T2's write to key 8. T4 saw the opposite: T2's write, but not T1's",
         wrong: &[5, 7],
     },
     Case {

@@ -16,7 +16,10 @@ pub(super) fn is_lost_update(cycle: &[Explained]) -> bool {
 }
 
 /// The title and summary of a cycle.
-pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
+pub(crate) fn headline(
+    cycle: &[Explained],
+    key_text: &dyn Fn(u32) -> String,
+) -> (&'static str, String) {
     // Start with the most surprising edge: a missed write, if there is one.
     let rank = |at: &usize| {
         let step = cycle[*at].step;
@@ -31,11 +34,20 @@ pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
             "{one}. {other}. Had they run one at a time, the second would have seen the first \
              one's write"
         ),
-        ([RW, WR, RW, WR], [missed, other_saw, other_missed, saw]) => format!(
-            "{} and {} saw two writes in opposite orders. {saw}, but {missed}. {other_saw}, but \
-             {other_missed}",
-            edges[0].from, edges[2].from
-        ),
+        ([RW, WR, RW, WR], _) => {
+            let [one, other] = [&edges[0].from, &edges[2].from];
+            let write = |writer: &str, edge: &Explained| match edge.reason.key {
+                Some(key) => format!("{writer}'s write to key {}", key_text(key)),
+                None => format!("{writer}'s write"),
+            };
+            let (first, second) = (&edges[2].to, &edges[0].to);
+            format!(
+                "two readers disagree on which write came first. {one} saw {}, but not {}. {other} \
+                 saw the opposite: {second}'s write, but not {first}'s",
+                write(first, edges[3]),
+                write(second, edges[0])
+            )
+        }
         (_, [first, rest @ ..]) if why.len() > EDGES_MAX => format!(
             "{first}, though a chain of {} dependencies puts {} ahead of {}",
             rest.len(),
