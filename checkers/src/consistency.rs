@@ -1,8 +1,8 @@
-//! The lattice of consistency models: which anomalies rule out which promises.
+//! The lattice of consistency models, and the anomalies that rule out each model.
 //!
-//! Models and anomalies are tables ([`models`], [`anomalies`]); the functions here are closures
-//! over them. An anomaly implies others; a model is *ruled out* by a history that shows, or
-//! implies, an anomaly which the model or any weaker one forbids.
+//! This module computes transitive closures over the [`models`] and [`anomalies`] tables. An
+//! anomaly *rules out* a model if that model or a weaker model forbids it. Implied anomalies count
+//! too.
 
 pub mod anomalies;
 pub mod models;
@@ -43,7 +43,7 @@ impl AnomalySet {
             .filter(move |anomaly| self.contains(*anomaly))
     }
 
-    /// These anomalies and all they imply.
+    /// These anomalies, plus every anomaly that they imply.
     pub fn closure(self) -> AnomalySet {
         let implied = self.iter().map(|anomaly| IMPLIED[anomaly as usize]);
         implied.fold(self, |all, implied| AnomalySet(all.0 | implied.0))
@@ -97,7 +97,7 @@ impl ModelSet {
             .filter(move |model| self.contains(*model))
     }
 
-    /// The members that no other member is stronger than.
+    /// The maximal models of this set, by strength.
     pub fn strongest(self) -> Vec<Model> {
         let dominated = |model: Model| {
             self.iter()
@@ -106,7 +106,7 @@ impl ModelSet {
         self.iter().filter(|model| !dominated(*model)).collect()
     }
 
-    /// The members that are stronger than no other member.
+    /// The minimal models of this set, by strength.
     pub fn weakest(self) -> Vec<Model> {
         let dominates = |model: Model| !self.and(weaker_or_equal(model)).eq(&ModelSet::from(model));
         self.iter().filter(|model| !dominates(*model)).collect()

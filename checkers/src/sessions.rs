@@ -113,8 +113,8 @@ pub fn judge(
     judge::judge(history, claims, "registers", succeeded, budget, violations)
 }
 
-/// Returns the guarantees that must be checked jointly. Empty if checking one of the claims already
-/// finds an order that satisfies them all.
+/// Returns the guarantees that must be checked jointly. The result is empty if the check for a
+/// single claim already covers all of them.
 fn united(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();

@@ -53,7 +53,7 @@ pub(crate) use set::Set;
 
 pub const FUNCTIONS: &[&str] = &["txn"];
 
-/// The type of object that transactions operate on. A value holds the scratch state for inferring
+/// The type of object that transactions operate on. An instance holds scratch space for inferring
 /// the dependencies of one key.
 pub(crate) trait Datatype: Default + 'static {
     /// The model's name in the registry.
@@ -132,10 +132,8 @@ pub(crate) trait Results: Default + Send {
     /// Stores a result. Returns `None` if there are too many incompatible results.
     fn store(&mut self, result: ValueRef, codes: &mut codes::Codes) -> Option<branches::Stored>;
 
-    /// The elements of a collection that was stored.
     fn elements(&self, stored: branches::BranchRef) -> &[Code];
 
-    /// The elements of all collections.
     fn all(&self) -> impl Iterator<Item = Code>;
 
     /// Sorts elements for display and returns the brackets to print around them.

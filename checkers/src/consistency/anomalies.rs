@@ -1,12 +1,15 @@
 //! The table of anomalies: their names in the literature, and which anomalies each implies.
 //!
-//! Phenomena G0 to G2 after Adya, *Weak Consistency* (1999), and Adya, Liskov & O'Neil (2000);
-//! lost update and cursor stability after the same; fractured reads after Bailis et al. (2014);
-//! internal, future and garbage reads, duplicate elements, dirty updates, incompatible orders and
-//! cyclic versions after Kingsbury & Alvaro, *Elle* (VLDB 2020); `G-nonadjacent` after Cerone &
-//! Gotsman, *Analysing Snapshot Isolation* (2016). A `-process` variant has an edge of session
-//! order in its cycle, a `-realtime` variant one of real-time order; `-item` says that no predicate
-//! is involved. The bad patterns of causal consistency after Bouajjani et al. (POPL 2017).
+//! - G0 to G2, lost update and cursor stability: Adya, *Weak Consistency* (1999), and Adya, Liskov
+//!   & O'Neil (2000).
+//! - Fractured reads: Bailis et al. (2014).
+//! - Internal, future and garbage reads, duplicate elements, dirty updates, incompatible orders and
+//!   cyclic versions: Kingsbury & Alvaro, *Elle* (VLDB 2020).
+//! - `G-nonadjacent`: Cerone & Gotsman, *Analysing Snapshot Isolation* (2016).
+//! - The bad patterns of causal consistency: Bouajjani et al. (POPL 2017).
+//!
+//! The suffix `-process` means that the cycle includes a session-order edge, and `-realtime` means
+//! that it includes a real-time edge. The suffix `-item` means that no predicate is involved.
 
 use Anomaly::*;
 
@@ -88,7 +91,6 @@ pub enum Anomaly {
     WritesFollowReadsViolation,
 }
 
-/// A row of the table of anomalies.
 #[derive(Debug)]
 pub struct AnomalyKind {
     pub anomaly: Anomaly,
@@ -193,7 +195,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     row(Internal, "internal", &[]),
     // Reported separately when every isolation level forbids it; see Plume (OOPSLA 2024), AWDIT.
     row(UnseenOwnWrite, "unseen-own-write", &[Internal]),
-    // Whichever of the two versions came first, the other was written while the transaction ran.
+    // The later of the two versions was written while the transaction was running.
     row(
         NonRepeatableRead,
         "non-repeatable-read",
@@ -205,7 +207,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     row(CyclicVersions, "cyclic-versions", &[]),
     row(IncompatibleOrder, "incompatible-order", &[G1a]),
     row(DirtyUpdate, "dirty-update", &[G1a]),
-    // A value that no committed transaction wrote counts as uncommitted.
+    // No committed transaction wrote the value, so this counts as a read of uncommitted data.
     row(GarbageRead, "garbage-read", &[G1a]),
     // The known dependencies are acyclic, but every possible version order creates a cycle.
     row(

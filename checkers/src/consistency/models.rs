@@ -1,4 +1,4 @@
-//! The consistency models as data: names, what each is stronger than, and what each forbids.
+//! The table of consistency models, with their relative strength and forbidden anomalies.
 //!
 //! The order and forbidden phenomena follow Adya (1999) for the portable levels, Bailis et al.,
 //! *Highly Available Transactions* (2013), for monotonic atomic view and cursor stability, Cerone,
@@ -7,13 +7,13 @@
 //! for update atomicity, Viotti & Vukolić (2016) for the models of single objects, and Bouajjani,
 //! Enea, Guerraoui & Hamza (2017) for the three causal ones.
 //!
-//! A model also forbids the anomalies of all weaker models; rows do not repeat them. As in the 2015
-//! paper, the atomic visibility models ignore sessions. `causal` and weaker models do not.
+//! Each row inherits the forbidden anomalies of all weaker models. The atomic visibility models
+//! ignore session order, as in the 2015 paper. `causal` and weaker models take it into account.
 
 use super::anomalies::Anomaly::{self, *};
 use Model::*;
 
-/// A promise a store may make.
+/// A consistency model that a store can claim to provide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Model {
@@ -55,7 +55,6 @@ pub enum Model {
     ReadYourWrites,
 }
 
-/// A row of the table of models.
 #[derive(Debug)]
 pub struct ModelKind {
     pub model: Model,
@@ -191,7 +190,7 @@ pub const MODELS: &[ModelKind] = &[
         "parallel-snapshot-isolation",
         &["PSI"],
         &[TransactionalCausal, UpdateAtomic],
-        // No cycle with fewer than two anti-dependencies: Cerone & Gotsman 2016, section 5.
+        // Every cycle must have at least two anti-dependencies (Cerone & Gotsman 2016, section 5).
         &[Internal, G1a, GSingle],
     )),
     incomplete(row(
@@ -387,7 +386,7 @@ impl Model {
         )
     }
 
-    /// Whether it is about transactions rather than single objects.
+    /// Whether the model applies to transactions rather than single objects.
     pub fn is_transactional(self) -> bool {
         self < Model::Linearizable
     }

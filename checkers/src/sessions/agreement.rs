@@ -1,7 +1,7 @@
 //! Checks session guarantees when all sessions share one order of each key's writes.
 //!
-//! A guarantee holds if there is a write order in which no read is older than a write that must be
-//! visible to it. These writes must be visible:
+//! A guarantee holds if, under some write order, each read is at least as recent as every write
+//! that it must see. A read must see the following writes:
 //!
 //! - Read your writes, monotonic reads: the writes that the session made or read earlier.
 //! - Monotonic writes: also the earlier writes of each visible write's session.

@@ -24,7 +24,6 @@ pub(crate) trait Recording {
     fn unit(&mut self, process: i64, span: Span, outcome: Outcome, done: Self::Done);
 }
 
-/// A call that has not completed.
 struct Open<T> {
     process: i64,
     invoked: u64,

@@ -43,7 +43,7 @@ pub(crate) struct Done {
     is_read: bool,
 }
 
-/// A call that ended, or may have happened.
+/// A call that completed or has an unknown outcome.
 #[derive(Debug, Clone, Copy)]
 struct Call {
     process: i64,
@@ -174,7 +174,7 @@ struct Session {
     last: Option<(Call, Sums)>,
 }
 
-/// A read out of its bounds.
+/// A read whose result is out of bounds.
 #[derive(Debug, Clone, Copy)]
 struct Breach {
     read: Call,
@@ -187,8 +187,8 @@ struct Breach {
 }
 
 impl Breach {
-    /// Whether this breach in a sub-history reproduces `whole`. Removing other sessions' adds must
-    /// not have tightened the bound.
+    /// Whether this breach in a sub-history reproduces `whole`. A breach does not count if removing
+    /// other sessions' adds tightened its bound.
     fn shows(&self, whole: &Breach) -> bool {
         let value = i128::from(self.read.done.value);
         let is_low = value < self.least && self.least <= whole.least;
@@ -243,7 +243,7 @@ impl Counters {
         report
     }
 
-    /// Whether some choice of the adds explains what each session read.
+    /// Whether some combination of adds explains each session's reads.
     fn choose(&self, claims: &[Model], rule: Rule, meter: &mut Meter) -> Result<Chosen, Exhausted> {
         let mut adds: FxHashMap<u32, Vec<Add>> = FxHashMap::default();
         let mut reads: BTreeMap<(u32, i64), Vec<&Call>> = BTreeMap::new();
@@ -292,7 +292,7 @@ impl Counters {
         Ok(answer)
     }
 
-    /// A read within its bounds that no choice of adds explains.
+    /// Reports a read that is within bounds but matches no combination of adds.
     fn no_choice(&self, claims: &[Model], read: &Call) -> Finding {
         let key = self.keys.value(read.done.key);
         let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();

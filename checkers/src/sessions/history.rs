@@ -12,7 +12,6 @@ use crate::history::Span;
 
 pub type UnitId = u32;
 
-/// How a unit ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     Committed,
@@ -35,7 +34,6 @@ pub struct SessionHistory<D> {
 }
 
 impl<D> SessionHistory<D> {
-    /// Replaces `data`.
     pub(crate) fn with<E>(self, data: E) -> SessionHistory<E> {
         SessionHistory {
             processes: self.processes,
@@ -71,7 +69,6 @@ impl<D> SessionHistory<D> {
         self.processes.len()
     }
 
-    /// The units of a session.
     pub fn session(&self, session: u32) -> Range<UnitId> {
         self.starts[session as usize]..self.starts[session as usize + 1]
     }

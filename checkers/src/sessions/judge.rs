@@ -11,7 +11,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn sessions(&self) -> usize;
 
-    /// The name and value of the figure that counts values with an ambiguous writer.
+    /// Returns a label and a count for the values whose writer is ambiguous.
     fn ambiguous(&self) -> (&'static str, u64);
 
     /// The number of impossible reads, and findings for the first few.
@@ -19,7 +19,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn explain(&self, claim: Model, violation: &Self::Violation) -> Finding;
 
-    /// Why a history without violations does not prove the claim, if it does not.
+    /// Returns a reason if the claim remains unproven even when no violation is found.
     fn doubt(&self, claim: Model) -> Option<String>;
 
     /// Units that the violation depends on, but that its finding does not mention.
@@ -189,7 +189,7 @@ where
 /// The anomaly for claims that hold separately but not together.
 const TOGETHER: &str = "no-common-order";
 
-/// `a`, `a and b`, `a, b and c`.
+/// Formats the claims as an English list, such as `a, b and c`.
 fn names(claims: &[Model]) -> String {
     let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();
     match names.as_slice() {

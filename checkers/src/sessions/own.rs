@@ -154,7 +154,7 @@ impl SessionView<'_> {
             .or_else(|| last.filter(|last| is_read_again && *last != read.source))
     }
 
-    /// Finds a newer write that must be visible because a later unit of its session was read from.
+    /// Finds a newer write that monotonic writes requires this read to see.
     fn newer_known(&self, read: &Read, meter: &mut Meter) -> Result<Option<UnitId>, Exhausted> {
         let writers = self.history.writers(read.key);
         let is_known = |writer: UnitId| {

@@ -1,8 +1,8 @@
 //! Simulated replicated stores that each violate one guarantee, for testing the checkers.
 //!
-//! A replica holds a set of writes, in issue order. A register read returns the last write to its
-//! key, a collection read all of them, and a counter read their sum. A causal replica only applies
-//! a write together with its dependencies. Each `Break` ignores one kind of dependency.
+//! A replica holds a set of writes, in issue order. Registers return the last write to the key,
+//! collections return all writes, and counters return their sum. A causal replica only applies a
+//! write together with its dependencies. Each `Break` ignores one kind of dependency.
 
 use std::collections::BTreeSet;
 

@@ -37,7 +37,7 @@ impl Naive<'_> {
         }
     }
 
-    /// Whether `unit`'s session wrote `writer` before.
+    /// Whether `writer` precedes `unit` in the same session.
     fn wrote(&self, unit: UnitId, writer: UnitId) -> bool {
         self.history.session_of(unit) == self.history.session_of(writer) && writer < unit
     }
@@ -103,7 +103,7 @@ impl Naive<'_> {
         })
     }
 
-    /// Whether a session sees its own writes, and never less than before.
+    /// Whether the session satisfies read your writes and monotonic reads.
     fn is_steady(&self, session: u32) -> bool {
         let mut units = self.history.session(session);
         self.goes_on(session) && units.all(|unit| self.is_fresh(ReadYourWrites, unit))
@@ -161,7 +161,7 @@ fn judged(recording: &Recording, guarantee: Model, params: &Params, budget: &Bud
     checker.finish(budget)
 }
 
-/// Calls one after another: process, function, key, value.
+/// Builds a sequential history from `(process, function, key, value)` tuples.
 fn calls(calls: &[(i64, &'static str, i64, Option<i64>)]) -> Recording {
     let mut recording = Recording::default();
     for (process, f, key, value) in calls {
@@ -312,7 +312,6 @@ fn an_exhausted_budget_is_reported() {
     assert!(report.unknown.is_some_and(|why| why.contains("steps")));
 }
 
-/// The calls of a simulated store on registers.
 fn registers(calls: &[simulated::Call]) -> Recording {
     let value = |write: usize| crate::Value::Int(write as i64);
     let last = |shown: &[usize]| shown.last().map_or(crate::Value::Nil, |w| value(*w));

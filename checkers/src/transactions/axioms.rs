@@ -26,14 +26,14 @@ pub(crate) struct Axiom {
     /// Whether the model includes session order.
     pub keeps_sessions: bool,
     pub anomaly: Anomaly,
-    /// The strongest models that it proves.
+    /// The strongest models that hold if the axiom holds.
     pub proves: &'static [Model],
 }
 
 /// Presents a datatype's transactions to the axioms as units on registers.
 pub(crate) struct View<D: Datatype> {
     pub units: fn(&Evidence<D>) -> causal::History,
-    /// Whether the units can be built, and impossible reads detected, without inference.
+    /// Whether building the units and detecting impossible reads work without inference.
     pub stands_alone: bool,
     /// The sorted version order constraints, if reads reveal them.
     pub versions: fn(&Evidence<D>, &causal::History, &mut Meter) -> Versions,
@@ -42,11 +42,11 @@ pub(crate) struct View<D: Datatype> {
 
 pub(crate) type Versions = Result<Option<Vec<Constraint>>, Exhausted>;
 
-/// The axiom of a model, if it has one.
+/// Returns the axiom of a model, if it has one.
 ///
-/// In a history with times, read committed means Adya's PL-2, which anomalies decide. In a
-/// sessions-only history it has the stricter meaning of Biswas & Enea, a monotonic atomic view,
-/// because the tools that write such histories use that definition.
+/// If the history has timing information, read committed means Adya's PL-2 and needs no axiom. In a
+/// sessions-only history, it means monotonic atomic view, as in Biswas & Enea. The tools that write
+/// such histories use this stricter definition.
 pub(crate) fn axiom(model: Model, sessions_only: bool) -> Option<Axiom> {
     use Model::*;
     let (level, anomaly, proves): (_, _, &[Model]) = match model {
@@ -72,10 +72,10 @@ pub(crate) fn axiom(model: Model, sessions_only: bool) -> Option<Axiom> {
     })
 }
 
-/// The history as the axioms see it.
+/// The history, converted to units for checking axioms.
 pub(crate) struct Units<D: Datatype> {
     view: View<D>,
-    /// With the order of sessions, and without it.
+    /// The units with session order. `apart` has the same units without session order.
     in_sessions: causal::History,
     apart: Option<causal::History>,
     versions: Option<Vec<Constraint>>,
@@ -117,8 +117,8 @@ impl<D: Datatype> Units<D> {
     }
 }
 
-/// The violations of an axiom, apart from impossible reads. Pass `versions` if reads reveal their
-/// order.
+/// Finds the violations of an axiom, excluding impossible reads. Pass `versions` if the version
+/// order is known.
 pub(crate) fn violations(
     units: &causal::History,
     level: Level,

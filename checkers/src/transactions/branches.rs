@@ -52,7 +52,7 @@ impl Results for () {
 pub(crate) trait Branch: Default + Send {
     fn elements(&self) -> &[Code];
 
-    /// Tries to add a collection. On success, it is the branch's first `elements.len()` elements.
+    /// Tries to store `elements` as a prefix of this branch. Returns whether they fit.
     fn fit(&mut self, elements: &[Code]) -> bool;
 
     /// See [`Results::store`].

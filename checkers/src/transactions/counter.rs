@@ -49,8 +49,8 @@ struct CounterRead {
     others: i128,
     /// All increments of the reading transaction, including later ones.
     own: Sums,
-    /// The transaction's update is based on this read: it is the last read before the first
-    /// increment or, failing that, the first read after it.
+    /// Whether the transaction's update is based on this read. This is the last read before the
+    /// first increment, or the first read overall if the transaction starts with an increment.
     is_updated: bool,
 }
 
@@ -62,7 +62,7 @@ impl CounterRead {
     }
 }
 
-/// Counters that are added to: `[:inc k n]` and `[:r k n]`.
+/// The counter datatype, with micro-operations `[:inc k n]` and `[:r k n]`.
 #[derive(Debug, Default)]
 pub(crate) struct Counter {
     incs: Vec<Inc>,
@@ -147,7 +147,7 @@ impl Datatype for Counter {
             let Some([up, down]) = rooms.reduce(|a, b| [a[0].min(b[0]), a[1].min(b[1])]) else {
                 continue;
             };
-            // A read out of all bounds proves nothing.
+            // An out-of-bounds read does not prove that any increment committed.
             for inc in key.incs.iter().filter(|_| up >= 0 && down >= 0) {
                 committed[inc.txn as usize] |= inc.sums.plus > up || -inc.sums.minus > down;
             }
@@ -302,7 +302,7 @@ impl Counter {
         true
     }
 
-    /// A few transactions that the order `kept` puts before the reader, or after it.
+    /// Returns a few transactions that must precede or follow the reader under the order `kept`.
     fn placed_by(
         &self,
         reader: TxnId,

@@ -1,4 +1,4 @@
-//! The evidence from which the report on a history of transactions is built.
+//! The evidence collected for the report on a transactional history.
 
 use super::Datatype;
 use super::history::History;

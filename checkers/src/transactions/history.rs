@@ -33,8 +33,8 @@ pub(crate) struct Txn {
     /// Indices of invocation and completion in the history.
     pub indices: [u64; 2],
     pub times: [Option<i64>; 2],
-    /// Positions among the checked events. A missing invocation has position 0, and a missing
-    /// completion [`NEVER`].
+    /// Positions among the checked events. `begin` is 0 if the invocation is missing, and `end` is
+    /// [`NEVER`] if the completion is missing.
     pub begin: u32,
     pub end: u32,
     pub outcome: Outcome,
@@ -47,7 +47,7 @@ pub(crate) struct Txn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MopKind {
     Write,
-    /// A read: `value` is what it saw.
+    /// A read of a single value, stored in `value`.
     Read,
     /// A read of a collection: `value` is its size.
     ReadAll,
@@ -90,9 +90,9 @@ pub(crate) struct History<D: Datatype> {
     pub codes: Codes,
     /// The read results of each key.
     pub results: Vec<D::Results>,
-    /// Transaction, key and element of each set read that returned an element twice.
+    /// Duplicate elements returned by reads of sets, as `(transaction, key, element)`.
     pub repeats: Vec<(TxnId, u32, Code)>,
-    /// Transactions that are known to have ended, in the order of their ends.
+    /// Transactions that are known to have ended, in completion order.
     pub ended: Vec<TxnId>,
     /// Some read returned zero.
     pub is_zero_read: bool,
@@ -102,8 +102,8 @@ pub(crate) struct History<D: Datatype> {
 
 const ZERO: Code = 0;
 
-/// The limit on transactions plus micro-operations. Ids are 32 bits wide, and the graph's waypoints
-/// need some too.
+/// The limit on the total number of transactions and micro-operations. It leaves room for the
+/// graph's waypoints in the 32-bit id space.
 const MOPS_MAX: usize = 1 << 30;
 
 impl<D: Datatype> History<D> {
@@ -124,7 +124,7 @@ impl<D: Datatype> History<D> {
         }
     }
 
-    /// Records an invocation or completion. On error, only the interned names have changed.
+    /// Records an invocation or completion. A rejected event has no effect beyond interning names.
     pub fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if let Some(key) = &op.key {
             let problem = format!("a transaction has the independent key {key}");
@@ -324,7 +324,6 @@ impl<D: Datatype> History<D> {
         &self.txns[txn as usize]
     }
 
-    /// The micro-operations of a transaction, in order.
     pub fn mops_of(&self, txn: TxnId) -> &[Mop] {
         &self.mops[self.numbers_of(txn)]
     }
@@ -359,7 +358,7 @@ impl<D: Datatype> History<D> {
         mops.any(|mop| mop.kind == MopKind::Write && mop.value == value)
     }
 
-    /// Which of these keys and values were read.
+    /// Returns the `(key, value)` pairs in `asked` that some transaction read.
     pub fn read_of(&self, asked: &FxHashSet<(u32, Code)>) -> FxHashSet<(u32, Code)> {
         if asked.is_empty() {
             return FxHashSet::default();

@@ -1,9 +1,8 @@
 //! Dependencies of transactions that append to lists and read them: Elle (VLDB 2020), section 4.
 //!
-//! A list shows its own history, so the longest read of a key is the order of its versions, and
-//! every other read must be a prefix of it. An append that committed and that no read shows comes
-//! after the last element of the longest read: had it come before, that read would show it.
-//! Elements are unique for each key.
+//! Elements are unique per key. A list records its own history, so the longest read of a key gives
+//! the version order. Every other read must be a prefix of that read. A committed append that was
+//! never read must come after the end of the longest read.
 
 mod axioms;
 mod explain;
@@ -29,9 +28,9 @@ use prefixes::Prefixes;
 /// Lists that grow: `[:append k v]` and `[:r k [v …]]`.
 #[derive(Debug, Default)]
 pub(crate) struct List {
-    /// Element to its first position in the version order.
+    /// Maps each element to its first position in the version order.
     positions: CodeMap,
-    /// Elements of lists that are not the version order.
+    /// Elements from reads that contradict the version order.
     elsewhere: CodeMap,
     /// Transactions that wrote committed elements of the version order, in order.
     chain: Vec<TxnId>,
@@ -40,7 +39,7 @@ pub(crate) struct List {
     uncommitted: Uncommitted,
     /// Transactions that read the whole list or wrote its last element.
     at_end: Vec<(TxnId, Kinds)>,
-    /// Transactions with a committed append that no read shows.
+    /// Transactions with a committed append that was never read.
     unread: Vec<TxnId>,
     /// Transactions that read and then appended, with the length they read.
     updates: Vec<(u32, TxnId)>,

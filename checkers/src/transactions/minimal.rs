@@ -1,8 +1,8 @@
 //! Shrinks a history to a minimal example of an anomaly.
 //!
 //! Restricting a history to some transactions and keys preserves every consistency model, provided
-//! that each read keeps its source. [`shrink`] rechecks such subhistories. It accepts one if it has
-//! the target anomaly and no anomaly that the full history lacks.
+//! that each read keeps its source. [`shrink`] rechecks such subhistories. It accepts a subhistory
+//! that reproduces the target anomaly without introducing new anomalies.
 
 use rustc_hash::FxHashMap;
 

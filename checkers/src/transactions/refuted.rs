@@ -1,5 +1,5 @@
-//! Explains why no version order works: the final cycle and, for each order of two writes that it
-//! relies on, why the opposite order fails too.
+//! Explains why no version order works. The explanation shows a cycle, and then justifies each
+//! write order that the cycle relies on.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use crate::graph::{PROCESS, REALTIME, RW, THROUGH, WR, WW};
 use crate::transactions::isolation::polygraph::{Form, INIT, Polygraph, WriterPair};
 use crate::transactions::isolation::refutation::{Forced, Refutation, Why};
 
-/// How many forced orders the proof spells out, and how many the details keep.
+/// The maximum number of forced orders in a finding's proof and details, respectively.
 const FORCED_IN_PROOF_MAX: usize = 3;
 const FORCED_KEPT_MAX: usize = 64;
 
@@ -133,7 +133,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
     }
 
-    /// Converts an edge between events to one between transactions, or `None` within a transaction.
+    /// Maps an edge between events to their transactions. Returns `None` if both are the same.
     fn edge(&self, edge: &Tagged) -> Option<Edge> {
         let (from, to) = (self.node(edge.from), self.node(edge.to));
         if from == to {
@@ -155,7 +155,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         kinds.next().map(|(_, kind)| Edge { from, to, kind })
     }
 
-    /// The value a transaction left in a key.
+    /// The last value that `txn` wrote to `key`.
     fn left(&self, txn: TxnId, key: u32) -> String {
         let mut mops = self.history.mops_of(txn).iter().rev();
         let last = mops.find(|mop| mop.kind == MopKind::Write && mop.key == key);

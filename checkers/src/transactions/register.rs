@@ -38,10 +38,10 @@ pub(crate) struct Register {
     installers: Vec<Option<TxnId>>,
     /// Pairs of version and reader, sorted.
     readers: Vec<(u32, TxnId)>,
-    /// Pairs of version and a transaction that read it and then wrote the key.
+    /// `(version, txn)` pairs, where `txn` read the version and then wrote the key.
     updates: Vec<(u32, TxnId)>,
     touches: Vec<Touch>,
-    /// By transaction: the version it found, and whether it wrote.
+    /// Each transaction, the version that it read, and whether it wrote the key.
     accesses: Vec<(TxnId, Option<u32>, bool)>,
     orders: Orders,
 }
@@ -246,7 +246,7 @@ impl Register {
     }
 
     fn cyclic_versions(&self, key: u32, members: &[u32], inference: &mut Inference<Register>) {
-        /// Values named in the sentence.
+        /// The maximum number of values to list in the message.
         const NAMED_MAX: usize = 6;
         let history = inference.history;
         inference.cases.add(Anomaly::CyclicVersions, || {

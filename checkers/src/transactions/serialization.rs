@@ -1,6 +1,6 @@
-//! Decides the models that known dependencies leave open: serializability and snapshot isolation by
-//! a [search](super::isolation::search), and weaker models by their [axioms](super::axioms). Proofs
-//! that need no dependencies are tried first.
+//! Checks the models for which the known dependencies are inconclusive. Serializability and
+//! snapshot isolation need a [search](super::isolation::search). Weaker models are checked against
+//! their [axioms](super::axioms). Proofs that work without a dependency graph are tried first.
 //!
 //! A history can be free of anomalies in its known version order and still have no valid total
 //! order. Models are tried strongest first. A model that holds proves all weaker ones, and a model
@@ -39,7 +39,7 @@ pub(crate) struct Method {
     pub anomaly: Anomaly,
 }
 
-/// How a model is decided beyond the known dependencies.
+/// How to check a model when the known dependencies are inconclusive.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum How {
     Search(Method),
@@ -110,8 +110,8 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
 }
 
 /// Whether the absence of anomalies proves a model. `is_open` means that some writers are
-/// unordered. That does not matter for models that forbid all cycles, or all cycles without
-/// anti-dependencies, because a topological order adds no such cycle.
+/// unordered. Ordering them topologically is safe for two kinds of model: models that forbid every
+/// cycle, and models that forbid only cycles of write and read dependencies.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
         Model::StrictSerializable
@@ -133,7 +133,7 @@ fn proves(model: Model, is_open: bool) -> bool {
 }
 
 impl<D: Datatype> Evidence<'_, D> {
-    /// Whether a model that no anomaly rules out is known to hold.
+    /// Whether `model` is proven to hold. Assumes that no anomaly has ruled it out.
     pub fn holds(&self, model: Model) -> bool {
         let by_anomalies = |model: Model| {
             let how = how(self.history, model);
@@ -174,8 +174,8 @@ pub(crate) fn prove_by_order<'h, D: Datatype>(
     if history.sessions_only || !claims.iter().all(|claim| proven.contains(*claim)) {
         return None;
     }
-    // Without reads of other transactions' writes, only dependencies show whether anything was
-    // tested.
+    // If no transaction read another's write, the history may have tested nothing. Only the full
+    // dependency analysis can detect that.
     let reads = (D::SERIAL_ORDER?)(history, meter).filter(|reads| *reads > 0)?;
     let mut evidence = Evidence::new(history, claims);
     evidence.dependencies = reads;
@@ -276,7 +276,7 @@ pub(crate) fn search<D: Datatype>(
     searched
 }
 
-/// The inputs of a decision; some are built when first needed.
+/// The inputs for checking a model. Some are built lazily.
 struct Decider<'a, 'h, D: Datatype> {
     evidence: &'a Evidence<'h, D>,
     graph: &'a Graph,
@@ -284,7 +284,7 @@ struct Decider<'a, 'h, D: Datatype> {
     recorded: Vec<Access>,
     accesses: Option<Accesses>,
     units: Option<Units<D>>,
-    /// Each transaction's turn, used in place of times if the history has none.
+    /// The estimated time of each transaction, for histories without timing information.
     turns: Vec<u32>,
 }
 

@@ -1,10 +1,10 @@
-//! Dependencies of transactions that add to sets and read them: Elle (VLDB 2020), section 3, with
-//! the order that reads show.
+//! Infers dependencies between transactions on sets. Follows Elle (VLDB 2020), section 3, and also
+//! uses the version order revealed by reads.
 //!
-//! Elements are unique per key, and sets only grow. The sets that were read, without the reader's
-//! own adds, must therefore form a [`Chain`]; a read that does not fit is an incompatible order.
-//! The chain splits the elements into classes: the smallest set, the elements that each next set
-//! adds, and finally the committed elements that no read shows.
+//! Elements are unique per key, and sets only grow. Ignoring each reader's own adds, the read
+//! results must therefore form a [`Chain`]. Any other read is reported as an incompatible order.
+//! Elements are grouped into classes by the first set in the chain that contains them. Committed
+//! elements that were never read form the last class.
 //!
 //! A reader follows the writers of every class it saw (a path of `ww` and one `wr`), and precedes
 //! the writers of the next class (one `rw`, then `ww`). The writers of a class precede the writers
@@ -40,11 +40,11 @@ use chain::Chain;
 struct SetRead {
     mop: u32,
     others: BranchRef,
-    /// The transaction did not read the key again before it added to it.
+    /// Whether this is the transaction's last read of the key before an add.
     precedes_add: bool,
 }
 
-/// A transaction whose adds are only partly visible in sets of some sizes.
+/// A transaction whose adds may be only partly visible, depending on the size of the read.
 #[derive(Debug, Clone, Copy)]
 struct Torn {
     txn: TxnId,
@@ -61,8 +61,8 @@ pub(crate) struct Set {
     sets: Branches<Chain>,
     /// Maps a stored result to its entry in `sets`, for readers without adds of their own.
     known: FxHashMap<BranchRef, BranchRef>,
-    /// The branch that defines the order. `moved` has the sizes of other branches' reads that fit
-    /// it.
+    /// The branch that defines the order. If a read from another branch also fits this branch,
+    /// `moved` records its size.
     main: u16,
     moved: FxHashMap<BranchRef, Option<u32>>,
     /// Elements of sets that do not fit the chain.
@@ -73,7 +73,7 @@ pub(crate) struct Set {
     /// Transactions that read and then added, with the size they read.
     updates: Vec<(u32, TxnId)>,
     uncommitted: Uncommitted,
-    /// Transactions with a committed add that no read shows.
+    /// Transactions with a committed add that was never read.
     unread: Vec<TxnId>,
     /// Sorted by the smallest size at which the transaction is partly visible.
     torn: Vec<(u32, Torn)>,

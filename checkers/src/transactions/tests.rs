@@ -40,7 +40,6 @@ enum Vocabulary {
 }
 
 impl Vocabulary {
-    /// The model in the table.
     fn model(self) -> &'static str {
         match self {
             Vocabulary::Lists => "list-append",
@@ -50,7 +49,6 @@ impl Vocabulary {
         }
     }
 
-    /// The micro-operation that changes an object.
     fn write(self) -> MicroF {
         match self {
             Vocabulary::Lists => MicroF::Append,
@@ -120,7 +118,7 @@ fn small(vocabulary: Vocabulary) -> impl Strategy<Value = Shape> {
 }
 
 proptest! {
-    /// Lists show their history, so nothing that breaks serializability stays hidden.
+    /// Lists reveal their version order, so every serializability violation is detectable.
     #[test]
     fn lists_agree_with_trying_every_serial_order(shape in small(Vocabulary::Lists)) {
         let recording = simulate(shape);

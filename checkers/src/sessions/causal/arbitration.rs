@@ -105,8 +105,8 @@ pub struct Arbitration<'h> {
     order: GraphBuilder,
     /// The read behind each `SEEN` edge.
     readers: Vec<Reason>,
-    /// Reads that returned the initial value despite a visible write, or a write that precedes a
-    /// visible write in real time.
+    /// Stale reads. Each returned either the initial value or a write that is older, in real time,
+    /// than a visible write.
     stale: Vec<Overwritten>,
 }
 

@@ -71,7 +71,7 @@ impl Causality {
     }
 }
 
-/// Finds a visible write that causally follows the write that the suspect read.
+/// Finds a visible write that is causally newer than the source of the suspect read.
 fn overwritten(
     history: &History,
     clocks: &Clocks,
@@ -110,8 +110,8 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Finds all reads that are older than a write that was read in their causal past, in unit order.
-/// Ignores writes that the reader's own session made or read; other guarantees cover those.
+/// Finds reads that return an older value than an earlier read in their causal past, in unit order.
+/// Ignores writes that the reader's session made or read, since other guarantees cover them.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,
@@ -212,7 +212,7 @@ where
     }
 }
 
-/// Orders the last visible write of each session before the write that the suspect read.
+/// Orders the last visible write of each session before the source of the suspect read.
 fn conflicts(history: &History, suspect: &Suspect, constraints: &mut Vec<Constraint>) {
     if suspect.read.source == INIT {
         return;

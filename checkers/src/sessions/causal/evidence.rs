@@ -8,7 +8,7 @@ use super::path::{self, Step};
 use crate::check::{shrink, words};
 use crate::sessions::explain::Explanation;
 
-/// How many steps of a path a proof spells out. The details have all of them.
+/// The maximum number of steps printed in a proof. The finding's details list every step.
 const PROOF_STEPS_MAX: usize = 6;
 
 impl History {
@@ -57,8 +57,8 @@ impl History {
         }
     }
 
-    /// Explains a read that returned an older write than the reader had to see. The details hold
-    /// the path from the older write to the newer one, and from there to the reader.
+    /// Explains a read that missed a newer write. The details contain the causal path from the
+    /// older write, through the newer write, to the reader.
     pub(crate) fn overwritten(&self, anomaly: &'static str, found: &Overwritten) -> Explanation {
         let known = path::path(self, &[], found.newer, found.unit).unwrap_or_default();
         let mut units = vec![found.newer];
@@ -110,7 +110,7 @@ impl History {
         }
     }
 
-    /// A title, and how the reader had learned of the newer write.
+    /// Returns a title and an explanation of how the newer write became visible to the reader.
     fn why_stale(&self, found: &Overwritten, known: &[Step]) -> (&'static str, String) {
         let newer = self.value(found.newer, found.key);
         let Some(last) = known.last() else {
@@ -276,7 +276,7 @@ impl History {
         format!("{initial}{value} {}", self.source_key(key))
     }
 
-    /// One sentence for each of the first steps.
+    /// Describes the first few steps, in one sentence each.
     fn sentences(&self, steps: &[Step]) -> Vec<String> {
         let mut sentences: Vec<String> = steps
             .iter()
@@ -341,7 +341,7 @@ impl History {
     }
 }
 
-/// The units of the steps that a proof spells out.
+/// The units that the printed steps mention.
 fn units_of(steps: &[Step]) -> impl Iterator<Item = UnitId> {
     steps
         .iter()
@@ -349,7 +349,7 @@ fn units_of(steps: &[Step]) -> impl Iterator<Item = UnitId> {
         .flat_map(|step| [step.source, step.reader])
 }
 
-/// The unit whose read orders the two writes of this step, if a read does.
+/// The unit whose read determines the order of this step's two writes, if any.
 fn conflicting_reader(step: &Step) -> Option<UnitId> {
     step.because.filter(|unit| *unit != step.reader)
 }

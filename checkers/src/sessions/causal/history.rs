@@ -20,7 +20,7 @@ pub use crate::sessions::history::{Outcome, UnitId};
 /// The source of reads that returned the initial value.
 pub const INIT: UnitId = u32::MAX;
 
-/// A read of a value some other unit wrote.
+/// A read of a value written by another unit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Read {
     pub key: u32,
@@ -51,7 +51,6 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// The anomaly's name.
     pub fn name(self) -> &'static str {
         match self {
             Fault::ThinAir => "thin-air-read",
@@ -70,7 +69,7 @@ pub struct Misread {
     pub unit: UnitId,
     pub key: u32,
     pub value: ValueId,
-    /// The other unit that wrote the value, if one did.
+    /// The other unit that wrote the value, if any.
     pub writer: Option<Span>,
 }
 
@@ -213,7 +212,6 @@ pub struct Registers {
 }
 
 impl History {
-    /// The unit before this one in its session.
     pub fn previous(&self, unit: UnitId) -> Option<UnitId> {
         (self.position(unit) > 1).then(|| unit - 1)
     }

@@ -211,8 +211,8 @@ impl LatestWrites {
     }
 }
 
-/// Calls `suspect` for every read whose source ranks below a write that its session made or its
-/// causal past read. Takes O(reads × sessions).
+/// Calls `suspect` for every read whose source ranks below a visible write. A write is visible if
+/// the session made it, or if a unit in the causal past read it. Takes O(reads × sessions).
 pub fn sweep_reads(
     history: &History,
     clocks: &Clocks,

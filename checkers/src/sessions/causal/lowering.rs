@@ -10,11 +10,11 @@ const FUNCTIONS: &[&str] = &["read", "write", "cas", "txn"];
 
 const MICRO_OPS: &str = "a list of micro-operations [f key value], f one of r, w";
 
-/// Takes operations and records units.
+/// Records each operation as one unit.
 ///
-/// `read` carries the value it returned, `write` the value written, `cas` is `[old new]`; `txn` is
-/// a list of `[r key value]` and `[w key value]`, each a unit of its own. A compare-and-set that
-/// succeeded is a unit that read `old` and wrote `new`.
+/// The value of a `read` or `write` is the value read or written. The value of a `cas` is `[old
+/// new]`, and the value of a `txn` is a list of `[r key value]` and `[w key value]`. A successful
+/// `cas` is recorded as a read of `old` and a write of `new`.
 pub(crate) struct Lowering {
     recorder: Recorder,
     initial: InitialValue,

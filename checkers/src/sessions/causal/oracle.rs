@@ -23,7 +23,7 @@ pub(crate) fn is_cyclic(relation: &Relation) -> bool {
     (0..relation.len()).any(|at| relation[at][at])
 }
 
-/// The transitive closure of session order and the reads of the sessions that `reads_of` selects.
+/// The transitive closure of session order and reads-from. `reads_of` selects whose reads count.
 pub(crate) fn order(history: &History, reads_of: impl Fn(u32) -> bool) -> Relation {
     let n = history.units();
     let mut relation = vec![vec![false; n]; n];
@@ -170,7 +170,7 @@ pub(crate) fn is_pram(history: &History) -> bool {
     each_session(history, |_| order(history, |_| false), false)
 }
 
-/// Whether no read of `unit` is `older` than a write that `seen` accepts.
+/// Whether every read of `unit` is at least as recent as the writes selected by `seen`.
 pub(crate) fn is_fresh(
     history: &History,
     unit: UnitId,

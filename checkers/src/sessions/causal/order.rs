@@ -15,7 +15,7 @@ use crate::check::budget::{Exhausted, Meter};
 
 const NO_ROW: u32 = u32::MAX;
 
-/// Maximum number of a cycle's steps from which to search for a shorter cycle.
+/// The maximum number of starting points to try when shortening a cycle.
 const CYCLE_STEPS_TRIED_MAX: usize = 32;
 
 /// Sorts the units topologically by session order, reads-from and the sorted `constraints`. Returns

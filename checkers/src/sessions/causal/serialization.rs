@@ -92,7 +92,7 @@ enum State {
 /// A depth-first search frame. `looked_at` counts the predecessors visited.
 struct Frame {
     unit: UnitId,
-    /// The step to the unit below it on the stack; `None` for session order.
+    /// The edge to the previous frame's unit, or `None` for session order.
     step: Option<Step>,
     looked_at: usize,
 }

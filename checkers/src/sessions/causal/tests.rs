@@ -11,8 +11,8 @@ use crate::history::Span;
 use crate::sessions::{self, GUARANTEES};
 use crate::transactions::isolation::{self, Level};
 
-/// A generated unit: its session and accesses. An access is a key with `None` for a write, or the
-/// number of the write to read from.
+/// A generated unit: its session and accesses. A write is `(key, None)`, and a read of the `n`th
+/// write is `(key, Some(n))`.
 pub(crate) type Shape = (i64, Vec<(i64, Option<usize>)>);
 
 pub(crate) fn shapes(units: usize, accesses: usize) -> impl Strategy<Value = Vec<Shape>> {
@@ -75,7 +75,7 @@ fn isolates(history: &History, level: Level) -> bool {
     isolation::violations(history, level, meter).is_ok_and(|found| found.is_empty())
 }
 
-/// Whether the axiom of a level has a commit order.
+/// Whether some commit order satisfies the axiom of `level`.
 fn commits(history: &History, level: Level) -> bool {
     let reads = |unit, other, at: usize| {
         let earlier = &history.reads(unit)[..at];

@@ -12,7 +12,7 @@ use crate::graph::{PROCESS, WR};
 use crate::sessions::anomaly;
 use crate::sessions::explain::Explanation;
 
-/// Elements of a read listed in a sentence.
+/// The maximum number of elements to print for one read.
 const LISTED_MAX: usize = 6;
 
 impl History {
@@ -96,7 +96,7 @@ impl History {
         let own = self.session_of(read.unit);
         let adder = self.add(add).unit;
         let mut units = vec![adder];
-        // Finds an element of the read that implies the missing add.
+        // Finds a returned element that depends on the missing add.
         let witness = |implies_add: &dyn Fn(AddId) -> bool| {
             self.shown(read)
                 .iter()

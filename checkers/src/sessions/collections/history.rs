@@ -1,8 +1,8 @@
-//! Sessions of units that add to collections and read them whole.
+//! Histories of adds to collections and reads of entire collections.
 //!
 //! A unit is an operation or a transaction. Each element is added to a key only once, so a read
-//! shows exactly which units it saw. Units are numbered session by session, in session order, and
-//! adds in the order of their units.
+//! shows exactly which units it saw. Units are numbered session by session, in session order. Adds
+//! are numbered in unit order.
 
 use rustc_hash::FxHashMap;
 
@@ -157,10 +157,10 @@ pub(super) type History = SessionHistory<Collections>;
 pub(super) struct Collections {
     pub keys: Interner,
     pub elements: Interner,
-    /// By unit.
+    /// Sorted by unit.
     pub adds: Vec<Add>,
     by_key: Rows<AddId>,
-    /// By unit.
+    /// One row per unit.
     pub reads: Rows<Read>,
     shown: Vec<AddId>,
     pub misreads: Vec<Misread>,
@@ -195,7 +195,7 @@ impl History {
 
 /// Selects the recorded units that took effect, and numbers them.
 struct Numbering {
-    /// By entry: the recorded unit that added it, and whether another did too.
+    /// Maps each entry to the unit that added it. The flag is set if several units added it.
     adders: FxHashMap<Entry, (u32, bool)>,
     aborted: FxHashMap<Entry, Span>,
     counts: Vec<bool>,

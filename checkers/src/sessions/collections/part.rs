@@ -15,8 +15,8 @@ use crate::sessions::calls::Recording;
 use crate::sessions::causal::history::Outcome;
 use crate::sessions::judge::{Judged, Mark};
 
-/// The units on a shortest causal path, found as a cycle through an added back edge. If causality
-/// is already cyclic, an unrelated cycle may be returned, which is harmless.
+/// Returns the units on a shortest causal path, by adding a back edge and searching for a cycle. If
+/// causality is already cyclic, the search may find an unrelated cycle, which is harmless.
 fn path(history: &History, from: u32, to: u32, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
     if history.session_of(from) == history.session_of(to) {
         return Ok(Vec::new());
@@ -29,7 +29,7 @@ fn path(history: &History, from: u32, to: u32, meter: &mut Meter) -> Result<Vec<
 }
 
 impl History {
-    /// A unit whose read lists the adds at the two ends of `edge` next to each other.
+    /// Finds a unit that read a list in which the two adds of `edge` are adjacent.
     fn reader_of(&self, edge: &Edge, meter: &mut Meter) -> Result<Option<u32>, Exhausted> {
         for read in self.data.reads.all() {
             meter.step(0)?;
@@ -44,8 +44,8 @@ impl History {
         Ok(None)
     }
 
-    /// Finds a read that contains `add` and is no longer than `read`. Returns its unit, and the
-    /// unit that added an element that only `read` contains.
+    /// Finds another read that contains `add` and is no longer than `read`. Returns two units: that
+    /// reader, and the writer of an element that appears only in `read`.
     fn apart(&self, read: &Read, add: AddId, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let long = self.shown(read);
         for other in self

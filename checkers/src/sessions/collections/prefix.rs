@@ -12,7 +12,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::shortest_of_any;
 use crate::graph::{GraphBuilder, Node, THROUGH, WW};
 
-/// Finds reads that break a chain or, failing that, a cycle of chains and session order.
+/// Finds reads that do not fit their key's chain. If all reads fit, looks for an ordering cycle.
 pub(super) fn violations(
     history: &History,
     is_ordered: bool,

@@ -24,7 +24,7 @@ use crate::consistency::Model;
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{PROCESS, WR};
 
-/// Adds of a key by session, as `(unit, add)`.
+/// The adds to one key as `(unit, add)` pairs, grouped by session.
 type BySession = FxHashMap<u32, Vec<(u32, AddId)>>;
 
 struct Index {
@@ -59,7 +59,6 @@ impl Index {
         index
     }
 
-    /// Selects `shown` or `added`, depending on the guarantee.
     fn of(&self, guarantee: Model, key: u32) -> &BySession {
         match guarantee {
             Model::MonotonicReads | Model::WritesFollowReads => &self.shown[key as usize],
@@ -115,7 +114,7 @@ pub(super) fn violations_together(
     judge(history, equivalent, is_ordered, false, meter)
 }
 
-/// `is_serial` also enables the checks that a serial order explains each session's reads.
+/// If `is_serial` is set, also checks that a serial order explains each session's reads.
 fn judge(
     history: &History,
     guarantee: Model,

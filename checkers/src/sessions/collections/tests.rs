@@ -31,7 +31,7 @@ fn shapes() -> impl Strategy<Value = Vec<Shape>> {
     prop::collection::vec((0..3i64, 0..KEYS, shown), 1..=8)
 }
 
-/// Elements are numbers of the operations that add them.
+/// Each add uses its operation number as the element.
 fn recorded(shapes: &[Shape]) -> Recording {
     let mut recording = Recording::default();
     for (at, (session, key, shown)) in shapes.iter().enumerate() {
@@ -118,7 +118,7 @@ impl Oracle<'_> {
         relation
     }
 
-    /// Whether some order of `members` that extends `before` passes.
+    /// Whether the test passes for some order of `members` that extends `before`.
     fn any_order(
         &self,
         members: &[usize],
@@ -175,7 +175,7 @@ impl Oracle<'_> {
             .collect()
     }
 
-    /// Whether each read is closed under `asks(shown add or read, other add)` and in its order.
+    /// Whether each read includes all the adds that `asks` requires, in the required order.
     fn each_closed(&self, asks: &dyn Fn(usize, usize, usize) -> bool) -> bool {
         let adds: Vec<usize> = (0..self.shapes.len())
             .filter(|at| self.is_add(*at))
@@ -386,7 +386,7 @@ fn numbers(shown: &[usize]) -> Value {
     ints(&shown.iter().map(|add| *add as i64).collect::<Vec<i64>>())
 }
 
-/// Sets or lists of simulated stores.
+/// Runs `test` on simulated sets or lists.
 fn objects(is_ordered: bool, test: impl Fn(&Object)) {
     test(&Object {
         shows: Shows::All,

@@ -209,7 +209,7 @@ impl Pool {
         if !(0..=range).contains(&wanted) {
             return Ok(Some(false));
         }
-        // Every sum is reachable if no amount exceeds the total of smaller ones by more than 1.
+        // Every sum is reachable if each amount is at most 1 plus the total of all smaller adds.
         let mut below = 0;
         let is_dense = amounts.iter().all(|(amount, count)| {
             let is_next = *amount <= below + 1;

@@ -68,8 +68,8 @@ fn reads_within_bounds_are_valid_or_unknown() {
         let report = judged(&recording, guarantee);
         assert_eq!(report.validity, Validity::Valid, "{:?}", report.findings);
     }
-    // The first read can include the session's increment only along with the decrement, which the
-    // second read lacks.
+    // To include the session's increment, the first read must also include the decrement. The
+    // second read is missing that decrement.
     for guarantee in [Pram, Causal] {
         assert_eq!(judged(&recording, guarantee).validity, Validity::Invalid);
     }
@@ -100,7 +100,7 @@ fn a_lost_own_add_is_reported() {
     );
 }
 
-/// Calls one after another: a process, and what it adds or reads. One call in eight is indefinite.
+/// Generates sequential adds and reads. One call in eight has an unknown outcome.
 fn calls() -> impl Strategy<Value = Recording> {
     let call = (0..3i64, prop::option::of(-2..4i64), -3..8i64, 0..8u8);
     prop::collection::vec(call, 1..=9).prop_map(|calls| {
@@ -120,8 +120,8 @@ fn calls() -> impl Strategy<Value = Recording> {
 }
 
 proptest! {
-    /// The minimized history has the same wrong read, no tighter bound, no new violation and no
-    /// unnecessary operation.
+    /// The minimized history must reproduce the wrong read without tightening its bound or adding a
+    /// violation. Every remaining operation must be necessary.
     #[test]
     fn the_minimized_history_breaks_the_same_bound(recording in calls()) {
         for guarantee in GUARANTEES {

@@ -1,4 +1,4 @@
-//! Checks that assume all sessions agree on the order of each key's writes.
+//! Tests for the assumption that all sessions agree on the order of each key's writes.
 
 use super::*;
 use crate::check::Assume;
@@ -82,7 +82,7 @@ fn writes_that_overlap_may_have_any_order() {
     assert!(is_kept(&recording, ReadYourWrites, Assume::default()));
 }
 
-/// A write of unknown outcome may take effect late, but not after somebody has read it.
+/// A write with an unknown outcome can take effect at any time until it is first read.
 #[test]
 fn an_indefinite_write_is_as_old_as_its_first_read() {
     let mut recording = Recording::default();

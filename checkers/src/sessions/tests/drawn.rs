@@ -28,7 +28,7 @@ pub(super) struct Drawn {
     process: i64,
     key: i64,
     does: Does,
-    /// `Invoke`: it never completes.
+    /// `Invoke` means that the call never completes.
     end: OpType,
     /// The duration, measured in other calls.
     length: u64,
@@ -239,7 +239,7 @@ impl Meant {
         !self.is_impossible && minimal::keeps(&self.history, guarantee)
     }
 
-    /// Whether a unit read a key from another.
+    /// Whether `reader` read `key` from `writer`.
     fn read(&self, reader: UnitId, key: u32, writer: UnitId) -> bool {
         let reads = self.history.reads(reader);
         reads
@@ -247,13 +247,13 @@ impl Meant {
             .any(|read| (read.key, read.source) == (key, writer))
     }
 
-    /// Whether the session of a unit had read a key from another.
+    /// Whether the session of `unit` had already read `key` from `writer`.
     fn had_read(&self, unit: UnitId, key: u32, writer: UnitId) -> bool {
         let mut session = self.history.session(self.history.session_of(unit));
         session.any(|earlier| earlier < unit && self.read(earlier, key, writer))
     }
 
-    /// Whether a unit must have seen what another wrote to a key.
+    /// Whether the given write must be visible to the unit.
     fn must_see(
         &self,
         naive: &Naive<'_>,
@@ -276,7 +276,7 @@ impl Meant {
         }
     }
 
-    /// Whether one write must be older than another of its key, whatever is read.
+    /// Whether one write must precede another write to the same key, regardless of reads.
     fn is_older(
         &self,
         naive: &Naive<'_>,

@@ -144,7 +144,7 @@ proptest! {
     }
 }
 
-/// One session's own write is older by one guarantee and newer by the other.
+/// Two guarantees require opposite orders for the same pair of writes.
 #[test]
 fn no_order_is_monotonic_and_has_the_own_write() {
     let recording = calls(&[

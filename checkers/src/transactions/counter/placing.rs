@@ -44,7 +44,7 @@ const ORDERS: [(Model, Kinds, Anomaly, &str); 3] = [
     (Model::Serializable, 0, Anomaly::Nonserializable, ""),
 ];
 
-/// Searches for orders that prove the models that no anomaly has ruled out.
+/// Tries to prove each remaining model by finding a valid serial order.
 pub(super) fn search(
     evidence: &Evidence<Counter>,
     graph: &Graph,
@@ -82,7 +82,7 @@ pub(super) fn search(
     searched
 }
 
-/// The values that a transaction must find, and the amounts it adds, by key.
+/// The values that a transaction read and the amounts that it added, by key.
 struct Effect {
     needs: Vec<(usize, i128)>,
     adds: Vec<(usize, i128)>,
@@ -112,7 +112,7 @@ impl Effect {
     }
 }
 
-/// A transaction that is ready: whether it is optional, its end and its id. The best sorts first.
+/// A ready transaction, as `(is optional, end, id)`. The best candidate sorts first.
 type Candidate = (bool, u32, TxnId);
 
 /// A backtracking point with its untried alternatives.
@@ -138,7 +138,7 @@ struct Placing<'a, 'h> {
     values: Vec<i128>,
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,
-    /// A hash of the placed set, and the hashes of dead ends. A collision could only hide an order.
+    /// A hash of the placed set. A collision with `dead` can only make the search miss an order.
     print: u128,
     dead: FxHashSet<u128>,
     /// The length of the longest order so far, and a transaction that could not extend it.

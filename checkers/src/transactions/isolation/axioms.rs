@@ -126,7 +126,7 @@ fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Res
     Ok(())
 }
 
-/// Adds a constraint for each read of `unit`, from index `since`, whose key `writer` wrote.
+/// Adds a constraint for each read by `unit` of a key that `writer` wrote. Starts at read `since`.
 fn overlap(
     history: &History,
     reading: &[Reading],

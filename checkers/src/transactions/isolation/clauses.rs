@@ -56,9 +56,8 @@ impl Clauses {
         &self.literals[begin as usize..end as usize]
     }
 
-    /// Visits the clauses that watch `lost`, which just became false. Appends unit clauses to
-    /// `units`, and stops at and returns the first conflicting clause. `value` is the current
-    /// assignment.
+    /// Visits the clauses that watch `lost`, which just became false under the assignment `value`.
+    /// Appends unit clauses to `units`. Returns as soon as it finds a conflicting clause.
     pub fn lose(
         &mut self,
         lost: Literal,

@@ -27,8 +27,8 @@ pub(super) struct Guess<'p, 'g> {
     versions: &'p Versions,
     /// The number of remaining readers of each version.
     left: Vec<u32>,
-    /// Per key, `top` is the current version and `holder` the running transaction that will
-    /// overwrite it. `written` is the length of the committed prefix of `Versions::finishing`.
+    /// For each key, `top` is the current version, and `holder` is the running transaction that
+    /// will overwrite it. `written` is the length of the committed prefix of `Versions::finishing`.
     top: Vec<Version>,
     holder: Vec<u32>,
     written: Vec<u32>,

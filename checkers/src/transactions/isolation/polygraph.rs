@@ -120,7 +120,6 @@ impl Accesses {
         (access(number).key == key && access(number).writes).then_some(number)
     }
 
-    /// The number of keys.
     pub fn keys(&self) -> u32 {
         self.by_key.len() as u32
     }
@@ -215,7 +214,7 @@ impl Polygraph<'_> {
         edges
     }
 
-    /// Fills `edges` for one side of a choice: from the first writer and its readers to the second.
+    /// Fills `edges` with edges from the first writer and its readers to the second writer.
     pub fn edges(&self, choice: WriterPair, one_first: bool, tag: u32, edges: &mut Vec<Tagged>) {
         edges.clear();
         let (first, second) = choice.side(one_first);

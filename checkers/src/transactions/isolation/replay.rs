@@ -7,8 +7,8 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::Topology;
 
-/// Maximum number of intervening writers reported per stale read. One guarantees progress, but more
-/// save rounds.
+/// The maximum number of intervening writers to report per stale read. A single writer is enough to
+/// make progress, but reporting more reduces the number of rounds.
 const BETWEEN_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub(crate) struct Replay<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
     /// Whether each key must be replayed again.
     is_stale: Vec<bool>,
-    /// For each access, the preceding write: as of its snapshot at first, then as of its commit.
+    /// The write that precedes each access. Set at the snapshot and updated at the commit.
     below: Vec<u32>,
     /// The current key's events, packed as `position << 32 | access`.
     events: Vec<u64>,

@@ -32,7 +32,7 @@ use crate::graph::topology::{GIVEN, Tagged, Topology};
 /// Maximum number of guesses. Each uses the choices that earlier rounds forced.
 const GUESSES_MAX: u32 = 16;
 
-/// Guess again if more than one in this many violated choices was forced.
+/// Guess again if more than `1 / FORCED_SHARE` of the violated choices were forced.
 const FORCED_SHARE: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -222,7 +222,7 @@ impl<'p, 'g> Search<'p, 'g> {
         }
     }
 
-    /// Picks the side that moves the second writer less: before the first, or after its readers.
+    /// Picks the side of the choice that moves the second writer the shorter distance.
     fn nearer(&self, choice: WriterPair, side: bool) -> bool {
         let (first, second) = choice.side(side);
         if first == INIT {
@@ -241,7 +241,7 @@ impl<'p, 'g> Search<'p, 'g> {
         if behind <= before { side } else { !side }
     }
 
-    /// Forces one side if the other closes a cycle. Returns false if both do.
+    /// If one side of a choice creates a cycle, forces the other. Returns false if both sides fail.
     fn prune(
         &mut self,
         number: u32,

@@ -1,4 +1,4 @@
-//! Anomalies of weak isolation, each at its level.
+//! Tests that each weak isolation anomaly is reported at the correct level.
 
 use crate::Value;
 use crate::check::Params;

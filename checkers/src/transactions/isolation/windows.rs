@@ -8,7 +8,7 @@ use crate::history::sorting::sort_ids;
 
 const ROUNDS_MAX: usize = 8;
 
-/// Stop when a round narrows fewer than one window per this many accesses.
+/// Stop when a round narrows fewer than `accesses / NARROWED_SHARE` windows.
 const NARROWED_SHARE: usize = 8;
 
 /// The earliest and latest possible time of each event.

@@ -1,9 +1,9 @@
 //! Presents lists to the [axioms](crate::transactions::axioms) of weak models, along with their
 //! version order ([`ordered`](crate::transactions::isolation::ordered)).
 //!
-//! A read reads from the writer of its last element, ignoring the reader's own trailing appends. An
-//! empty list is the initial value. A transaction's write to a key is its last append. The longest
-//! list orders the writers, and committed appends that no read shows follow its end.
+//! The source of a read is the writer of its last element, ignoring the reader's own trailing
+//! appends. An empty list is the initial value. A transaction's write to a key is its last append.
+//! The longest list gives the order of writers. Committed appends that were never read come last.
 //!
 //! This view is complete if the history has no G1 anomaly: every read is then a prefix of the
 //! longest list and shows only committed state. As for registers, reads that miss their own
@@ -161,7 +161,7 @@ fn versions(evidence: &Evidence<List>, units: &causal::History, meter: &mut Mete
     Ok(Some(versions))
 }
 
-/// The finding of a violation, as a cycle of dependencies.
+/// Explains a violation as a cycle of dependencies.
 fn explain(
     history: &History<List>,
     units: &causal::History,

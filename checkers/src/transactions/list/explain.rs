@@ -56,7 +56,7 @@ fn read(history: &History<List>, step: &Step, from: &str, to: &str) -> Option<Re
 /// A transaction's first append beyond some position of a list.
 pub(super) struct Next {
     element: Code,
-    /// `None` if no read shows the element, which then follows all elements that were read.
+    /// `None` if the element was never read. Such elements are ordered last.
     place: Option<usize>,
 }
 

@@ -1,5 +1,5 @@
-//! Checks that each list is linearizable: a transaction must not find a shorter list than one that
-//! finished before it began.
+//! Checks that each list is linearizable. Once a transaction completes, every transaction that
+//! starts later must see a list that is at least as long.
 
 use serde_json::json;
 
@@ -22,7 +22,7 @@ struct Touch {
 }
 
 impl List {
-    /// Reports the first transaction that found a shorter list than an earlier transaction left.
+    /// Reports the first transaction that saw the list shrink in real-time order.
     pub(super) fn check_real_time(
         &self,
         key: u32,
@@ -71,7 +71,7 @@ impl List {
         let txn = inference.mop(own[0]).txn;
         let row = history.txn(txn);
         let is_known = inference.committed[txn as usize] && row.invoked;
-        // Appends that no read shows follow all others, in any order.
+        // Appends that were never read come last, in any order.
         let unread = order.len() as u32;
         let lengths = |mop: &Mop| match mop.kind {
             MopKind::Write => match self.positions.get(mop.value) {

@@ -1,4 +1,4 @@
-//! Registers as the [axioms](crate::transactions::axioms) of weak models see them.
+//! Adapts register histories for the [axioms](crate::transactions::axioms) of weak models.
 
 use rustc_hash::FxHashMap;
 

@@ -46,8 +46,8 @@ pub(super) fn reason(
     })
 }
 
-/// The write by `txn` that replaced the value of `mop`, with a rank for how evident that is: 0 if
-/// `txn` read the value, 1 if it was the initial value, and 2 otherwise.
+/// Finds the write by `txn` that replaced the value of `mop`. Also ranks the evidence: 0 (best) if
+/// `txn` read the old value, 1 if the old value was the initial value, and 2 otherwise.
 fn overwritten<'h>(
     history: &'h History<Register>,
     mop: &Mop,

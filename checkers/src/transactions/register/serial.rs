@@ -17,7 +17,7 @@ use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{NOBODY, Store, Touch};
 
-/// Give up after `RUNS_MAX` runs per completed transaction, plus `RUNS_MORE` for a hard start.
+/// The search gives up after `RUNS_MAX * completed transactions + RUNS_MORE` runs.
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 
@@ -213,8 +213,8 @@ impl<'h> Run<'h> {
         touches.any(|touch| touch.key == key && touch.left != self.store.none)
     }
 
-    /// Whether `txn` waits for a transaction that satisfies `is_one`: either its source, or a
-    /// remaining reader of a version that it overwrites.
+    /// Whether `txn` is blocked by a transaction that satisfies `is_one`. A transaction waits for
+    /// its sources, and for the remaining readers of each version that it overwrites.
     fn awaits(&self, txn: TxnId, is_one: &impl Fn(&TxnId) -> bool) -> bool {
         let mut touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         touches.any(|touch| {

@@ -29,7 +29,7 @@ pub(super) struct Size {
 
 type Mops = Vec<(i64, Option<i64>)>;
 
-/// One read in this many returns any value ever written to its key.
+/// With probability `1 / ODD_READS`, a read returns a random value written to its key.
 const ODD_READS: u64 = 8;
 
 /// Inserts a read before the writes to each key, so that reads reveal the version order.
@@ -44,7 +44,7 @@ fn read_first(mops: &Mops) -> Mops {
     all
 }
 
-/// How a transaction ends: most succeed.
+/// Picks a random outcome, usually success.
 fn ending(random: &mut Random) -> OpType {
     match random.below(12) {
         0 => OpType::Fail,
@@ -68,7 +68,6 @@ fn value(
     Value::List(mops.iter().enumerate().map(mop).collect())
 }
 
-/// A history of such transactions.
 pub(super) fn arbitrary(size: Size, vocabulary: Vocabulary, seed: u64) -> Recording {
     let mut random = Random(seed);
     let mut next = 0;
@@ -168,7 +167,6 @@ fn registers(txns: &[Mops], order: &[usize], txn: usize, random: &mut Random) ->
     reads
 }
 
-/// One of the values or nil.
 fn choose(values: &[i64], random: &mut Random) -> Value {
     let choice = random.below(values.len() as u64 + 1) as usize;
     values.get(choice).map_or(Value::Nil, |v| Value::Int(*v))

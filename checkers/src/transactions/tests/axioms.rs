@@ -1,4 +1,4 @@
-//! The full check never refutes a claim that the axioms alone prove.
+//! If the axioms alone prove a claim, the full check must agree.
 
 use super::*;
 

@@ -12,7 +12,7 @@ struct Oracle {
     keeps_sessions: bool,
 }
 
-/// The transactions of an order so far.
+/// A partially built commit order.
 #[derive(Clone, Default)]
 struct Order {
     placed: Vec<usize>,
@@ -236,7 +236,7 @@ fn arbitrary_lists_keep_and_break_each_weak_level() {
     assert!(kept[3] > 20, "{kept:?}");
 }
 
-/// One reader sees half of what another transaction did, and reads the halves in either order.
+/// A reader sees only one of a transaction's two writes. Both read orders are tested.
 #[test]
 fn stale_reads_name_the_write_that_was_seen() {
     let list = |items: &[i64]| crate::testing::recording::ints(items);

@@ -25,7 +25,7 @@ fn answers(
     consistency.into_iter().zip(validities).collect()
 }
 
-/// No model holds if a weaker one fails, and claiming a model alone gives the same verdict.
+/// If a model fails, all stronger models fail. Claiming a model alone gives the same verdict.
 fn fit_together(
     recording: &Recording,
     vocabulary: Vocabulary,

@@ -6,7 +6,7 @@ use super::*;
 use crate::formats::{ReadOptions, edn, json_lines, open};
 use crate::registry::model_named;
 
-/// The report on a history that was written down and read again.
+/// Parses a serialized history and checks it.
 fn reread(text: &[u8], vocabulary: Vocabulary, packs: bool) -> (serde_json::Value, usize) {
     let input = Box::new(Cursor::new(text.to_vec()));
     let mut reader = open(input, "history", ReadOptions::default()).expect("a history");

@@ -1,4 +1,4 @@
-//! Sets and counters with an anomaly planted in each history: it must be named.
+//! Tests that known anomalies in set and counter histories are reported under the correct name.
 
 use super::*;
 use crate::formats::{ReadOptions, open};
@@ -16,7 +16,7 @@ fn history(events: &[(i64, &str, &str)]) -> Recording {
     }
 }
 
-/// One call after the other, each `process outcome micro-operations`.
+/// Builds a sequential history. Each call has the form `process outcome micro-operations`.
 fn calls(calls: &[&str]) -> Recording {
     let mut events = Vec::new();
     for call in calls {
@@ -204,7 +204,7 @@ fn every_anomaly_of_counters_is_named() {
     }
 }
 
-/// No bound refutes the sum, and no order explains it.
+/// The sum is within bounds, but no order produces it.
 #[test]
 fn an_unreachable_sum_is_refuted() {
     let recording = calls(&[

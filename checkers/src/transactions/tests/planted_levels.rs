@@ -152,8 +152,8 @@ fn histories_have_repeated_reads_and_reads_of_own_writes() {
     }
 }
 
-/// Sums hide their increments. A satisfied model is never refuted, but only a serial order proves
-/// it. A violation is found if bounds or the order of values reveal it.
+/// Counter checks are incomplete, but never report a false violation. Proving a model requires a
+/// serial order. Violations are found through bounds or the order of the values read.
 #[test]
 fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     for (level, keeps, broken) in PLANTED {

@@ -68,7 +68,7 @@ pub(super) fn txns(recording: &Recording) -> Vec<Txn> {
                 let txn = &mut txns[open[&process]];
                 (txn.end, txn.is_sure, txn.mops) = (at, true, mops(true));
             }
-            // It wrote nothing and saw nothing.
+            // A failed transaction has no reads or writes.
             OpType::Fail => txns[open[&process]].mops.clear(),
             OpType::Info => {}
         }

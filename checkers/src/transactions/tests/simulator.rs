@@ -1,4 +1,4 @@
-//! A store of a chosen isolation level and the history its clients see.
+//! Simulates a store at a given isolation level and records its clients' history.
 
 use std::collections::HashMap;
 
@@ -15,8 +15,8 @@ pub(super) enum Level {
     /// Read-only transactions may be stale.
     StaleReads,
     SnapshotIsolation,
-    /// Snapshots of two sites, each of which sees its own commits at once and those of the other
-    /// later; writers of a key do not run at once.
+    /// Two sites serve snapshots. Each site sees local commits immediately and remote commits
+    /// later. Concurrent writers of a key conflict.
     ParallelSnapshotIsolation,
     /// Each read sees the last commit; writers lock their keys.
     ReadCommitted,
@@ -199,8 +199,7 @@ impl Run {
         txn.done.push(self.mop(key, write, read));
     }
 
-    /// Whether another transaction has committed a write to one of `txn`'s written keys since it
-    /// began.
+    /// Whether `txn` has a write conflict with a transaction that committed after `txn` started.
     fn conflicts(&self, txn: &Running) -> bool {
         let count = |store: &Store, key: i64| store.get(&key).map_or(0, Vec::len);
         let before = &self.states[txn.snapshot];

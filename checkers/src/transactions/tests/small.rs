@@ -64,7 +64,7 @@ fn cycles_through_reads_after_own_writes_break_read_committed() {
     }
 }
 
-/// A transaction sees one write of another and not the second.
+/// A transaction sees only the first of another transaction's two writes.
 #[test]
 fn read_committed_is_one_model_where_there_are_times() {
     let lists = at_once(&[

@@ -1,5 +1,5 @@
-//! Adya's levels taken literally (*Weak Consistency*, 1999, chapter 3): every order of the versions
-//! of each key is tried.
+//! A brute-force oracle for Adya's levels (*Weak Consistency*, 1999, chapter 3). It tries every
+//! version order of each key.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -190,7 +190,7 @@ impl Oracle {
         Some(self.place(&keys, &committed, cycle, &edges))
     }
 
-    /// Tries every order of the versions of the first key, and of the others.
+    /// Tries every version order of the first key, then recurses on the remaining keys.
     fn place(
         &self,
         keys: &[(i64, Vec<Element>)],

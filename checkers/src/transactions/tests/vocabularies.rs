@@ -1,4 +1,4 @@
-//! The same history gets the same answer as lists and as registers, as far as both can express it.
+//! Tests that equivalent list and register histories get consistent verdicts.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,7 @@ use super::serial_orders::txns;
 use super::*;
 use crate::consistency::weaker_or_equal;
 
-/// The registers that show the last element of each list.
+/// Converts lists to registers by keeping the last element of each list.
 fn registers(recording: &Recording) -> Recording {
     let mop = |mop: &Value| {
         let parts = mop.as_items().expect("a micro-operation");

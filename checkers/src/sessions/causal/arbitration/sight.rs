@@ -14,7 +14,7 @@ pub enum Visibility<'c> {
     OwnReads,
     /// Writes that the session has made or read.
     Own,
-    /// The session's own writes, and each other session's writes up to the last one it has read.
+    /// The session's own writes. Reading a write also reveals the earlier writes of its session.
     Sessions,
     /// The session's own writes, and writes that were read in the causal past.
     ReadBefore(&'c Clocks),
@@ -97,7 +97,7 @@ impl<'a> VisibleWrites<'a> {
         Ok(())
     }
 
-    /// The visible writes to `key`, omitting writes known to be older than one of them.
+    /// The visible writes to `key`, except for writes that are known to be superseded.
     pub fn of(&self, key: u32) -> impl Iterator<Item = UnitId> {
         self.keys.seen[key as usize].writes.iter().copied()
     }

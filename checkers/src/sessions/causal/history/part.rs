@@ -87,7 +87,7 @@ impl Judged for History {
             .then(|| "reads of one register at a time cannot prove prefix consistency".to_owned())
     }
 
-    /// For a cyclic conflict, the units through which the reader had learnt of the older write.
+    /// For a conflict cycle, returns the units on the path from the older write to the reader.
     fn between(&self, violation: &Violation, meter: &mut Meter) -> Result<Vec<UnitId>, Exhausted> {
         let Violation::CyclicConflicts(steps) = violation else {
             return Ok(Vec::new());

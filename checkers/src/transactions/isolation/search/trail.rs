@@ -35,7 +35,7 @@ impl Search<'_, '_> {
             while let Some(found) = conflict {
                 meter.step(held.max(self.bytes()))?;
                 let level = self.level_of_all(&found.literals);
-                // Backtracking to the conflict's own level preserves it, so ignore the result.
+                // The conflict is still present at its own level, so the result can be ignored.
                 self.back_to(level, meter)?;
                 if level == 0 {
                     return Ok(false);
@@ -196,8 +196,8 @@ impl Search<'_, '_> {
         levels.max().unwrap_or(0)
     }
 
-    /// Derives the first-UIP clause. The asserting literal comes first, followed by the
-    /// highest-level other literal. Also returns whether any resolution step was needed.
+    /// Derives the first-UIP clause. The asserting literal comes first, followed by the remaining
+    /// literal with the highest level. Also returns whether any resolution step was needed.
     fn resolve(&mut self, literals: &[Literal]) -> (Vec<Literal>, bool) {
         let mut seen: FxHashSet<u32> = FxHashSet::default();
         let mut clause: Vec<Literal> = vec![0];
