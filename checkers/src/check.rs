@@ -28,7 +28,7 @@ use budget::Budget;
 use keys::Separator;
 use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 
-/// A check of one history, fed an event at a time in the order it was recorded.
+/// A check of one history. It receives the events one at a time, in recorded order.
 pub struct Check {
     functions: &'static [&'static str],
     /// Set if values are `[key value]` pairs.
@@ -39,7 +39,7 @@ pub struct Check {
     observer: Observer,
     /// Whether any operation queried the store's state.
     is_asked: bool,
-    /// Whether any completion revealed some of that state.
+    /// Whether any completion revealed part of the store's state.
     has_observation: bool,
     /// The number of rejected events and unreadable lines.
     left_out: u64,
@@ -130,7 +130,7 @@ impl Check {
         Ok(paired)
     }
 
-    /// Fails unless a completion without an invocation is allowed.
+    /// Checks that this completion is allowed to appear without an invocation.
     fn allow_alone(&self, op: &Op) -> Result<(), OpError> {
         let expected = match self.checker.takes_ends_alone() {
             true if self.is_lenient => return Ok(()),

@@ -109,7 +109,6 @@ impl GraphBuilder {
     }
 }
 
-/// An immutable graph.
 #[derive(Debug)]
 pub(crate) struct Graph {
     offsets: Vec<u32>,

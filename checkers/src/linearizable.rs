@@ -53,7 +53,7 @@ pub struct Linearizable<V: Vocabulary> {
     sequential: bool,
     /// Assume that the writes to each key are linearizable.
     writes_in_time: bool,
-    /// Checks a weaker, cheaper model. Dropped at the first event that it rejects.
+    /// A cheaper checker for a weaker model. It is discarded if it rejects an event.
     follows: Option<Box<dyn Checker>>,
 }
 

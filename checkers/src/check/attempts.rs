@@ -1,5 +1,5 @@
-//! Tracks attempted writes by value. A failed write may be retried, so an observed value is blamed
-//! on the failed write only if no other write of that value had started.
+//! Tracks attempted writes by value. A client may retry a failed write. An observed value is
+//! therefore attributed to a failed write only if no other write of that value had started.
 
 use std::hash::Hash;
 
@@ -30,7 +30,7 @@ struct Writes {
 pub(crate) enum Origin<'a> {
     /// A write that may have taken effect before the observation.
     Write,
-    /// Every write that had started by then was reported as failed.
+    /// Every write that started before the observation was reported as failed.
     Refused(&'a Refusal),
     /// No client had tried to write the value.
     Nobody,
@@ -55,7 +55,7 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         self.open.get(&call).map(|(value, _)| *value)
     }
 
-    /// Completes a write. Without a recorded invocation, it may have started at any time.
+    /// Completes a write. If its invocation is missing, the write may have started at any time.
     pub fn end(&mut self, call: usize, op: &Op, value: K) {
         let (value, begun) = self.open.remove(&call).unwrap_or((value, 0));
         self.ended(value, begun, op);

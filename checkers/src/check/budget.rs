@@ -6,15 +6,15 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Must be a power of two, so that the test is a bit mask.
+/// Must be a power of two, so that the remainder can be computed with a bit mask.
 const STEPS_PER_CLOCK_READ: u64 = 1 << 8;
 
-/// Limits on one check. A zero-cost `unlimited` exists for tests and tools.
+/// Limits on one check. Tests and tools can use `unlimited`.
 #[derive(Clone, Copy)]
 pub struct Budget<'a> {
-    /// Wall-clock time from the clock's zero.
+    /// The time limit, which is compared with the value of `clock`.
     pub wall: Duration,
-    /// Elementary steps of each search (states visited, edges relaxed).
+    /// The step limit for each search. A step visits one state or follows one edge.
     pub steps: u64,
     /// The memory that all searches may use together, excluding their input.
     pub bytes: u64,

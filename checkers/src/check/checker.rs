@@ -60,7 +60,7 @@ pub struct Params {
     /// Whether to accept a completion without an invocation, as an operation with an unknown start.
     pub lenient: bool,
     /// Whether the history records session order but no times. If so, every transactional model
-    /// includes session order, as it does in the tools that write such histories.
+    /// also requires session order, to match the tools that write such histories.
     pub sessions_only: bool,
     /// Whether a valid verdict includes an order of the operations that satisfies the model.
     pub witness: bool,

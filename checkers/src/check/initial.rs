@@ -28,8 +28,8 @@ impl InitialValue {
     /// actual initial value.
     ///
     /// Nil is included because clients return it for missing keys. Zero is included if the user
-    /// gave no initial value. Neither is added if `is_written`, which covers the whole history,
-    /// returns true for it.
+    /// gave no initial value. Each of the two is added only if the history never writes it,
+    /// according to `is_written`.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {

@@ -59,7 +59,7 @@ pub(crate) fn are_keyed<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<boo
     (has_keys || asking.values().any(|asks| *asks)).then_some(true)
 }
 
-/// Whether a function is a compare-and-set, by any name.
+/// Whether `f` is one of the names for compare-and-set.
 fn is_swap(f: &str) -> bool {
     f == "cas" || crate::formats::plain_name(f).starts_with("compareand")
 }
@@ -158,7 +158,7 @@ mod tests {
         assert_eq!(are_keyed(&recording), Some(false));
     }
 
-    /// Writes two keys. Read as a single register, this history would have a lost write.
+    /// Writes two keys. If the keys were ignored, this history would appear to lose a write.
     fn two_keys() -> Recording {
         let mut recording = Recording::default();
         for key in [7, 8] {

@@ -84,7 +84,7 @@ impl Finding {
         self
     }
 
-    /// Sets the proof from sentences without capitals or final periods, if there are any.
+    /// Sets the proof, unless `proof` is empty. Pass sentences without capitals or final periods.
     pub(crate) fn with_proof(mut self, proof: &[String]) -> Finding {
         self.add(
             "proof",
@@ -100,7 +100,7 @@ impl Finding {
         self
     }
 
-    /// Marks every operation as wrong, for answers that contradict each other.
+    /// Marks every operation as wrong. Use this when the results contradict each other.
     pub(crate) fn with_all_wrong(self) -> Finding {
         let ops = self.ops.clone();
         self.with_wrong(ops)
@@ -207,8 +207,8 @@ impl Claim {
 pub struct Witness {
     /// The object's key, or null if the history has a single object.
     pub key: serde_json::Value,
-    /// Completion indices. An operation that took effect but never completed has its invocation
-    /// index.
+    /// The completion index of each operation. If an operation took effect but never completed, its
+    /// invocation index is used instead.
     pub ops: Vec<u64>,
     /// The object's state after each of the first [`Witness::STATES_MAX`] operations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -221,7 +221,7 @@ impl Witness {
 }
 
 impl Report {
-    /// Findings kept in a report; a broken store can have millions.
+    /// The maximum number of findings in a report. A broken store can produce millions.
     pub const FINDINGS_MAX: usize = 32;
 
     /// A valid report without findings or figures, to be filled in.
@@ -258,8 +258,8 @@ impl Report {
         }
     }
 
-    /// Makes every verdict `unknown`, even a violation, because the history cannot support it. The
-    /// findings stay.
+    /// Changes every verdict to `unknown`, including violations, but keeps the findings. Use this
+    /// when the history is too unreliable to support a verdict.
     pub fn withdraw(&mut self, reason: impl Into<String>) {
         self.validity = Validity::Unknown;
         self.unknown = Some(reason.into());

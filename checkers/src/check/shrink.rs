@@ -1,12 +1,13 @@
 //! Minimizes counterexamples by delta debugging (Zeller & Hildebrandt, *Simplifying and isolating
 //! failure-inducing input*, IEEE TSE 2002).
 //!
-//! A unit is an operation or a transaction. A valid history stays valid when units are removed
-//! along with the reads of their writes, or when it is restricted to some keys. Shrinking starts
-//! from the units of a finding and the writers of the values they read, and removes units while the
-//! rest still shows the anomaly. If that start does not show the anomaly, shrinking starts from all
-//! units on the same keys, and then from the whole history. It has its own limits; if it reaches
-//! one, the counterexample may not be minimal.
+//! A unit is an operation or a transaction. A valid history stays valid if a unit is removed
+//! together with every read of its writes. It also stays valid if whole keys are removed.
+//!
+//! Shrinking starts with a finding's units and the units they read from. It removes units as long
+//! as the anomaly remains. If the starting set lacks the anomaly, shrinking tries all units on the
+//! same keys, and then the whole history. If shrinking reaches one of its limits, the
+//! counterexample may not be minimal.
 //!
 //! Linearizability has [its own method](crate::linearizable): removing an operation could remove
 //! the only explanation of another, so that method removes deadlines instead.
@@ -41,8 +42,8 @@ pub(crate) trait Shrinkable {
     /// The key's display name, or `None` if the history has a single object.
     fn key_name(&self, key: u32) -> Option<String>;
 
-    /// These units and, transitively, the writers of the values they read from `keys`, in ascending
-    /// order. Returns `None` if there are too many.
+    /// Returns the units in `story` and all units that they transitively read from, in ascending
+    /// order. Only reads of `keys` count. Returns `None` if there are too many units.
     fn with_sources(&self, story: &[u32], keys: &[u32]) -> Option<Vec<u32>>;
 }
 
@@ -66,8 +67,8 @@ pub fn reached<S: IntoIterator<Item = u32>>(
     Some(all.into_iter().collect())
 }
 
-/// The minimal counterexample for a finding about `events`, as JSON. `more` lists further units
-/// that it may need. `shows` checks some units restricted to some keys; see [`Minimal::of`].
+/// Returns the minimal counterexample for a finding about `events`, as JSON. `more` lists extra
+/// units that may be needed. `shows` tests a sub-history for the anomaly; see [`Minimal::of`].
 pub(crate) fn minimal<H: Shrinkable>(
     history: &H,
     events: &[u64],
@@ -122,7 +123,7 @@ pub(crate) fn minimal<H: Shrinkable>(
 pub(crate) struct Minimal {
     /// Numbers of operations or transactions.
     pub kept: Vec<u32>,
-    /// No unit can be removed. False if the tries or the budget ran out first.
+    /// Whether every unit is known to be necessary. False if shrinking reached a limit first.
     pub is_least: bool,
 }
 
@@ -138,7 +139,7 @@ impl Minimal {
             steps: whole.steps.min(STEPS_MAX),
             ..*whole
         };
-        // Check the clock here: a small search may finish before it does so itself.
+        // Check the time limit here, because a small search may never read the clock.
         let in_time = |kept: &[u32]| {
             let meter = budget.meter();
             meter.check_clock().ok().filter(|()| meter.may_shrink())?;
@@ -198,8 +199,8 @@ fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
         .collect()
 }
 
-/// Removes ever smaller chunks from `kept` while the rest still suffices. Stops and returns `None`
-/// if `suffices` does; `kept` then holds the last set that sufficed.
+/// Removes smaller and smaller chunks from `kept`, as long as `suffices` accepts the remainder. If
+/// `suffices` returns `None`, this returns `None` and leaves the last accepted set in `kept`.
 pub fn least<T: Clone>(
     kept: &mut Vec<T>,
     suffices: &mut dyn FnMut(&[T]) -> Option<bool>,
@@ -232,7 +233,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Only the needed items remain.
         #[test]
         fn nothing_can_be_left_out(
             needed in prop::collection::vec(0u8..40, 0..6),

@@ -20,7 +20,7 @@ pub(crate) struct Edge {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rule {
     pub mask: Kinds,
-    /// No two anti-dependencies in a row.
+    /// Whether consecutive anti-dependencies are forbidden.
     pub nonadjacent: bool,
 }
 

@@ -1,9 +1,9 @@
 //! Connects every source to every target in linear space.
 //!
-//! A transaction that reads and overwrites a value is both a source and a target. A single waypoint
-//! would make it depend on itself. The targets therefore get two chains of waypoints, one for
-//! prefixes and one for suffixes. Such a transaction links to the prefix before it and the suffix
-//! after it.
+//! A transaction that reads and overwrites a value is both a source and a target. With a single
+//! waypoint, that transaction would depend on itself. The list of targets therefore gets two chains
+//! of waypoints, one for prefixes and one for suffixes. The transaction uses these chains to reach
+//! the targets on either side of its own position.
 
 use rustc_hash::FxHashMap;
 

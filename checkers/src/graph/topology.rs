@@ -45,7 +45,7 @@ impl Choose for Vec<Node> {
 #[derive(Debug)]
 struct Neighbours {
     given: Rows<Node>,
-    /// Linked lists of inserted edges: `last` has each node's head and `before` the links.
+    /// Linked lists of inserted edges. `last` holds the list heads, and `before` holds the links.
     last: Vec<u32>,
     before: Vec<u32>,
 }
@@ -94,7 +94,7 @@ pub(crate) struct Topology {
     /// Nodes that moved since the last call to `drain_moved`.
     moved: Vec<Node>,
     is_moved: Vec<bool>,
-    /// The id of the last search that visited each node. `by` has the edge that it followed.
+    /// The id of the last search that visited each node. `by` holds the edge that led to the node.
     seen: Vec<u32>,
     by: Vec<Tagged>,
     searches: u32,

@@ -31,7 +31,7 @@ pub const FUNCTIONS: &[&str] = &["read", "transfer", "open"];
 pub struct Bank {
     total: Option<(i64, TotalFrom)>,
     accounts: Option<BTreeSet<i64>>,
-    /// Accounts that got money: a transfer may open one.
+    /// Accounts that received a transfer. A transfer may create its destination account.
     receivers: BTreeSet<i64>,
     opened: Opening,
     negative_balances: bool,
@@ -40,7 +40,7 @@ pub struct Bank {
     transfers: Ends,
     reads: Ends,
     reads_before_opening: u64,
-    /// The first wrong read of each anomaly.
+    /// For each anomaly, the first read that showed it.
     found: Kept<&'static str, Finding, 1>,
     /// The largest deviation from the expected total.
     worst: i128,
@@ -59,7 +59,7 @@ enum Opening {
     /// The history has no `open`, so the accounts existed from the start.
     Before,
     Begun,
-    /// Acknowledged.
+    /// The `open` operation was acknowledged.
     Done,
 }
 

@@ -31,8 +31,8 @@ const SERVED: &str = "served-while-open";
 const HELD_UP: &str = "held-up-while-open";
 const STUCK: &str = "stuck-breaker";
 
-/// How long after its cool-down a breaker may still reject calls, because it need not poll its
-/// clock continuously.
+/// How long a breaker may keep rejecting calls after its cool-down ends. The margin allows for
+/// breakers that only read the clock periodically.
 const MARGIN_NS: i64 = 200_000_000;
 /// How long a fast failure may take after the node has answered a later call.
 const AT_ONCE_NS: i64 = 500_000_000;
@@ -56,7 +56,7 @@ struct Node {
     seen: Option<KnownState>,
     /// For each pending write, when the node first answered a later query.
     waiting: BTreeMap<usize, Option<Moment>>,
-    /// For each anomaly, the first write since `seen` that contradicts that state.
+    /// For each anomaly, the first write that contradicts the state in `seen`.
     suspects: BTreeMap<&'static str, Suspect>,
     /// The start times of illegal transitions that were already reported.
     skipped: FxHashSet<i64>,
@@ -70,7 +70,7 @@ struct KnownState {
     at: Moment,
 }
 
-/// A write whose outcome is wrong if the breaker turns out not to have changed state.
+/// A write whose outcome is correct only if the breaker changed state.
 #[derive(Clone, Copy)]
 struct Suspect {
     begin: Moment,
@@ -114,7 +114,7 @@ impl Breaker {
                     }
                 }
             }
-            // Ignore a slow answer that a newer one has overtaken.
+            // Ignore a delayed answer if a newer answer has already arrived.
             Some(seen) if begin.index < seen.at.index && present.since < seen.stage.since => {}
             _ => {
                 self.opened += u64::from(present.state == State::Open);

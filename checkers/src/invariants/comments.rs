@@ -1,12 +1,12 @@
 //! Checks that inserts become visible in real-time order, as strict serializability requires.
 //!
 //! Based on Jepsen's `comments` and `causal-reverse` tests. Each row is inserted by its own
-//! transaction, often on a different node, and a read returns all rows. If one insert was
-//! acknowledged before another began, no read may see the second without the first. Serializability
-//! alone allows that. To detect stale reads, use the `set` model.
+//! transaction, often on a different node, and a read returns all rows. If insert A was
+//! acknowledged before insert B began, every read that sees B must also see A. Plain
+//! serializability does not guarantee this. To detect stale reads, use the `set` model.
 //!
-//! Each read must contain every row acknowledged before its newest row's insert began. The check
-//! takes O(n log n) for n rows read.
+//! For each read, the checker finds the returned row whose insert began last. The read must contain
+//! every row acknowledged before that point. The check takes O(n log n) for n rows read.
 
 use serde_json::json;
 
@@ -21,26 +21,26 @@ use crate::{Op, OpType};
 
 pub const FUNCTIONS: &[&str] = &["write", "insert", "read"];
 
-/// Missing rows named in one finding.
+/// The maximum number of missing rows listed in one finding.
 const MISSING_NAMED_MAX: usize = 6;
 
 const NEVER: u32 = u32::MAX;
 
-/// An insert. Positions are among all events.
+/// An insert, with the positions of its events in the history.
 #[derive(Debug, Clone, Copy)]
 struct Insert {
     begin: u32,
-    /// [`NEVER`] where it was not acknowledged.
+    /// [`NEVER`] if the insert was not acknowledged.
     end: u32,
     at: Moment,
 }
 
-/// Checks one table per key. `write` or `insert` carries the row, and an ok `read` all rows.
+/// Checks one table per key. `write` or `insert` adds a row, and `read` returns all rows.
 #[derive(Default)]
 pub struct Comments {
     tables: Interner,
     rows: Interner,
-    /// By table and row: its insert.
+    /// The insert of each row, keyed by table and row.
     inserts: rustc_hash::FxHashMap<(ValueId, ValueId), Insert>,
     reads: Vec<Read>,
     events: u32,
@@ -107,7 +107,7 @@ impl Comments {
         Ok(())
     }
 
-    /// The reads that see an insert without one that was acknowledged before it began.
+    /// Finds reads that see an insert but miss an earlier, acknowledged insert.
     fn errors(&self, budget: &Budget) -> Result<Kept<(), Finding>, Exhausted> {
         let mut meter = budget.meter();
         let mut acknowledged: Vec<(ValueId, u32, ValueId)> = self

@@ -1,10 +1,10 @@
 //! A counter whose reads stay within bounds.
 //!
 //! Based on Jepsen's `counter` checker. A read must be at least the sum of the adds acknowledged
-//! before it began, and at most the sum of the adds attempted before it ended. Decrements count the
-//! other way round, and failed adds are ignored. The check is O(n), and weaker than linearizability
-//! because each read is checked alone. If some reads are marked final, the counter only has to
-//! converge, and only those reads are checked.
+//! before it began, and at most the sum of the adds attempted before it ended. The two bounds are
+//! swapped for decrements, and failed adds are ignored. The check is O(n). It is weaker than
+//! linearizability because each read is checked separately. If some reads are marked final, only
+//! those reads are checked, so the counter only has to converge.
 
 use serde_json::{Value as Json, json};
 
@@ -19,8 +19,8 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["add", "read"];
 
-/// Checks counters, one for each key. `add` carries the number added, which may be negative, an ok
-/// `read` the value.
+/// Checks one counter per key. `add` takes the amount to add, which may be negative. `read` returns
+/// the counter's value.
 #[derive(Default)]
 pub struct CounterBounds {
     keys: Interner,

@@ -2,8 +2,8 @@
 //!
 //! Based on Jepsen's `dirty-reads` tests. Each `write` sets all rows to one unique value in a
 //! transaction, and a `read` returns all rows. No read may contain a value whose write failed (Adya
-//! 1999, G1a). Differing rows show a half-applied transaction. Read committed allows that, so such
-//! reads are only counted.
+//! 1999, G1a). If the rows of a read differ, the read saw only part of a transaction. Read
+//! committed allows such reads, so they are counted but are not violations.
 
 use serde_json::json;
 

@@ -1,8 +1,8 @@
 //! Checks etcd histories by replaying them in revision order.
 //!
-//! etcd's own tests search for an order of all requests, which can take hours and gigabytes. No
-//! search is needed: each change has a unique revision, and each answer includes the latest one.
-//! The replay checks that:
+//! etcd's own tests search for an order of all requests, which can take hours and gigabytes. This
+//! checker avoids the search, because each change has a unique revision and each answer includes
+//! the latest revision. The replay checks that:
 //!
 //! - every answer matches the answer of a single server at that revision;
 //! - every watched change comes from a request with that revision, or from an unanswered request;
@@ -158,7 +158,7 @@ impl Etcd {
         });
     }
 
-    /// Finds requests that got an older revision than one known before they began.
+    /// Finds requests whose revision was already outdated when they began.
     fn find_old_revisions(&mut self) {
         let mut ends: Vec<&Call> = self
             .calls

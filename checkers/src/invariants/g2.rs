@@ -1,4 +1,4 @@
-//! Predicates and inserts: Adya's phenomenon G2.
+//! Checks predicate reads and inserts for Adya's G2 anomaly.
 //!
 //! Based on Jepsen's `adya` test. For each key, two transactions search two tables for rows that
 //! match a predicate, and insert a row if they find none. Under serializability at most one can
@@ -19,11 +19,11 @@ use crate::{Op, OpType};
 
 pub const FUNCTIONS: &[&str] = &["insert"];
 
-/// Checks pairs of guarded inserts. `insert` carries the key, or `[key ids]` as Jepsen has it.
+/// Checks pairs of guarded inserts. `insert` takes the key, or `[key ids]` in Jepsen's format.
 #[derive(Default)]
 pub struct GuardedInserts {
     keys: Interner,
-    /// By key: the inserts that were acknowledged, and attempts.
+    /// The acknowledged inserts of each key.
     inserted: FxHashMap<ValueId, Vec<Moment>>,
     attempts: FxHashMap<ValueId, u64>,
 }

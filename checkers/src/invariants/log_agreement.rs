@@ -1,5 +1,5 @@
-//! Replicated logs that agree: of any two committed logs one is a prefix of the other (the log
-//! matching and state machine safety properties of Raft, Ongaro & Ousterhout 2014, figure 3).
+//! Checks that replicated logs agree: every committed log must be a prefix of any longer one. These
+//! are Raft's log matching and state machine safety properties (Ongaro & Ousterhout 2014, fig. 3).
 //!
 //! Each entry is compared with the first one seen at its position, in O(entries read).
 

@@ -1,11 +1,11 @@
 //! Long fork: two reads that saw two writes in opposite orders.
 //!
 //! Based on Jepsen's `long-fork` test. Each key is written once, and a read covers a group of keys
-//! in one transaction. Under snapshot isolation, or any total order of writes, one of any two reads
-//! of a group sees every write that the other sees. Parallel snapshot isolation (Sovran et al.,
-//! *Transactional storage for geo-replicated systems*, SOSP 2011) allows forks.
+//! in one transaction. If writes are totally ordered, as in snapshot isolation, a later snapshot of
+//! a group contains every write in an earlier snapshot. Parallel snapshot isolation allows forks
+//! (Sovran et al., *Transactional storage for geo-replicated systems*, SOSP 2011).
 //!
-//! Sets are a chain under inclusion iff, sorted by size, each includes the one before: O(n log n).
+//! The check sorts the reads by size and verifies that each includes the previous read: O(n log n).
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! Checks that no process sees an increasing register decrease.
+//! Checks that each process's reads of an increment-only register never decrease.
 //!
-//! Based on Jepsen's `monotonic` tests. A read that returns less than the same process read earlier
-//! went to a lagging replica. Reads by different processes are not compared. The check is O(n) and
+//! Based on Jepsen's `monotonic` tests. If a process reads a smaller value than before, a lagging
+//! replica served the read. Reads by different processes are not compared. The check is O(n) and
 //! ignores the writes.
 
 use rustc_hash::FxHashMap;

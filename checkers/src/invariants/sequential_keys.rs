@@ -1,4 +1,4 @@
-//! Keys written one after another are seen in that order.
+//! Checks that keys become visible in the order they were written.
 //!
 //! Based on Jepsen's `sequential` test. A client writes subkeys 0, 1, … of a key in separate
 //! transactions, and a reader reads them in reverse order. Once the reader has seen one subkey, it

@@ -1,9 +1,9 @@
 //! A grow-only set: every added element must appear in all later reads.
 //!
 //! Based on Jepsen's `set-full` checker. An element is *known* once its add is acknowledged or a
-//! read returns it. Every read that starts later must contain it. An element is *lost* if the last
-//! such reads miss it, and *stale* if it was missing only for a while. A linearizable set must also
-//! have one [order] of all adds that explains the reads.
+//! read returns it. Every read that starts later must contain the element. A known element is
+//! *lost* if it disappears permanently, and *stale* if it is missing only temporarily. For a
+//! linearizable set, a single [order] of all adds must also explain the reads.
 
 mod elements;
 mod losses;
@@ -30,13 +30,13 @@ pub const FUNCTIONS: &[&str] = &["add", "broadcast", "read"];
 /// An add that only has to reach all nodes eventually, so stale reads are allowed.
 const BROADCAST: &str = "broadcast";
 
-/// Elements listed in one finding.
+/// The maximum number of elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
 /// The position of a missing invocation, which may have happened at any time.
 const BEFORE_ALL: u32 = 0;
 
-/// Checks sets, one for each key. `add` and `broadcast` carry an element, an ok `read` all of them.
+/// Checks one set per key. `add` and `broadcast` take an element, and `read` returns all elements.
 pub struct Set {
     linearizable: bool,
     keys: Interner,
@@ -44,7 +44,7 @@ pub struct Set {
     /// Pending calls, by number.
     open: FxHashMap<usize, Call>,
     timeline: Timeline,
-    /// Events of clients so far, counted from 1.
+    /// The number of client events so far. Event positions start at 1.
     events: u32,
     /// Some invocations are missing, so calls that never completed may be missing entirely.
     begins_missing: bool,

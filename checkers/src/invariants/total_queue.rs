@@ -19,11 +19,11 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
 
-/// Elements listed in one finding.
+/// The maximum number of elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
-/// Checks a queue. `enqueue` carries the element, an ok `dequeue` the element taken or nil, an ok
-/// `drain` all elements taken.
+/// Checks a queue. `enqueue` takes an element. `dequeue` returns the removed element or nil, and
+/// `drain` returns all removed elements.
 #[derive(Default)]
 pub struct TotalQueue {
     elements: Interner,
@@ -43,7 +43,7 @@ struct Counts {
     refused: u64,
     acknowledged: u64,
     dequeued: u64,
-    /// The element's last dequeue or, failing that, its last acknowledgement.
+    /// The element's last dequeue, or its last acknowledged enqueue if it was never dequeued.
     at: Moment,
 }
 
@@ -95,7 +95,7 @@ impl TotalQueue {
         Ok(())
     }
 
-    /// The total of `count`, and a finding about the elements for which it is nonzero.
+    /// Sums `count` over all elements. Also returns a finding about elements with a nonzero count.
     fn finding(
         &self,
         anomaly: &'static str,

@@ -1,4 +1,4 @@
-//! A generator of identifiers that never repeats one. Based on Jepsen's `unique-ids` checker.
+//! Checks that generated identifiers are unique. Based on Jepsen's `unique-ids` checker.
 
 use serde_json::{Map, json};
 
@@ -13,7 +13,6 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["generate"];
 
-/// Identifiers listed in the finding.
 const IDS_LISTED_MAX: usize = 20;
 
 /// Checks a generator. An ok `generate` carries the identifier.

@@ -63,7 +63,7 @@ impl Watch {
             return;
         }
         let asked = self.attempts.asked(call);
-        // A value may be a pair itself.
+        // The written value may itself be a pair.
         let revised = match op.value.as_items() {
             Some([value, revision]) if asked != Some(reported) => {
                 revision.as_int().map(|revision| (value, revision))
@@ -177,8 +177,8 @@ impl Watch {
         }
     }
 
-    /// The last of `events` belongs to the stream. The one before it, if any, is the event it
-    /// contradicts.
+    /// Builds a finding. The last entry of `events` is the stream's offending event. The previous
+    /// entry, if any, is the event that it contradicts.
     fn finding(
         &self,
         anomaly: &'static str,

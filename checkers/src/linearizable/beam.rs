@@ -30,7 +30,7 @@ struct Candidate<S> {
     state: S,
     /// Slots of the operations that are invoked but not yet linearized.
     pending: u128,
-    /// Pending blind writes that can go unobserved just before the last linearized blind write.
+    /// Pending blind writes that can be hidden by placing them just before the latest blind write.
     absorbable: u128,
     /// Index of this candidate's last step in `Beam::steps`.
     last: u32,

@@ -25,14 +25,14 @@ pub(crate) enum End {
     Open,
 }
 
-/// One call. Its invocation and completion are positions among the client events, from 1: position
-/// 0 is the moment before the history.
+/// One call. Its invocation and completion are stored as positions in the sequence of client
+/// events. Positions start at 1, and 0 means "before the history".
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Call<O> {
     pub key: ValueId,
     pub op: O,
     pub start: u32,
-    /// Position of the completion; [`NEVER`] where there is none.
+    /// Position of the completion, or [`NEVER`] if the call did not complete.
     pub finish: u32,
     pub process: i64,
     pub end: End,

@@ -16,7 +16,7 @@ pub(crate) enum Node {
 }
 
 pub(crate) struct EventList {
-    /// Node `2i` is the call of operation `i` and `2i + 1` its return. The last is a sentinel.
+    /// Node `2i` is the call of operation `i`, and `2i + 1` is its return. A sentinel comes last.
     next: Vec<u32>,
     previous: Vec<u32>,
 }

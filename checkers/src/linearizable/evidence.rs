@@ -15,10 +15,10 @@ use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::outcome::{Cause, Stuck, Unfinished};
 use crate::linearizable::vocabulary::Piece;
 
-/// Concurrent operations listed in one finding.
+/// The maximum number of concurrent operations listed in one finding.
 const CONCURRENT_MAX: usize = 40;
 
-/// How many operations from the end of a linearized prefix a finding lists.
+/// A finding lists at most this many operations from the end of the linearized prefix.
 const PREFIX_MAX: usize = 200;
 
 const NONLINEARIZABLE: &str = "nonlinearizable";
@@ -34,9 +34,9 @@ pub(crate) struct Evidence<'a> {
     pub refused: Vec<u32>,
     /// Whether the operation with the wrong result is read-only.
     pub is_read: bool,
-    /// Whether its result fits an earlier state of the object.
+    /// Whether the wrong result matches an earlier state of the object.
     pub was_once_correct: bool,
-    /// The last write that the search placed ahead of it.
+    /// The last write that the search placed before the wrong operation.
     pub last_write: Option<u32>,
 }
 

@@ -17,7 +17,7 @@ use crate::linearizable::trial::has_order;
 const STEPS_MAX: u64 = 1 << 20;
 /// The memory limit for that search, which keeps every state it visits.
 const BYTES_MAX: u64 = 32 << 20;
-/// Steps per operation for one shrink attempt. An attempt that needs more removes nothing.
+/// The step limit per operation for one shrink attempt. Slower attempts are abandoned.
 const TRY_STEPS_PER_OP: u64 = 20;
 /// Base steps for one shrink attempt.
 const TRY_STEPS: u64 = 1000;

@@ -1,9 +1,9 @@
 //! A greedy linearization without backtracking. It usually succeeds on valid histories with low
 //! concurrency, which avoids the search.
 //!
-//! Reads are linearized as soon as they are legal, and other operations at their completion. An
-//! operation moves earlier only if a completing operation needs its effect or would make it
-//! illegal.
+//! Reads are linearized as soon as they are legal. Other operations are normally linearized when
+//! they complete. A pending operation is linearized early in two cases: a completing operation
+//! needs its effect, or a completing operation would make it illegal.
 
 use crate::linearizable::model::{Interval, Model, NEVER};
 

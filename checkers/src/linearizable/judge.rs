@@ -85,7 +85,7 @@ impl<'a> Judge<'a> {
         outcomes.into_iter().flatten().collect()
     }
 
-    /// Sums the outcomes up and adds the evidence there is.
+    /// Combines the outcomes into a verdict and adds the available evidence.
     pub fn conclude(&self, outcomes: &[SearchResult], report: &mut Report) {
         summary::conclude(self.objects.history(), outcomes, report);
         match report.validity {
@@ -209,7 +209,7 @@ impl<'a> Judge<'a> {
         })
     }
 
-    /// Adds a witness for each key, and warns if the budget does not allow all of them.
+    /// Adds a witness for each key. Warns if the budget runs out first.
     fn add_witnesses(&self, outcomes: &[SearchResult], report: &mut Report) {
         let witnesses = self.on_all_threads(outcomes, |outcome| {
             let Verdict::Valid(order) = &outcome.verdict else {

@@ -104,7 +104,7 @@ impl<O> Interval<O> {
 /// Sorts operation indices by completion.
 pub(crate) fn by_finish<O>(some: impl Iterator<Item = u32>, ops: &[Interval<O>]) -> Vec<u32> {
     let mut finished: Vec<(u32, u32)> = some.map(|op| (ops[op as usize].finish, op)).collect();
-    // Sorting plain pairs avoids instantiating the sort for every `O`.
+    // Sort plain pairs, so that the sort is compiled once rather than for every `O`.
     finished.sort_unstable();
     finished.into_iter().map(|(_, op)| op).collect()
 }

@@ -55,7 +55,6 @@ struct Numbers<'a, V: Vocabulary> {
     table: RefCell<Table<<V::Model as Model>::State>>,
 }
 
-/// The states seen so far.
 struct Table<S> {
     states: Vec<S>,
     numbers: FxHashMap<S, StateId>,

@@ -25,9 +25,7 @@ pub(crate) enum Verdict {
 /// The progress of a check that ran out of budget.
 pub(crate) struct Unfinished {
     pub exhausted: Exhausted,
-    /// A human-readable explanation.
     pub reason: String,
-    /// Machine-readable details.
     pub details: Json,
 }
 

@@ -228,7 +228,6 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self.placed.iter().map(|placed| placed.op).collect()
     }
 
-    /// The number of configurations visited.
     pub fn visited(&self) -> usize {
         self.memory.len()
     }
@@ -440,7 +439,8 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // The latest start in each process. No earlier definite operation may follow it.
+    // For each process, the latest start seen so far. Later definite operations must start after
+    // it.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
     // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();

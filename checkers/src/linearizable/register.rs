@@ -1,12 +1,12 @@
 //! Registers with read, write and compare-and-set.
 //!
-//! A read carries the value it returned, a write the value written, a compare-and-set `[old new]`.
-//! A read of nil counts as a read of the initial value, unless a client wrote nil. So does a read
-//! of zero if no initial value is given.
+//! A read carries the value it returned, and a write carries the new value. A compare-and-set
+//! carries `[old new]`. A read of nil counts as a read of the initial value, unless a client wrote
+//! nil. If no initial value is given, the same rule applies to zero.
 //!
 //! Knossos instead lets nil match any value, because its registers are never nil and its recorders
-//! write nil for a lost result. [`Params::nil_read_is_unknown`] selects that behaviour. The two
-//! agree while the register may still be nil.
+//! write nil for a lost result. [`Params::nil_read_is_unknown`] selects that behaviour. Both
+//! interpretations give the same result as long as the register may still be nil.
 
 pub(super) mod conflict;
 pub mod zones;
@@ -36,7 +36,7 @@ pub enum RegisterOp {
         old: ValueId,
         new: ValueId,
     },
-    /// Found a value other than this one: a compare-and-set that failed.
+    /// A compare-and-set that failed because the register did not hold this value.
     Differs(ValueId),
 }
 
@@ -206,8 +206,8 @@ impl Vocabulary for Registers {
         Some(Box::new(sessions::Checker::new(claims, params)))
     }
 
-    /// A write has taken effect once it is acknowledged or, if its value is unique, once that value
-    /// is read.
+    /// A write must have taken effect by the time it is acknowledged. A write of a unique value
+    /// must also have taken effect by the time that value is read.
     fn taken(&self, ops: &[Interval<RegisterOp>]) -> Vec<u32> {
         let mut writers: FxHashMap<ValueId, u32> = FxHashMap::from_iter([(self.init, 1)]);
         let mut found: FxHashMap<ValueId, u32> = FxHashMap::default();
@@ -283,8 +283,8 @@ fn unwritten(ops: &[Interval<RegisterOp>], init: ValueId) -> Option<u32> {
 /// Drops indefinite operations whose value was never observed.
 ///
 /// Such an operation never has to take effect: in any linearization, another write replaces its
-/// value before the next read. An observed indefinite compare-and-set makes its old value observed
-/// too, so the transitive closure is computed first.
+/// value before the next read. If the new value of an indefinite compare-and-set was observed, its
+/// old value counts as observed too. This rule is applied transitively.
 pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
     if !ops.iter().any(|op| op.is_indefinite()) {
         return;
@@ -296,7 +296,7 @@ pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
             RegisterOp::Cas { old, new } if op.is_indefinite() => {
                 olds.entry(new).or_default().push(old);
             }
-            // A failed compare-and-set may need any value that is not the one it names.
+            // A failed compare-and-set may have observed any value except the expected value.
             RegisterOp::Differs(_) => return,
             other => pending.extend(other.found()),
         }

@@ -15,9 +15,9 @@
 //! - An indefinite operation is tried only if a possible successor needs its effect.
 //!
 //! Visited configurations are stored as 128-bit Zobrist hashes (Zobrist, 1970) of the placed set,
-//! the state and the absorbable writes. The search also skips a configuration that differs from a
-//! visited one only by using more indefinite operations. With `n` configurations, the probability
-//! of a collision is below n²/2¹²⁹.
+//! the state and the absorbable writes. With `n` configurations, the probability of a collision is
+//! below n²/2¹²⁹. The search also skips a configuration if it has already reached the same point
+//! using only a subset of the indefinite operations.
 
 mod choices;
 pub(crate) mod memory;
@@ -65,7 +65,7 @@ pub struct Search<'a, M: Model> {
     /// For each class, the search node that last listed it and its index in `choices`.
     listed: Vec<(u64, u32)>,
     nodes: u64,
-    /// The operation whose completion, at `stuck_at`, the search has not got past.
+    /// The operation that blocks the search. `stuck_at` is the position of its completion.
     stuck: u32,
     stuck_at: u32,
     stuck_states: Vec<M::State>,
@@ -215,7 +215,6 @@ impl<'a, M: Model> Search<'a, M> {
         in_order(self.model, self.ops, &self.placed)
     }
 
-    /// The number of configurations visited.
     pub fn visited(&self) -> usize {
         self.memory.len()
     }
@@ -388,7 +387,7 @@ pub(crate) fn in_order<M: Model>(
     placed: &[Placed],
 ) -> Vec<u32> {
     let mut order = Vec::with_capacity(placed.len());
-    // Holds back the last blind write and its successors, since it may absorb more writes.
+    // Buffers the last blind write and later operations, because that write may absorb others.
     let mut tail = Vec::new();
     for step in placed {
         if step.absorbed {

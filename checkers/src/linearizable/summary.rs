@@ -9,7 +9,7 @@ use crate::check::words;
 use crate::linearizable::calls::CallLog;
 use crate::linearizable::outcome::{SearchResult, Unfinished, Verdict};
 
-/// Keys named in the figures of a report.
+/// The maximum number of keys listed in a report's figures.
 const KEYS_LISTED_MAX: usize = 100;
 
 /// Sets the report's figures and validity. `outcomes` is in key order.

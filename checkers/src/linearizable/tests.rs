@@ -25,7 +25,7 @@ struct Step {
     a: i64,
     b: i64,
     outcome: u8,
-    /// Whether a read returns, or a compare-and-set expects, the actual value.
+    /// Whether a read or compare-and-set uses the register's actual value.
     honest: bool,
 }
 

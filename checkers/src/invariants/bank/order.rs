@@ -179,7 +179,7 @@ impl Checker for OrderedBank {
             return balances;
         }
         let order = self.order.finish(budget);
-        // A valid order does not make up for balances that were never read.
+        // If the balances were never read, the verdict stays unknown even with a valid order.
         balances.validity = balances.validity.and(order.validity);
         balances.unknown = match balances.validity {
             Validity::Unknown => balances.unknown.or(order.unknown),

@@ -1,4 +1,4 @@
-//! Each anomaly is planted in a valid history and found, with its evidence.
+//! Plants each anomaly in a valid history and checks the resulting finding.
 
 use super::*;
 use crate::check::report::{NOTHING_TESTED, Validity};

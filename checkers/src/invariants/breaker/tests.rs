@@ -44,7 +44,7 @@ impl Machine {
         self.stages[self.stages.len() - 1]
     }
 
-    /// The state in which a call is let through, if it is.
+    /// Returns the breaker's state if it admits the call, or `None` if it rejects the call.
     fn admit(&mut self, now: i64) -> Option<(State, i64)> {
         let (state, since) = self.state();
         let has_rested = now - since / 100 >= REST_MS && self.fault != Fault::StaysOpen;
@@ -94,7 +94,6 @@ impl Machine {
 /// each direction.
 type Drawn = (i64, bool, i64, i64);
 
-/// A completed call.
 #[derive(Debug, Clone)]
 struct Completed {
     begin: i64,
@@ -196,7 +195,7 @@ fn by_definition(recording: &Recording) -> Vec<&'static str> {
         let skips = pairs.any(|pair| !pair[0].state.may_become(pair[1].state));
         found.extend(skips.then_some(SKIPPED_STATE));
     }
-    // Ignore an answer that a newer one has overtaken.
+    // Ignore a delayed answer if a newer answer has already arrived.
     let present = |answer: &Call<'_>| Answer::read(answer.end).unwrap().present;
     let is_overtaken = |answer: &Call<'_>| {
         answers.iter().any(|other| {
@@ -265,7 +264,7 @@ proptest! {
     }
 }
 
-/// Calls at a steady pace, of which every fourth asks for the breaker.
+/// Generates calls at a steady rate. Every fourth call queries the breaker's state.
 fn steady(fault: Fault) -> Recording {
     let drawn: Vec<Drawn> = (0..400).map(|n| (25, n % 4 > 0, 1, 1)).collect();
     recorded(&simulate(fault, &drawn, 3000, 3000))

@@ -158,7 +158,7 @@ pub(super) struct Replay<'a> {
     values: &'a Interner,
     store: Store,
     at: BTreeMap<i64, Revision>,
-    /// Unanswered requests, by each key that they may change.
+    /// For each key, the unanswered requests that may have changed it.
     unanswered: FxHashMap<Text, Vec<u32>>,
     /// Lease revocations, which delete keys without naming them.
     revocations: Vec<u32>,
@@ -307,8 +307,8 @@ impl<'a> Replay<'a> {
 
     /// Runs an unanswered request that makes the watched changes. Returns false if there is none.
     ///
-    /// An exact match is preferred. A request with more changes is accepted too, because clients
-    /// may watch only some keys. Any request that had started will do, since none has a deadline.
+    /// An exact match is preferred. A request with extra changes also matches, because clients may
+    /// watch only some keys. An unanswered request may take effect at any time after it starts.
     fn explain(&mut self, revision: i64, seen: &[Change]) -> bool {
         let known = self.known_by(revision);
         let key = seen.first().map(|change| &change.key);

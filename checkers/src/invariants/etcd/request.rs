@@ -9,7 +9,7 @@ use crate::{Op, Value};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Change {
     pub key: Text,
-    /// `None` if it was deleted.
+    /// `None` if the key was deleted.
     pub value: Option<ValueId>,
 }
 
@@ -53,7 +53,7 @@ pub(super) enum Action {
     Range(Range),
 }
 
-/// The id of a lease; 0 is none.
+/// The id of a lease, or 0 for no lease.
 pub(super) type Lease = i64;
 
 /// A comparison that must hold for a transaction to run its first branch.
@@ -69,7 +69,7 @@ pub(super) struct Guard {
 pub(super) enum Request {
     Transaction {
         guards: Vec<Guard>,
-        /// The actions to run if the guards hold, and if they do not.
+        /// The first branch runs if all guards hold. Otherwise, the second branch runs.
         branches: [Vec<Action>; 2],
     },
     /// A read at a past revision, or at the latest if `revision` is 0.

@@ -1,8 +1,8 @@
-//! Whether each consumer polls, and each producer sends, in the order of the log.
+//! Checks that each consumer's polls and each producer's sends follow the order of the log.
 //!
 //! Positions are tracked per process and key. A poll that failed or has an unknown outcome is
-//! checked, but does not advance the position. A new subscription forgets the keys it omits. Jumps
-//! that a group rebalance can explain are only counted.
+//! checked, but does not advance the position. Unsubscribing from a key discards its position.
+//! Jumps that a group rebalance can explain are counted but allowed.
 
 use std::cmp::Ordering;
 
@@ -18,7 +18,7 @@ use crate::check::report::Finding;
 use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
-/// The anomaly names for going back and for skipping ahead, within one operation and between two.
+/// Anomaly names for backward and forward jumps, both within and between operations.
 struct Names {
     within: [&'static str; 2],
     between: [&'static str; 2],
@@ -80,7 +80,7 @@ struct Operation<'a> {
     history: &'a History,
     orders: &'a Orders,
     number: u32,
-    /// Its process consumes as a member of a group.
+    /// Whether the process belongs to a consumer group.
     in_group: bool,
 }
 

@@ -17,7 +17,7 @@ type Step = (u8, u8, u8);
 
 struct Simulated {
     recording: Recording,
-    /// By key, offsets with values: transactions leave gaps between them.
+    /// The `(offset, value)` pairs of each key. Transactions leave gaps between offsets.
     logs: [Vec<(i64, i64)>; KEYS],
     /// For each key: its consumer in the group, and the polled and committed positions.
     owners: [usize; KEYS],

@@ -12,7 +12,7 @@ use crate::{Op, OpType, Value};
 const MICRO_OPS: &str = "micro-operations [:send key value], [:send key [offset value]] and \
                          [:poll {key [[offset value] …]}]";
 
-/// A message that was sent, or shown by a poll.
+/// A message from a send or a poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Message {
     pub key: ValueId,

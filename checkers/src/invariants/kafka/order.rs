@@ -16,14 +16,14 @@ use crate::history::intern::ValueId;
 
 #[derive(Debug, Default)]
 pub(super) struct Orders {
-    /// By key: values by offset, each once.
+    /// The distinct values seen at each offset of each key.
     logs: BTreeMap<ValueId, BTreeMap<i64, Vec<ValueId>>>,
     /// Each key's values by position. `positions` is the inverse.
     pub by_position: BTreeMap<ValueId, Vec<ValueId>>,
     positions: FxHashMap<Entry, u32>,
-    /// The first operation that sent each message, preferring one that did not fail.
+    /// The first operation that sent each message. Failed operations are used only as a fallback.
     pub writers: FxHashMap<Entry, u32>,
-    /// Messages that ok polls showed.
+    /// Messages returned by successful polls.
     read: FxHashSet<Entry>,
     /// Whether each operation certainly took effect.
     pub committed: Vec<bool>,
@@ -89,7 +89,7 @@ impl Orders {
         self.positions.get(&(key, value)).copied()
     }
 
-    /// Offsets with several values, and values with several offsets.
+    /// Finds offsets with several values, and values with several offsets.
     pub fn offsets(&self, history: &History, found: &mut Found) {
         for (key, log) in &self.logs {
             let mut places: BTreeMap<ValueId, Vec<i64>> = BTreeMap::new();
@@ -189,8 +189,8 @@ impl Orders {
         Ok(())
     }
 
-    /// Finds polls of messages that were never sent, whose send failed, or that the same
-    /// transaction sent.
+    /// Finds polls that returned an invalid message. A message is invalid if it was never sent, if
+    /// its send failed, or if the polling transaction sent it.
     pub fn dirty(
         &self,
         history: &History,
@@ -241,7 +241,7 @@ impl Orders {
     }
 }
 
-/// The operations that first reported the first two of these offset-value pairs.
+/// Takes the first two offset-value pairs, and finds the earliest operation that reported each.
 fn sightings(
     history: &History,
     key: ValueId,

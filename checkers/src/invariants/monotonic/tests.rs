@@ -1,4 +1,4 @@
-//! Reads that go back.
+//! Tests that decreasing reads are detected.
 
 use crate::Value;
 use crate::check::report::Validity;

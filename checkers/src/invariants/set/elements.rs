@@ -1,7 +1,7 @@
 //! Tracks the elements of one set across its reads.
 //!
-//! A read is kept as a bitset over the elements. The last read that lacks each element is found for
-//! 64 elements at a time, going through the reads backwards: O(reads · elements / 64) in all.
+//! Each read is stored as a bitset of elements. A backward scan finds the last read that missed
+//! each element. The scan handles 64 elements at a time, so it takes O(reads · elements / 64).
 
 use rustc_hash::FxHashMap;
 
@@ -27,12 +27,12 @@ pub(super) struct ReadOf {
 
 pub(super) struct Read {
     pub of: ReadOf,
-    /// Bit `e` is set if element `e` was shown; absent words are zero.
+    /// Bit `e` is set if the read returned element `e`. Bits beyond the end count as zero.
     pub shown: Vec<u64>,
 }
 
 impl Read {
-    /// How many elements it showed.
+    /// The number of elements that the read returned.
     pub fn count(&self) -> u32 {
         self.shown.iter().map(|word| word.count_ones()).sum()
     }
@@ -58,9 +58,9 @@ struct Element {
     acknowledged: bool,
     /// When the element was first known to be present.
     known: Option<Moment>,
-    /// The first read to show it.
+    /// The first read that returned the element.
     first_shown: Option<ReadOf>,
-    /// The first read to show it before anyone tried to add it.
+    /// The first read that returned the element before any client tried to add it.
     unattempted: Option<ReadOf>,
 }
 
@@ -82,7 +82,7 @@ pub(super) struct Fate {
     pub element: u32,
     pub acknowledged: bool,
     pub known: Moment,
-    /// The last read that showed it.
+    /// The last read that returned the element.
     pub seen: Option<ReadOf>,
     /// For a lost element: when it was last known to be present, and the next read. For a stale
     /// element: when it became known, and the last read that missed it.
@@ -104,7 +104,7 @@ pub(super) struct Verdicts {
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
-    /// Nanoseconds from when an element was known to the last read that lacked it, 0 if none did.
+    /// For each element, how many nanoseconds reads kept missing it after it became known.
     pub stable_latencies: Vec<i64>,
 }
 

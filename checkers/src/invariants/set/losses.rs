@@ -1,9 +1,9 @@
 //! Groups lost elements by when they disappeared, and relates each group to faults.
 //!
 //! An element disappeared between the last time it was known to be present and the end of the first
-//! read that missed it. Elements last present before the same read began form a group. A group is
-//! attributed to the faults active at that time or, if there were none, to the previous fault,
-//! whose effects may linger.
+//! read that missed it. Elements are grouped by the first read that began after they were last
+//! present. Each group is attributed to the faults active at that time. If no fault was active, the
+//! group is attributed to the previous fault, whose effects may linger.
 
 use serde_json::{Value as Json, json};
 
@@ -19,11 +19,11 @@ const GROUPS_LISTED_MAX: usize = 4;
 #[derive(Debug)]
 struct Loss {
     count: usize,
-    /// The first and the last of them to be added.
+    /// The group's first and last element, in the order they were added.
     first: (u32, u32),
     last: (u32, u32),
-    /// When the last element was still present, and the start and end of the first read that missed
-    /// one.
+    /// The last time that an element of the group was known to be present. The next fields hold the
+    /// start and end of the first read that missed an element.
     there: i64,
     missed: i64,
     gone: i64,
@@ -99,7 +99,7 @@ impl<'a> Losses<'a> {
         groups.collect()
     }
 
-    /// `, when n2 took over from n3`, or the faults that were active.
+    /// Describes the active faults or the leader change, as in `, when n2 took over from n3`.
     fn circumstances(&self, loss: &Loss) -> String {
         let mut successions = self.timeline.leaders().windows(2);
         let succession = successions.find(|pair| (loss.there..=loss.gone).contains(&pair[1].since));

@@ -1,6 +1,6 @@
-//! Checks that one order of all adds and reads explains the results, which can fail even without
-//! lost or stale elements. Each read must contain every smaller read, which sorts the operations
-//! into [layers](crate::linearizable::layers).
+//! Checks that a single order of all adds and reads explains the results. This check can fail even
+//! if no element is lost or stale. Each read must contain all elements of every smaller read, so
+//! the reads divide the operations into [layers](crate::linearizable::layers).
 
 use serde_json::json;
 

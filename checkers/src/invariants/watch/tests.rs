@@ -59,7 +59,7 @@ fn each_promise_is_checked() {
         anomalies(&watched(&[(1, &[(20, 2), (10, 1)])])),
         ["out-of-order"]
     );
-    // Only another stream knows of the last write.
+    // The last write appears only in the other stream.
     let lost = watched(&[(1, &[(30, 3), (40, 4), (50, 4)]), (2, &[(30, 3), (50, 4)])]);
     assert_eq!(anomalies(&lost), ["lost-event"]);
     assert_eq!(
@@ -107,7 +107,7 @@ fn a_value_may_be_written_again() {
     early.ok(1, "watch", events(&[(5, 1)]));
     early.call(0, "write", 1);
     assert_eq!(anomalies(&early.check("watch")), ["aborted-event"]);
-    // A value that is a pair itself has no revision.
+    // A written pair must not be mistaken for `[value revision]`.
     let mut pairs = Recording::default();
     pairs.call(0, "write", pair(7, 8));
     pairs.invoke(1, "watch", Value::Nil);

@@ -51,8 +51,8 @@ pub(crate) trait Discipline: Copy + Default + Send + Sync + 'static {
     fn decide(items: &Items<'_>, meter: &mut Meter<'_>)
     -> Result<Option<Contradiction>, Exhausted>;
 
-    /// Assigns takes with unknown results, in start order, to elements that were never taken. Fails
-    /// if no assignment is linearizable. Returns `None` if the discipline has no such method.
+    /// Matches each take that has an unknown result with a leftover element, in start order. Fails
+    /// if no matching is linearizable. Returns `None` if the discipline does not support matching.
     fn assign(_items: &mut Items<'_>, _unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         None
     }
@@ -193,8 +193,8 @@ impl<D: Discipline> Vocabulary for Containers<D> {
         lists.collect::<Vec<_>>().join(" or ")
     }
 
-    /// Drops indefinite puts whose element was never definitely taken, and indefinite takes whose
-    /// element was never definitely put. Any linearization stays valid without them.
+    /// Drops an indefinite put unless a definite take returned its element. Likewise, drops an
+    /// indefinite take unless a definite put added its element. Every linearization stays valid.
     fn prune(&self, ops: &mut Vec<Interval<ContainerOp>>) {
         let is_put = |op: &Interval<_>| matches!(op.op, ContainerOp::Put(_));
         let is_take = |op: &Interval<_>| matches!(op.op, ContainerOp::Take(_));
@@ -336,7 +336,7 @@ impl<'a> Items<'a> {
         }))
     }
 
-    /// When the put of the item had certainly taken effect.
+    /// The position by which the item's put must have taken effect.
     pub fn put_by(&self, item: &Item) -> u32 {
         self.ops[item.put as usize].finish
     }

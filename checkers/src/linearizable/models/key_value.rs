@@ -1,11 +1,11 @@
-//! Keys with strings: `get`, `put`, `append`, `delete` and `cas [old new]`.
+//! A key-value store of strings: `get`, `put`, `append`, `delete` and `cas [old new]`.
 //!
-//! A key that is absent holds the empty string, as in Porcupine's model: a store whose `get`
-//! answers a missing key with "" cannot tell the two apart, and nil is read as the same.
+//! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
+//! for a missing key. Nil is also treated as the empty string.
 //!
-//! Once a key's string is not a prefix of any observed string, appends cannot make it one; only a
-//! put can. All such strings therefore share one state, [`Held::Unseen`]. Otherwise every order of
-//! concurrent appends would be a separate state.
+//! Appends can lead to an observed string only if the current value is a prefix of that string. All
+//! other values stay unobserved until the next put, so they share one state, [`Held::Unseen`].
+//! Without this sharing, every order of concurrent appends would be a separate state.
 
 use std::sync::{Arc, OnceLock};
 

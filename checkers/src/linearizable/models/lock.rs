@@ -35,7 +35,7 @@ pub struct Holder {
 /// A lock. Its state is the holder and the last token.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Lock {
-    /// Its holder may acquire it again.
+    /// Whether the holder may acquire the lock again.
     is_reentrant: bool,
 }
 
@@ -77,7 +77,7 @@ pub(crate) type FencedLocks = Locks<true>;
 /// The vocabulary of locks. `FENCED` locks return tokens.
 pub(crate) struct Locks<const FENCED: bool> {
     owners: Interner,
-    /// Only its holder may release a lock.
+    /// Whether only the holder may release the lock.
     is_owned: bool,
     is_reentrant: bool,
 }

@@ -17,7 +17,7 @@ use crate::{Op, Value};
 pub enum LogOp {
     /// The value, and its offset if the append returned one.
     Append(ValueId, Option<u32>),
-    /// An offset and the value found there, which is nil beyond the end.
+    /// An offset and the value found there. The value is nil if the offset is past the log's end.
     Get(u32, ValueId),
     Read(Box<[ValueId]>),
 }

@@ -76,8 +76,9 @@ const NAMED_MAX: usize = 4;
 const TOO_FEW: &str =
     "it skipped more elements than dequeues with an unknown outcome could have removed: see";
 
-/// Finds the elements that no known take removes by their deadline, which is the first completed
-/// take of a later element. Returns `(deadline, item index, take that sets the deadline)`.
+/// Finds elements that only a take with an unknown result could have removed in time. An element's
+/// deadline is the first completed take of a later element. Returns `(deadline, item index, take
+/// that sets the deadline)`.
 fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
     // The earliest completion of a take in each suffix of the items, which are in put order.
     let mut first_end = vec![(NEVER, 0); items.items.len() + 1];

@@ -179,7 +179,7 @@ impl Vocabulary for Sets {
 /// Memory that [`by_element`] needs per operation.
 const BYTES_PER_OP: u64 = size_of::<(ValueId, u32)>() as u64;
 
-/// The operations grouped by element, in start order. Returns `None` if one reads the whole set.
+/// Groups the operations by element, in start order. Returns `None` if there is a whole-set read.
 fn by_element(ops: &[Interval<SetOp>]) -> Option<Vec<(ValueId, u32)>> {
     let mut all = Vec::with_capacity(ops.len());
     for (i, op) in (0u32..).zip(ops) {

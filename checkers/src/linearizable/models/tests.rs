@@ -50,8 +50,8 @@ fn step(honest: f64) -> impl Strategy<Value = Step> {
     })
 }
 
-/// Runs the steps on an object whose operations take effect at completion. Each step uses the first
-/// legal operation in `pool` from its pick onwards. A lying step uses its pick even if illegal.
+/// Runs the steps on an object whose operations take effect at completion. Each step picks an index
+/// into `pool` and scans forward to a legal operation. A lying step skips the legality check.
 fn run<V: Vocabulary>(
     vocabulary: &V,
     steps: &[Step],
@@ -206,7 +206,7 @@ fn counter_ops() -> Vec<CounterOp> {
     vec![Add(1), Read(0), Read(1), Add(-1), Read(2), Add(2), Read(3)]
 }
 
-/// With reads of the whole set, if asked for.
+/// Returns set operations, including whole-set reads if `whole` is true.
 fn set_ops(whole: bool) -> Vec<SetOp> {
     use SetOp::{Add, Contains, Read, Remove};
     let mut pool = vec![];

@@ -1,10 +1,10 @@
 //! The set of visited configurations.
 //!
-//! A configuration *dominates* an otherwise equal one that has used more indefinite operations,
-//! because unused ones stay available and never have to take effect. If there are few kinds of
-//! indefinite operations, the set stores a usage count per kind and treats dominated configurations
-//! as visited. Without this, hundreds of indefinite writes per value would make the search visit
-//! every combination of counts.
+//! If two configurations differ only in that one has used extra indefinite operations, the other
+//! *dominates* it: unused operations stay available and never have to take effect. If there are few
+//! kinds of indefinite operations, the set stores a usage count per kind and treats dominated
+//! configurations as visited. Otherwise, a history with hundreds of indefinite writes per value
+//! would make the search visit every combination of counts.
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 

@@ -1,9 +1,10 @@
-//! Handles takes with an unknown result. Each may have removed nothing, or an element that no
-//! definite take returned.
+//! Handles takes (dequeues and pops) with an unknown result. Such a take may have removed nothing.
+//! It may also have removed a leftover element, meaning one that no definite take returned.
 //!
-//! Two bounds decide most histories. A history is valid if it is linearizable with these takes
-//! doing nothing. It is invalid if it is not linearizable even when the earliest of them may remove
-//! all remaining elements. Otherwise, the discipline tries to assign elements to the takes.
+//! Two tests decide most histories. First, assume that these takes did nothing: if a linearization
+//! exists, the history is valid. Second, let the earliest of these takes remove all leftover
+//! elements: if there is still no linearization, the history is invalid. In the remaining cases,
+//! the discipline tries to assign elements to the takes.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{Discipline, Items};

@@ -25,7 +25,7 @@ use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::Items;
 use crate::linearizable::models::stack::ranks::{Coverage, RangeMax};
 
-/// The pop start assumed for an element that is never popped.
+/// The position used as the start of the pop if an element is never popped.
 const AFTER_ALL: u32 = NEVER - 1;
 
 #[derive(Debug, Clone, Copy)]
@@ -47,11 +47,11 @@ const STAY_BYTES: u64 = (size_of::<Stay>() + 4 * 4 * size_of::<u64>()) as u64;
 struct Stays {
     stays: Vec<Stay>,
     coverage: Coverage,
-    /// Starts of pops.
+    /// The start of each element's pop.
     to: RangeMax,
     /// [`NEVER`] minus the push start, for elements that are not yet bottom candidates.
     push_start: RangeMax,
-    /// Pop ends of the bottom candidates, the elements whose push started early enough.
+    /// The end of each bottom candidate's pop. A candidate is an element pushed early enough.
     pop_finish: RangeMax,
 }
 

@@ -10,7 +10,7 @@ use crate::{OpType, Process};
 
 /// Events per history, few enough to keep the elements distinct.
 const EVENTS: usize = 40;
-/// The step limit of the search, which may run out if a direct method gives the answer.
+/// The search's step limit. Reaching it is acceptable if a direct method decides the history.
 const STEPS_MAX: u64 = 5000;
 
 /// Generates valid histories and appends an impossible sequence of operations.
@@ -45,7 +45,7 @@ fn plant<V: Vocabulary>(
     }
 }
 
-/// The answer of the direct method, if there is one, and of the search: they must agree.
+/// Runs the search and any direct method, asserts that they agree, and returns their answer.
 fn decide<V: Vocabulary>(vocabulary: &V, ops: &[Interval<V::Op>]) -> Option<bool> {
     let budget = Budget {
         steps: STEPS_MAX,
