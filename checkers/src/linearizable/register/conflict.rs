@@ -49,7 +49,7 @@ pub(crate) fn contradiction(
             story: vec![op],
             fault: UNEXPLAINED,
             reason: vec![Piece::text(
-                "its old value comes from a loop of compare-and-sets, none of which could run \
+                "its old value comes from a cycle of compare-and-sets, none of which could run \
                  first",
             )],
         },
