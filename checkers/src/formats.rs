@@ -139,8 +139,8 @@ trait Grammar {
     /// Parses the start of `text`, which has no leading whitespace. Stores an operation in `op`,
     /// reusing its allocations.
     ///
-    /// Unless [`Context::at_end`] is set, `text` may stop anywhere. Returning an incomplete fault
-    /// makes the reader retry with more text. `text` is empty only at the end of the input.
+    /// Unless [`Context::at_end`] is set, `text` may stop anywhere. If the error is marked as
+    /// incomplete, the reader retries with more text. `text` is empty only at the end of the input.
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step>;
 
     /// Called when the reader skips an unreadable line.
@@ -152,7 +152,7 @@ trait Grammar {
         true
     }
 
-    /// Whether a last operation that parses but lacks a newline may have a truncated value.
+    /// Whether the last value may be truncated, given that its line parses but has no newline.
     fn may_go_on(&self, _text: &str) -> bool {
         false
     }

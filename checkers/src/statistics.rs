@@ -1,7 +1,7 @@
 //! Operation counts, rates, latencies and availability, overall and by phase, fault and node.
 //!
-//! An operation is counted by its invocation: if it starts during a partition and fails after
-//! healing, it counts toward the partition. Its client time counts toward the faults it overlaps.
+//! An operation is counted when it starts. If it starts during a partition and fails after healing,
+//! it counts toward the partition. Its [`ClientTime`] counts toward every overlapping fault.
 
 pub mod availability;
 pub mod observations;
@@ -83,7 +83,7 @@ pub struct Collector {
     timeline: Timeline,
     open: ByInt<Option<Call>>,
     functions: Names,
-    /// One tally per phase, preceded by one for earlier operations. They sum to the overall tally.
+    /// The first tally covers the time before any phase. The rest cover one phase each.
     phases: Vec<Tally>,
     faults: Vec<Tally>,
     nodes: Names,
@@ -339,8 +339,8 @@ impl Statistics {
         lines
     }
 
-    /// The old and new leader, if leadership changed during the fault at index `fault` or between
-    /// its end and the next fault.
+    /// The old and new leader, if leadership changed during the fault at index `fault`. A change
+    /// after healing also counts, until the next fault starts.
     pub fn takeover(&self, fault: usize) -> Option<(&str, &str)> {
         let window = self.windows.get(fault)?;
         let over = window.end.unwrap_or(i64::MAX);
@@ -351,7 +351,7 @@ impl Statistics {
         Some((&pair[0].node, &pair[1].node))
     }
 
-    /// Availability under each family of faults. A call under two faults of a family counts twice.
+    /// Availability by fault family. A call made during two faults of one family counts twice.
     pub fn availability_by_family(&self) -> Vec<(String, Availability)> {
         let mut parts: BTreeMap<&str, Vec<Availability>> = BTreeMap::new();
         for (window, scope) in self.windows.iter().zip(&self.faults) {

@@ -1,6 +1,6 @@
-//! Writes through every node, interleaved with queries of the node's circuit breaker.
+//! Sends writes to every node, and queries the node's circuit breaker between writes.
 //!
-//! Writes depend on the service behind the breaker, so they exercise each of its states.
+//! Writes need the service behind the breaker, so they drive the breaker through its states.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

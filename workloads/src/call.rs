@@ -22,7 +22,7 @@ pub enum Call {
     ReadSet,
     /// Opens accounts `0..accounts` with `balance` each, in one transaction.
     OpenAccounts { accounts: i64, balance: i64 },
-    /// Moves `amount` between accounts; fails rather than overdraw.
+    /// Moves `amount` between accounts. Fails if the source account has insufficient funds.
     Transfer { from: i64, to: i64, amount: i64 },
     /// Reads the accounts `0..accounts` in one transaction.
     ReadAccounts { accounts: i64 },
@@ -81,8 +81,8 @@ impl Step {
         matches!(self, Step::Read { .. } | Step::ReadRegister { .. })
     }
 
-    /// The step as recorded in a history. `found` is the result of a read. For a register, it has
-    /// one element, or none if the register is unset.
+    /// The step as recorded in a history. `found` is the result of a read. For a register, `found`
+    /// holds the value, or is empty if the register is unset.
     pub fn value(&self, found: Option<&[i64]>) -> Value {
         let (f, argument) = match *self {
             Step::Append { element, .. } => ("append", Value::Int(element)),
@@ -97,7 +97,6 @@ impl Step {
     }
 }
 
-/// A list of numbers.
 pub fn ints(numbers: &[i64]) -> Value {
     Value::List(numbers.iter().copied().map(Value::Int).collect())
 }
@@ -128,7 +127,7 @@ impl Call {
         }
     }
 
-    /// Whether the call is read-only, so that an error never leaves its outcome unknown.
+    /// Whether the call is read-only. An error in a read-only call is always a definite failure.
     pub fn is_read(&self) -> bool {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),

@@ -8,7 +8,6 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// One counter.
 #[derive(Debug, Clone)]
 pub struct Counter;
 

@@ -1,9 +1,9 @@
 //! Writes registers during faults and reads them only after healing, when every node must return
 //! the last write.
 //!
-//! This is all that a *last writer wins* store promises, so earlier reads would prove nothing.
-//! Values are unique. A read of write A is therefore a violation if another acknowledged write
-//! started after A was acknowledged.
+//! A *last writer wins* store promises nothing more, so earlier reads would prove nothing. Values
+//! are unique, so each read identifies a write A. The read is a violation if another successful
+//! write started after A was acknowledged.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

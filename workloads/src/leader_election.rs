@@ -10,7 +10,6 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// One group of voters.
 #[derive(Debug, Clone)]
 pub struct Elections;
 

@@ -10,7 +10,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Enough locks for most clients to hold one, so that a fault on any node affects a holder.
+/// Uses enough locks that most clients hold a lock, so a fault on any node affects a holder.
 #[derive(Debug, Clone)]
 pub struct Locks;
 

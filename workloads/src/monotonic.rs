@@ -13,7 +13,7 @@ use crate::workload::{Claim, Workload};
 #[derive(Debug, Clone)]
 pub struct Growing;
 
-/// Few enough that each client reads every register often.
+/// The number of registers is small, so that each client reads every register often.
 const KEYS: i64 = 4;
 
 impl Workload for Growing {

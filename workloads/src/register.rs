@@ -16,7 +16,7 @@ use crate::workload::{Claim, Workload};
 pub struct Registers {
     /// Keys in use at a time.
     pub active_keys: u64,
-    /// Operations after which the set of active keys is replaced by fresh ones.
+    /// The active keys are replaced with new keys after this many operations.
     pub ops_per_generation: u64,
 }
 
@@ -29,8 +29,8 @@ impl Default for Registers {
     }
 }
 
-/// A compare-and-set expects the value of one of this many preceding operations on its key. The
-/// number is chosen so that both success and failure are common.
+/// A compare-and-set takes its expected value from a recent operation on its key. This limits how
+/// far back it looks, and is chosen so that both success and failure are common.
 const CAS_GUESSES: u64 = 4;
 
 impl Registers {

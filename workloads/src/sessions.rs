@@ -15,7 +15,7 @@ use crate::workload::{Claim, Workload};
 pub struct Sessions {
     /// Registers in use at a time.
     pub active_keys: i64,
-    /// Calls after which the registers in use are replaced by fresh ones.
+    /// The active registers are replaced with new registers after this many calls.
     pub calls_per_generation: u64,
 }
 

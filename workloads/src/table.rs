@@ -15,7 +15,6 @@ pub struct WorkloadKind {
     pub build: fn() -> Box<dyn Workload>,
 }
 
-/// All workloads.
 pub const WORKLOADS: &[WorkloadKind] = &[
     WorkloadKind {
         name: "bank",
@@ -99,7 +98,6 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
 ];
 
-/// Looks a workload up by name.
 pub fn workload_named(name: &str) -> Option<&'static WorkloadKind> {
     WORKLOADS.iter().find(|kind| kind.name == name)
 }

@@ -16,7 +16,7 @@ use crate::workload::{Claim, Workload};
 pub struct Transactions {
     /// Keys in use at a time.
     pub active_keys: i64,
-    /// Transactions after which the keys in use are replaced by fresh ones, to keep lists short.
+    /// The active keys are replaced after this many transactions, to keep lists short.
     pub txns_per_generation: u64,
     /// The maximum number of steps per transaction.
     pub steps_max: usize,

@@ -16,7 +16,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim that needs nothing but a model.
+    /// Creates a claim for `model` with default parameters.
     pub fn of(model: &'static str) -> Claim {
         Claim {
             model,
@@ -26,8 +26,8 @@ impl Claim {
     }
 }
 
-/// Generates calls as a pure function of their position, so removing one operation from a plan does
-/// not change the others.
+/// Generates calls. Each call's generator depends only on its position, so removing one operation
+/// from a plan leaves the other operations unchanged.
 pub trait Workload: Sync + Send {
     /// Calls that prepare the store before the load, made once each, in order.
     fn setup(&self) -> Vec<Call>;
@@ -35,7 +35,7 @@ pub trait Workload: Sync + Send {
     /// The generator of the `n`-th call of the load. Values that must be unique derive from `n`.
     fn call(&self, n: u64) -> BoxedStrategy<Call>;
 
-    /// One call of each kind, in an order in which all of them can succeed.
+    /// One call of each kind, ordered so that every call can succeed.
     fn examples(&self) -> Vec<Call>;
 
     /// The calls to send to every node after healing. `issued` is the number of calls in the load.

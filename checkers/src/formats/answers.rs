@@ -1,4 +1,5 @@
-//! Fills in the function and key of completions that omit them, as call/return logs do.
+//! Copies the function and key from an invocation to its completion. Call/return logs record these
+//! fields only in the invocation.
 
 use std::borrow::Cow;
 

@@ -95,8 +95,8 @@ fn span(object: &Value) -> Option<(Stamp, Option<Stamp>)> {
     Some(((begin, 0), time(object, &ENDS)?.map(|end| (end, 0))))
 }
 
-/// The time in the first member that has one of `names`, with an optional unit suffix. Returns
-/// `None` if there is no such time, and `Some(None)` if it is null.
+/// Reads a time from the first member listed in `names`. The name may have a unit suffix. Returns
+/// `None` if there is no such time, and `Some(None)` if the time is null.
 fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
     let Value::Map(members) = object else {
         return None;

@@ -38,7 +38,7 @@ const SESSION_END: &str = "=====";
 /// Reserved transaction and write IDs for the initial state and for a missing key.
 const INITIAL: i64 = 0xbebe_ebee;
 const MISSING: i64 = 0xdead_beef;
-/// Writes of the garbage collector.
+/// The IDs that mark writes by Cobra's garbage collector.
 const COLLECTED: [i64; 2] = [0x2333_2333, 0x6666_6666];
 
 const START: &str = "`S` and the id of a transaction";

@@ -97,7 +97,7 @@ impl<R: Read> Read for Bounded<R> {
 mod tests {
     use super::*;
 
-    /// Reads 1 GiB that was supposedly decompressed from `packed` bytes.
+    /// Reads 1 GiB, pretending that it was decompressed from `packed` bytes.
     fn read(packed: u64) -> io::Result<u64> {
         let endless = Bounded {
             decoder: io::repeat(b'1').take(1 << 30),

@@ -1,11 +1,11 @@
-//! dbcop's JSON: an array of sessions, each an array of transactions, alone or as the `data` of an
-//! object that describes the run.
+//! dbcop's JSON: an array of sessions, where each session is an array of transactions. The outer
+//! array may be the `data` member of an object that describes the run.
 //!
-//! A transaction is `{"events": […], "committed": true}` with events
-//! `{"Write": {"variable": 0, "version": 1}}` or `Read`; in files of 2019,
-//! `{"write": true, "variable": 0, "value": 1, "success": true}` and `success` for `committed`. A
-//! null version is a read of an unwritten variable. Unsuccessful events are dropped, and
-//! uncommitted transactions are treated as aborted.
+//! A transaction is `{"events": […], "committed": true}`. An event is `{"Write": {"variable": 0,
+//! "version": 1}}`, or the same with `Read`. Files from 2019 write events as `{"write": true,
+//! "variable": 0, "value": 1, "success": true}` and use `success` instead of `committed`. A null
+//! version is a read of an unwritten variable. Unsuccessful events are dropped, and uncommitted
+//! transactions are treated as aborted.
 //!
 //! Source: dbcop's `docs/history-format.md` (Biswas & Enea, OOPSLA 2019).
 

@@ -1,4 +1,4 @@
-//! dbcop's YAML of 2019: a list of sessions of transactions, each with its events.
+//! dbcop's 2019 YAML format: nested lists of sessions, transactions and events.
 //!
 //! ```text
 //! - - events:
@@ -167,7 +167,7 @@ impl Grammar for Text {
         let (line, has_end) = super::first_line(text, context)?;
         let begins = begins(line).ok_or_else(|| ParseError::bad(0, BEGIN))?;
         let used = line.len() + usize::from(has_end);
-        // A transaction is known to be complete only at the next one or at the end of the input.
+        // A transaction ends only when the next transaction starts or the input ends.
         let (used, success) = match self.events(text, used, context) {
             Ok((used, _)) if used == text.len() && !context.at_end => {
                 return Err(ParseError::cut(used, LINE));

@@ -30,7 +30,7 @@ pub enum ReadError {
         cause: io::Error,
         advice: &'static str,
     },
-    /// The file is of a known type that is not a history.
+    /// The file was recognized as something other than a history.
     #[error("{file}:1:1: this is {what}, not a history; {advice}")]
     Stranger {
         file: String,
@@ -104,13 +104,13 @@ impl ParseError {
         fault
     }
 
-    /// Marks the fault as incomplete: the last line has no newline and may be truncated.
+    /// Marks the error as incomplete: the last line has no newline and may be truncated.
     pub fn cut_off(mut self: Box<ParseError>) -> Box<ParseError> {
         self.incomplete = true;
         self
     }
 
-    /// Marks the fault as final: the line has ended, so more text cannot help.
+    /// Marks the error as final: the line has ended, so more text cannot help.
     pub fn ended_by_line(mut self: Box<ParseError>) -> Box<ParseError> {
         if self.incomplete {
             self.incomplete = false;
@@ -120,7 +120,7 @@ impl ParseError {
     }
 }
 
-/// Characters of the offending text that an error shows.
+/// The maximum number of characters to quote in an error.
 const EXCERPT_CHARS_MAX: usize = 32;
 
 /// Quotes the token at the start of `text`, escaped and shortened.

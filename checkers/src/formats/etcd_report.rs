@@ -37,7 +37,7 @@ const WATCH: Process = Process::Named(Cow::Borrowed("watch"));
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
 fn detect(text: &str) -> bool {
-    /// Excludes whitespace, because newer versions pretty-print their JSON.
+    /// Whitespace is not counted, because newer versions of etcd pretty-print their JSON.
     const BEGINNING_CHARS: usize = 100;
     let inked = text.chars().filter(|c| !c.is_ascii_whitespace());
     let beginning: String = inked.take(BEGINNING_CHARS).collect();

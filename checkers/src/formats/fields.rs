@@ -29,7 +29,7 @@ pub(super) enum Field {
     Error,
     /// Jepsen's stack trace, used as the error if there is no `error` field.
     Exception,
-    /// Written by our EDN writer: `value` is a pair of independent key and value.
+    /// A flag from our EDN writer, meaning that `value` is a `[key value]` pair.
     Keyed,
     /// Marks the final operations of a Jepsen or Maelstrom test.
     Final,
@@ -137,7 +137,7 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
 
 const TUPLE_TAG: &str = "jepsen.independent.Tuple";
 
-/// The process assigned in lenient mode to operations that have none.
+/// In lenient mode, operations without a process are assigned to this process.
 pub const MISSING_PROCESS: Process = Process::Client(-1);
 
 /// A placeholder for a completion's missing function. No real function has this name.
@@ -264,7 +264,7 @@ impl<'o> Fields<'o> {
         Ok(())
     }
 
-    /// Sets a field for which [`Field::is_scalar`] holds to a name.
+    /// Stores a name in a [scalar](Field::is_scalar) field.
     #[inline]
     pub fn set_name(&mut self, field: Field, name: &str, at: usize) -> Parsed<()> {
         match field {
@@ -287,7 +287,7 @@ impl<'o> Fields<'o> {
         Ok(())
     }
 
-    /// Sets the type from a name that other tools give it.
+    /// Sets the event type from an alias used by other tools.
     #[cold]
     fn set_other_kind(&mut self, name: &str, at: usize) -> Parsed<()> {
         let kind = other_names::kind(name);
@@ -309,7 +309,7 @@ impl<'o> Fields<'o> {
         self.set_int(field, number, at)
     }
 
-    /// Sets a field for which [`Field::is_scalar`] holds.
+    /// Sets a [scalar](Field::is_scalar) field.
     pub fn set_scalar(&mut self, field: Field, scalar: Value, at: usize) -> Parsed<()> {
         match (field, &scalar) {
             (Field::Time | Field::Index | Field::Node, Value::Nil) => Ok(()),
@@ -431,7 +431,7 @@ fn expectation(field: Field) -> &'static str {
     }
 }
 
-/// A list of micro-operations, each a list that begins with its function's name.
+/// Whether the value is a list of micro-operations (lists that start with a function name).
 fn is_transaction(value: &Value) -> bool {
     let items = match value {
         Value::List(items) => items,

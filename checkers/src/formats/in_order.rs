@@ -66,7 +66,7 @@ struct ClientState {
 #[derive(Debug, Default)]
 pub(super) struct InOrder {
     calls: Vec<Call>,
-    /// In file order until sorted. Then in reverse time order, so that `pop` yields the next event.
+    /// Events arrive in file order. They are then sorted latest first, so `pop` yields the next.
     events: Vec<Event>,
     is_sorted: bool,
     names: FxHashMap<i64, ClientState>,
@@ -90,7 +90,7 @@ impl InOrder {
         };
         self.events.push(event(call.begin, false));
         let end = call.end.as_ref();
-        // A return before the start means that clocks disagree. Clamp it to the start.
+        // If a call returns before it starts, the clocks disagree. Use the start time.
         self.events
             .extend(end.map(|end| event(end.at.max(call.begin), true)));
         self.free = self.free.max(call.client.saturating_add(1));

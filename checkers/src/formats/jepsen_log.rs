@@ -53,7 +53,7 @@ const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
-/// True for a line that begins with a level, perhaps after a time stamp.
+/// Whether the line starts with a log level, optionally after a timestamp.
 fn is_log_line(line: &str) -> bool {
     const STAMP_WORDS_MAX: usize = 2;
     let mut words = line.split_whitespace().take(STAMP_WORDS_MAX + 1);
@@ -65,14 +65,14 @@ fn begins_process(c: char) -> bool {
     c.is_ascii_digit() || c == ':' || c == '-'
 }
 
-/// True for a process, followed by the type of an operation.
+/// Whether the text starts with a process and an event type.
 fn is_operation(text: &str) -> bool {
     let mut words = text.split_whitespace();
     let is_process = |word: &str| word.starts_with(':') || word.parse::<i64>().is_ok();
     words.next().is_some_and(is_process) && words.next().is_some_and(|word| TYPES.contains(&word))
 }
 
-/// Where the fields of an operation begin in a line of the log; `None` if it has none.
+/// The offset of the operation's fields in a log line, or `None` if the line has no operation.
 fn logged(line: &str) -> Option<usize> {
     let mut loggers = LOGGERS.iter();
     let (_, said) = loggers.find_map(|logger| line.split_once(logger))?;
@@ -127,7 +127,7 @@ impl Grammar for Lines {
     }
 
     fn may_go_on(&self, text: &str) -> bool {
-        // Only a number or a name other than nil can be truncated without a syntax error.
+        // Numbers and names still parse when truncated. `nil` is assumed to be complete.
         text.ends_with(|c: char| c.is_alphanumeric()) && !text.ends_with("nil")
     }
 }

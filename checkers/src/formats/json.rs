@@ -386,7 +386,7 @@ fn begins_number(byte: u8) -> bool {
 
 /// Converts a token with a fraction or exponent to an integer if its value is whole.
 fn whole(token: &str, float: f64) -> Value {
-    /// Above this, a float does not identify a unique integer.
+    /// Above this limit, several integers round to the same float.
     const EXACT_MAX: f64 = (1u64 << 53) as f64;
     let fraction = token
         .split_once('.')
@@ -402,7 +402,7 @@ fn ends_number(byte: u8) -> bool {
     !matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-')
 }
 
-/// True if the text is a number that [`Json`] reads.
+/// Whether [`Json`] can parse the text as a number.
 pub(super) fn is_number(text: &str) -> bool {
     number(text).is_ok()
 }

@@ -85,7 +85,7 @@ impl Grammar for Lines {
 }
 
 impl Lines {
-    /// Retries the operation as a multi-line one. `cut` is the error from parsing its first line.
+    /// Parses the operation again across several lines. `cut` is the error from its first line.
     fn long(
         &mut self,
         text: &str,

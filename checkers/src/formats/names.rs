@@ -1,4 +1,4 @@
-//! Names that most operations share, so that reading them allocates nothing.
+//! Static copies of common names, which avoid an allocation per operation.
 
 use std::borrow::Cow;
 

@@ -162,7 +162,7 @@ impl OutcomeClues {
         }
     }
 
-    /// Corrects `kind`, the recorded type of a completion of `f`, using the evidence.
+    /// Corrects a completion's recorded type, `kind`, using the evidence. `f` is its function.
     pub fn kind(self, kind: OpType, f: &str) -> OpType {
         let is_answer = self.is_known || CONDITIONAL.contains(&&*plain(f));
         match kind {

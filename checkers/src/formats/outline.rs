@@ -25,7 +25,7 @@ pub(super) trait Maps<'t>: Sized {
     /// The value that begins at the cursor.
     fn value(&mut self) -> Parsed<Value>;
 
-    /// Moves to the value of the next key of a well-formed map. False at its end.
+    /// Advances to the next value in a well-formed map. Returns false at the end of the map.
     fn next_value(&mut self, field: &mut Option<Field>) -> Parsed<bool>;
 
     /// Sets a field to the value at the cursor.
@@ -64,7 +64,7 @@ pub(super) struct Outline {
 /// The maximum number of cached function names.
 const FUNCTIONS_MAX: usize = 8;
 
-/// A text of at most 16 bytes, which is compared as a word.
+/// Up to 16 bytes of text, stored as an integer for fast comparison.
 struct Short {
     length: usize,
     word: u128,

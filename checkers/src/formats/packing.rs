@@ -11,7 +11,7 @@ use crate::history::value::{MicroF, MicroOp, MicroOps, MicroValue};
 
 use super::scan::{Cursor, OP_VALUES_MAX};
 
-/// How a format writes operations, and micro-operations in them.
+/// A format's syntax for operations and micro-operations.
 pub(super) trait Notation {
     const KINDS: [(OpType, &'static [u8]); 4];
     /// Whether an operation may span lines.

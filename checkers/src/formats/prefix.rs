@@ -22,7 +22,7 @@ const LINES_BEFORE_MAX: usize = 20;
 const WORDS_MAX: usize = 12;
 const COLONS_MAX: usize = 3;
 
-/// Finds a prefix whose removal leaves a known format.
+/// Finds a prefix that is followed by text in a known format.
 pub(super) fn find(
     text: &str,
     asked: Option<&'static Format>,

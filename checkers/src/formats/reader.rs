@@ -189,7 +189,7 @@ fn advice_on(cause: &io::Error) -> &'static str {
     }
 }
 
-/// Treats trailing NUL bytes as truncation. A power loss leaves them in place of unwritten data.
+/// Treats trailing NUL bytes as truncation. After a power loss, unwritten data reads as NULs.
 #[cold]
 fn zeroed(text: &str, fault: Box<ParseError>) -> Box<ParseError> {
     let written = text.trim_end_matches('\0');

@@ -180,7 +180,7 @@ impl<'t> Cursor<'t> {
         Some(if negative { -magnitude } else { magnitude })
     }
 
-    /// The value of four hexadecimal digits at the cursor, which moves past them.
+    /// Consumes four hexadecimal digits and returns their value.
     pub fn hex4(&mut self) -> Parsed<u16> {
         const EXPECTED: &str = "four hexadecimal digits after \\u";
         let mut unit = 0;
@@ -220,7 +220,7 @@ impl<'t> Cursor<'t> {
     }
 }
 
-/// Bytes of a JSON string before its next quote, backslash or control character.
+/// The number of bytes before the next quote, backslash or control character in a JSON string.
 #[inline]
 pub(super) fn json_plain_length(bytes: &[u8]) -> Option<usize> {
     first_special(
@@ -232,7 +232,7 @@ pub(super) fn json_plain_length(bytes: &[u8]) -> Option<usize> {
     )
 }
 
-/// Bytes of an EDN string before its next quote or backslash.
+/// The number of bytes before the next quote or backslash in an EDN string.
 #[inline]
 pub(super) fn edn_plain_length(bytes: &[u8]) -> Option<usize> {
     first_special(

@@ -20,7 +20,6 @@ pub(super) struct Scratch {
 }
 
 impl Scratch {
-    /// An empty list.
     #[inline]
     pub fn list(&mut self) -> Vec<Value> {
         self.spare.pop().unwrap_or_default()
@@ -35,7 +34,6 @@ impl Scratch {
         }
     }
 
-    /// An empty transaction.
     #[inline]
     pub fn packed(&mut self) -> Box<MicroOps> {
         let mut packed = self.packed.take().unwrap_or_default();

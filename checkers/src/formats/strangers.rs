@@ -27,7 +27,7 @@ const FRESSIAN: NotAHistory = NotAHistory {
 /// Fressian's code for a map. This byte is invalid in UTF-8.
 const FRESSIAN_MAP: u8 = 0xc0;
 
-/// Identifies a file by its leading text or, if there is none, by its first byte.
+/// Identifies a file by its leading text. Uses the first byte if the file is not text.
 pub(super) fn recognised(text: &str, ending: Ending) -> Option<NotAHistory> {
     if text.is_empty() && ending == Ending::NotUtf8(FRESSIAN_MAP) {
         return Some(FRESSIAN);

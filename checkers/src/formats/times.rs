@@ -4,8 +4,8 @@ use chrono::{DateTime, NaiveDateTime};
 
 use crate::history::Value;
 
-/// A whole float below this limit (one day) is read as seconds. A larger one is read as nanoseconds
-/// from a language that has only floats, unless it falls within [`DATES`].
+/// A float with no fraction is read as seconds if it is below this limit (one day) or within
+/// [`DATES`]. Otherwise it is read as nanoseconds, since some languages have only floats.
 const SECONDS_MAX: f64 = 86_400.0;
 /// Seconds since 1970, from 2010 to 2050.
 const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;
@@ -54,8 +54,8 @@ fn text(text: &str, unit: i64) -> Option<i64> {
     }
 }
 
-/// Nanoseconds since 1970 of a date such as `2024-05-01T10:00:00.123+02:00` (RFC 3339). The offset
-/// may be missing or without a colon, and the fraction may begin with a comma.
+/// Converts an RFC 3339 date such as `2024-05-01T10:00:00.123+02:00` to nanoseconds since 1970. The
+/// offset and its colon are optional, and a comma may replace the decimal point.
 fn date(text: &str) -> Option<i64> {
     if let Ok(date) = DateTime::parse_from_rfc3339(text) {
         return date.timestamp_nanos_opt();

@@ -4,8 +4,8 @@
 //! `[[:r k 7] [:w k v]]`. The completion is `ok` for a commit and `fail` for an abort. The session
 //! becomes the process.
 //!
-//! A read of an unwritten key keeps the value in the file, often 0. The checker decides whether
-//! that is the initial state, since some transaction may also write it.
+//! A read of an unwritten key returns whatever the file records, often 0. A transaction may also
+//! write that value, so the checker decides whether it means the initial state.
 
 use std::borrow::Cow;
 use std::mem;

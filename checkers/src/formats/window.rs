@@ -10,7 +10,7 @@
 use std::io::{self, BufRead, Read};
 use std::mem;
 
-/// The maximum size of an operation in a file. The largest real ones are final reads of sets.
+/// The maximum size of an operation in a file. In practice, final reads of sets are the largest.
 pub const OP_BYTES_MAX: usize = 64 << 20;
 
 /// The read size, small enough that the bytes are still in the CPU cache when parsed.
@@ -101,7 +101,7 @@ impl Window {
         self.text.len() - self.start >= OP_BYTES_MAX
     }
 
-    /// Drops the consumed text, then doubles the remaining text, reading at least one chunk.
+    /// Drops the consumed text, then reads enough to double the window (at least one chunk).
     pub fn grow(&mut self) -> io::Result<()> {
         self.forget();
         match self.ending {

@@ -7,7 +7,7 @@ use std::io::BufRead;
 use super::pieces::edited;
 use super::{Format, beginning};
 
-/// Members that hold the line, without regard to case.
+/// The case-insensitive names of members that may hold the line.
 const MEMBERS: [&str; 3] = ["log", "message", "msg"];
 
 /// Detects the format of the wrapped lines.
@@ -22,7 +22,7 @@ pub(super) fn strip(input: Box<dyn BufRead>) -> Box<dyn BufRead> {
     edited(input, unwrapped)
 }
 
-/// Unwraps one line. Other lines are left unchanged for the grammar to report.
+/// Unwraps one line. A line that is not wrapped is left unchanged for the grammar to report.
 fn unwrapped(line: &str) -> Cow<'_, str> {
     inside(line).map_or(Cow::Borrowed(line), Cow::Owned)
 }

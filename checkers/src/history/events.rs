@@ -1,6 +1,6 @@
 //! Events of a run that are not client operations: its phases and its faults.
 //!
-//! Two named processes write them, always as `info`, always with a map for a value:
+//! Two named processes write these events. The type is always `info`, and the value is a map:
 //!
 //! | process | `f` | value |
 //! |---|---|---|
@@ -91,7 +91,7 @@ impl Phase {
 /// The interval during which a fault was active.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct FaultWindow {
-    /// The fault's 1-based number in its plan or, without a plan, in order of injection.
+    /// The fault's 1-based number in its plan. Without a plan, faults are numbered by start time.
     pub fault: u64,
     /// The family: `partition`, `kill`, `pause`.
     pub family: String,

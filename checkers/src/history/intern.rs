@@ -16,7 +16,7 @@ pub(crate) struct Interner {
     values: Vec<Value>,
     /// [`NIL`] marks an integer that has no id yet.
     ints: ByInt<ValueId>,
-    /// All other values, keyed by canonical text. They are rare enough to justify formatting.
+    /// All other values, keyed by canonical text. They are rare, so formatting them costs little.
     others: FxHashMap<String, ValueId>,
 }
 

@@ -1,4 +1,4 @@
-//! Sorts by integer keys using shared machine code.
+//! Sorts by integer keys, sharing the compiled sort code between element types.
 //!
 //! Instantiating a sort for every element type would account for an eighth of the compiled code.
 //! Packing two numbers into one integer also makes comparisons branch-free, and so faster.

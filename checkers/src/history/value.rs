@@ -20,17 +20,17 @@ pub enum Value {
     Nil,
     Bool(bool),
     Int(i64),
-    /// Floating point, and EDN decimals (`1.5M`) that fit one.
+    /// A floating-point number, or an EDN decimal (`1.5M`) that fits in an `f64`.
     Float(f64),
-    /// A number that fits neither: a big integer (`12345678901234567890N`) or a ratio (`1/3`),
-    /// in its written form without suffix.
+    /// A number that fits neither `Int` nor `Float`, such as a big integer
+    /// (`12345678901234567890N`) or a ratio (`1/3`). Stored as written, without the suffix.
     BigNumber(Text),
     Str(Text),
-    /// An EDN keyword without its colon, `ns/name` included. JSON has none.
+    /// An EDN keyword, with any namespace but without the colon. JSON has no keywords.
     Keyword(Text),
-    /// An EDN symbol. JSON has none.
+    /// An EDN symbol. JSON has no symbols.
     Symbol(Text),
-    /// An EDN list or vector, a JSON array.
+    /// An EDN list or vector, or a JSON array.
     List(Vec<Value>),
     Set(Vec<Value>),
     Map(Vec<(Value, Value)>),
@@ -69,7 +69,7 @@ impl Value {
         }
     }
 
-    /// Drops the value, skipping the call to the destructor for scalars, which are most common.
+    /// Drops the value. Most values are scalars, so this skips the destructor call for them.
     #[inline]
     pub(crate) fn discard(self) {
         match self {

@@ -30,7 +30,7 @@ pub enum Judged {
     GrowingSets,
     /// Like `Sets`, but reads also reveal an order.
     Logs,
-    /// Single-object models. Session guarantees are checked as far as the sums allow.
+    /// Single-object models. Session guarantees are checked only partly, since reads return sums.
     Counters,
     /// Transactional and single-list models.
     Lists,

@@ -70,7 +70,7 @@ impl TimeUnit {
     }
 }
 
-/// Returns the clock if times need conversion, and a note for the user if the unit was guessed.
+/// Returns a clock if times need conversion. Also returns a note if the unit was guessed.
 pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Option<String>) {
     let times: Vec<i64> = ops.iter().filter_map(|op| op.time).collect();
     let Some(first) = times.first() else {

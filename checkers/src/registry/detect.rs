@@ -174,7 +174,7 @@ fn reads_alone(seen: &Sample<'_>) -> &'static str {
     if micro_ops.any(is_list) { "list-append" } else { "rw-register" }
 }
 
-/// Whether each transaction either only reads, or writes 1 to a key that is written only once.
+/// Whether every transaction is read-only or writes 1 to a key that no other transaction writes.
 fn is_long_fork(seen: &Sample<'_>) -> bool {
     let mut written = Vec::new();
     for op in seen.ops.iter().filter(|op| op.kind == OpType::Invoke) {
@@ -316,7 +316,7 @@ fn which_lock(seen: &Sample<'_>) -> Detected {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
     };
-    // If every invocation has a number, the result may just echo it.
+    // If every invocation has a number, the result may be that argument rather than a token.
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {

@@ -1,4 +1,5 @@
-//! Normalizes lock histories that put the lock's name in the value or fencing tokens in maps.
+//! Normalizes lock histories. Some put the lock's name in the value, and some wrap fencing tokens
+//! in maps.
 
 use std::collections::{HashMap, HashSet};
 

@@ -17,7 +17,7 @@ enum Setting {
     Assumption(&'static str),
 }
 
-/// The assumptions that order the writes of transactions.
+/// The assumptions that determine the order of writes in transactional histories.
 const OF_TRANSACTIONS: [&str; 3] = ["sequential-keys", "linearizable-keys", "wfr-keys"];
 
 impl Setting {

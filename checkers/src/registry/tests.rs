@@ -222,7 +222,7 @@ fn every_model_reports_history_warnings() {
     }
 }
 
-/// A list of micro-operations, from `r 1 nil` and the like.
+/// Builds a list of micro-operations from `(function, key, value)` triples.
 fn transaction(micro_ops: &[(&str, i64, Value)]) -> Value {
     let micro_op = |(f, key, value): &(&str, i64, Value)| {
         Value::List(vec![Value::keyword(f), Value::Int(*key), value.clone()])

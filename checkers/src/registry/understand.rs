@@ -41,8 +41,8 @@ pub struct Understood {
     pub sessions_only: bool,
     /// The initial value, if the operations reveal it.
     pub init: Option<Value>,
-    /// One note per ambiguity, with the choice made and the flag that overrides it. Each note
-    /// completes the label "read as".
+    /// One note per ambiguity, stating the choice and the flag that overrides it. Each note is
+    /// printed after the words "read as".
     pub notes: Vec<String>,
 }
 
@@ -148,7 +148,7 @@ fn separated(ops: &[Op]) -> Cow<'_, [Op]> {
         .collect()
 }
 
-/// Uses the requested model, mapping function names to its own if possible.
+/// Uses the requested model, translating the history's function names if possible.
 fn in_words_of(model: &'static ModelKind, seen: &Sample<'_>) -> Detected {
     let is_known = seen.functions.iter().all(|f| model.functions.contains(f));
     let functions = match model.functions {
@@ -163,7 +163,7 @@ fn in_words_of(model: &'static ModelKind, seen: &Sample<'_>) -> Detected {
     }
 }
 
-/// Whether there are non-nil values and all of them are pairs.
+/// Whether all non-nil values are pairs. Requires at least one pair.
 fn are_pairs(ops: &[Op]) -> bool {
     let mut values = ops
         .iter()
@@ -253,7 +253,7 @@ fn infer_initial(
     Some((held, note))
 }
 
-/// Derives the initial value from a first `add-and-get` that overlaps no other operation.
+/// Derives the initial value from the first `add-and-get`, provided that it ran alone.
 fn opening(ops: &[Op]) -> Option<Value> {
     let [asked, answered, ..] = ops else {
         return None;

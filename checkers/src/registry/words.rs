@@ -96,7 +96,7 @@ fn client_named(process: &Process) -> Option<Process> {
     (*process != Process::NEMESIS).then_some(Process::Client(number))
 }
 
-/// Whether clients have names. Any process but the nemesis is a client if it invokes operations.
+/// Whether clients have names. A client is any non-nemesis process that invokes operations.
 pub(super) fn name_clients(ops: &[Op]) -> bool {
     let mut invoked = ops.iter().filter(|op| op.kind == OpType::Invoke);
     invoked.any(|op| client_named(&op.process).is_some())

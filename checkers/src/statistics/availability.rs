@@ -3,9 +3,9 @@
 //! An operation is *served* if it succeeded or was declined because of the data, like a failed
 //! compare-and-set. Errors, unknown outcomes and missing responses are not served.
 //!
-//! Availability is weighted by time. A blocked client sends no requests, so a share of operations
-//! would hide an outage. This is *coordinated omission*, which wrk2 and HdrHistogram correct for
-//! latencies. [`ClientTime`] assigns each operation its weight.
+//! Availability is weighted by time. A blocked client sends no requests, so counting operations
+//! would hide an outage. This problem is called *coordinated omission*; wrk2 and HdrHistogram
+//! address it in latency measurements. [`ClientTime`] assigns each operation its weight.
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use crate::history::by_int::ByInt;
 use crate::history::names::NameId;
 use crate::{Op, OpType, Value};
 
-/// Served and total operations, and their client time.
+/// Operation counts and client time, both in total and for served operations.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Availability {
     pub served: u64,
@@ -63,7 +63,8 @@ impl Availability {
         Availability::new(calls.0, calls.1, times.0, times.1)
     }
 
-    /// The served fraction of client time or, without times, of operations. 0 if there were none.
+    /// The fraction of client time that was served. Counts operations instead if the history has no
+    /// times. Returns 0 if there were no operations.
     pub fn share(&self) -> f64 {
         match self.client_ns {
             0 => self.served as f64 / self.invoked.max(1) as f64,
@@ -93,8 +94,8 @@ impl Availability {
     }
 }
 
-/// Assigns each operation the time from its client's previous completion to its own. An operation
-/// started anywhere in that interval is assumed to have fared the same.
+/// Weights each operation by the time between its completion and the client's previous completion.
+/// This assumes that any operation started in that interval would have had the same outcome.
 #[derive(Debug, Default)]
 pub struct ClientTime {
     /// The time of each process's last completion.
@@ -122,7 +123,7 @@ impl ClientTime {
         }
     }
 
-    /// Records that all clients have stopped, so later processes do not continue retired ones.
+    /// Records that all clients have stopped, so later processes count as new clients.
     pub fn clients_leave(&mut self) {
         self.retired.clear();
     }
@@ -190,7 +191,7 @@ mod tests {
         clients.end(0, 7, Some(0), OpType::Ok);
         assert_eq!(clients.begin(0, 20, Some(0)), 7);
         clients.end(0, 1020, Some(0), OpType::Info);
-        // Process 1 uses another node, so it does not continue process 0. Process 2 does.
+        // Process 2 replaces process 0. Process 1 uses another node, so it is a new client.
         assert_eq!(clients.begin(1, 1030, Some(1)), 1030);
         assert_eq!(clients.begin(2, 1030, Some(0)), 1020);
         clients.end(2, 1040, Some(0), OpType::Info);

@@ -1,8 +1,8 @@
-//! Counts how much state the store revealed. Without observations, no violation can be detected.
+//! Counts how much state the store revealed. Checkers need observations to detect a violation.
 //!
-//! An *observation* is a returned value that an update could have changed. A register read counts
-//! once, a set or list read once per element, and a transaction once per read. A declined acquire
-//! or compare-and-set also counts, because a faulty store might have granted it.
+//! An *observation* is a returned value that an update could have changed. Each register read, each
+//! element of a returned set or list, and each read in a transaction counts as one. A declined
+//! acquire or compare-and-set also counts, because a faulty store might have granted it.
 
 use super::availability::is_served;
 use crate::history::value::MicroF;

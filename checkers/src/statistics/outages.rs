@@ -1,10 +1,11 @@
 //! The longest outage for each fault.
 //!
-//! An outage is the gap between two served operations. It starts at the first invocation in the
-//! gap, or immediately if operations were already pending, so idle time does not start an outage.
+//! An outage is the gap between two served operations, excluding any idle time at the start of the
+//! gap. It starts as soon as an operation is pending.
 //!
-//! An outage that predates a fault counts from the start of the fault. Healing can also disrupt a
-//! store, so an outage that outlasts a fault or starts soon after it counts until the next fault.
+//! If an outage starts before a fault, it is measured from the start of the fault. Healing can also
+//! disrupt a store, so a fault is also blamed for outages that outlast it or start soon after it.
+//! These outages are cut off when the next fault starts.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use serde::Serialize;
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::names::{NameId, Names};
 
-/// An outage that starts this soon after a fault ends is attributed to it, unless another fault has
+/// A healed fault is blamed for outages that start within this time, unless another fault has
 /// started.
 const AFTERMATH_NS: i64 = 5_000_000_000;
 

@@ -1,13 +1,13 @@
 //! Measures the staleness of register reads and the convergence of replicas.
 //!
-//! A read *misses* a write that ran entirely between the write it observed and the read itself. *k*
-//! is the number of missed writes (k-atomicity: Aiyer, Alvisi & Bazzi, DISC 2005). *Δ* is the time
-//! from the first completion of a missed write to the start of the read (Golab, Li & Shah,
-//! *Analyzing consistency properties for fun and profit*, PODC 2011). Both are lower bounds, and
-//! both are zero for a linearizable register.
+//! A read *misses* a write that started after the observed write ended, and ended before the read
+//! started. *k* is the number of missed writes (k-atomicity: Aiyer, Alvisi & Bazzi, DISC 2005). *Δ*
+//! is the time from the first completion of a missed write to the start of the read (Golab, Li &
+//! Shah, *Analyzing consistency properties for fun and profit*, PODC 2011). Both are lower bounds,
+//! and both are zero for a linearizable register.
 //!
-//! Replicas *converge* on a key if, after the last write, all replicas that are read settle on the
-//! same value.
+//! Replicas *converge* on a key if they settle on the same value after the last write. Only the
+//! replicas that clients read from are compared.
 
 mod convergence;
 mod overwritten;
@@ -129,7 +129,7 @@ struct Read {
     begin: Moment,
     end: Moment,
     node: Option<NameId>,
-    /// Index into `Recorder::faults` of the faults active at the invocation.
+    /// The faults that were active at the invocation, as an index into `Recorder::faults`.
     faults: u32,
 }
 

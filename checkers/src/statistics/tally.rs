@@ -11,7 +11,7 @@ use crate::statistics::availability::Availability;
 /// Latencies have a precision of 1 %.
 pub(super) const SIGNIFICANT_DIGITS: u8 = 2;
 
-/// Longer times count as an hour.
+/// Latencies are capped at one hour.
 pub(super) const NS_MAX: u64 = 3_600_000_000_000;
 
 /// Percentiles in nanoseconds, usually of the latency of successful operations.
@@ -118,7 +118,6 @@ impl Tally {
         counts.served_ns += if served { ns } else { 0 };
     }
 
-    /// Merges another tally into this one.
     pub fn add(&mut self, other: &Tally) {
         for (f, counts) in (0..).zip(&other.functions) {
             self.counts(f).add(counts);

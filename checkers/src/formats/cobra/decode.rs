@@ -1,7 +1,8 @@
 //! Decodes Cobra's binary records into lines.
 //!
-//! A record is a letter followed by 8-byte big-endian integers: the transaction for `S` and `C`;
-//! write, key and value for `W`; writing transaction, write, key and value for `R`.
+//! A record is a letter followed by 8-byte big-endian integers. `S` and `C` hold a transaction ID.
+//! `W` holds a write ID, a key and a value. `R` holds the writer's transaction ID, followed by the
+//! same fields as `W`.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read, Write as _};
@@ -9,7 +10,7 @@ use std::io::{self, BufRead, Read, Write as _};
 use super::SESSION_END;
 use crate::formats::pieces::{Pieces, joined, peeked};
 
-/// Each record's letter, its number of integers, and how many of them the line keeps.
+/// For each record type: its letter, the number of integers to read, and the number to print.
 const RECORDS: [(u8, usize, usize); 4] = [(b'S', 1, 1), (b'C', 1, 1), (b'W', 3, 2), (b'R', 4, 3)];
 const INT_BYTES: usize = 8;
 

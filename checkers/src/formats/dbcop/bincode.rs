@@ -19,8 +19,8 @@ const INT_BYTES: usize = 8;
 const HEAD_MAX: u64 = 1 << 32;
 const TEXT_BYTES_MAX: u64 = 1 << 10;
 
-/// Converts the input to JSON if it is a binary dbcop history. Text is never mistaken for one,
-/// because small integers contain zero bytes.
+/// Converts the input to JSON if it is a binary dbcop history. The binary header contains zero
+/// bytes, which distinguishes it from text.
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, HEAD_INTS * INT_BYTES)?;
     let ints = head.as_chunks::<INT_BYTES>().0.iter();

@@ -1,12 +1,12 @@
 //! EDN's numbers in all their forms.
 //!
-//! An integer that fits 64 bits is an [`Int`](Value::Int), with or without `N`; a decimal (`1.5M`)
-//! of at most 15 digits is a [`Float`](Value::Float), which then prints the same digits; anything
-//! larger or longer, and every ratio, is a [`BigNumber`](Value::BigNumber).
+//! An integer that fits in 64 bits is an [`Int`](Value::Int), with or without `N`. A decimal
+//! (`1.5M`) of at most 15 digits is a [`Float`](Value::Float), which preserves those digits. Larger
+//! integers, longer decimals and all ratios are [`BigNumber`](Value::BigNumber)s.
 
 use crate::history::Value;
 
-/// Decimal digits every `f64` keeps (C's `DBL_DIG`).
+/// The number of decimal digits that an `f64` always preserves (C's `DBL_DIG`).
 const FLOAT_DIGITS: usize = 15;
 
 /// Parses a numeric token. The error describes the expected syntax.
@@ -51,7 +51,7 @@ fn hexadecimal(negative: bool, digits: &str) -> Result<Value, &'static str> {
     Ok(Value::Int(if negative { -magnitude } else { magnitude }))
 }
 
-/// `signed` is the number, `magnitude` the same without its sign.
+/// `signed` is the text of the number. `magnitude` is that text without the sign.
 fn integer(signed: &str, magnitude: &str) -> Result<Value, &'static str> {
     if !is_integer(magnitude) {
         return Err("an integer without leading zeros");

@@ -69,7 +69,7 @@ impl<'t> Edn<'t> {
         }
     }
 
-    /// The tag of a record that is an operation, such as `#jepsen.history.Op`.
+    /// Parses an operation's record tag, such as `#jepsen.history.Op`.
     fn op_tag(&mut self) -> Parsed<()> {
         let at = self.cursor.at;
         self.cursor.at += 1;
@@ -127,7 +127,7 @@ impl<'t> Edn<'t> {
         Ok(())
     }
 
-    /// The field that the keyword at the cursor names.
+    /// Looks up the field named by the keyword at the cursor.
     #[inline]
     fn field(&mut self) -> Parsed<Option<Field>> {
         let name = &self.cursor.text.as_bytes()[self.cursor.at + 1..];
@@ -171,7 +171,7 @@ impl<'t> Edn<'t> {
         }
     }
 
-    /// A value one level deeper.
+    /// Parses a nested value, counting it toward the depth limit.
     fn nested(&mut self) -> Parsed<Value> {
         self.cursor.enter()?;
         let value = self.value()?;
@@ -338,7 +338,7 @@ impl<'t> Edn<'t> {
         }))
     }
 
-    /// `#:ns{:a 1}`, which is `{:ns/a 1}`; `:_/a` in it means plain `:a`.
+    /// Parses `#:ns{:a 1}`, which means `{:ns/a 1}`. A key written as `:_/a` becomes plain `:a`.
     fn namespaced_map(&mut self) -> Parsed<Value> {
         let at = self.cursor.at;
         self.cursor.at += 1;

@@ -26,7 +26,7 @@ pub(super) fn is_blank(byte: u8) -> bool {
     )
 }
 
-/// True if `:text` is a keyword to every EDN reader.
+/// Whether every EDN reader parses `:text` as a keyword.
 pub(super) fn is_keyword(text: &str) -> bool {
     let parts_ok = match text.split_once('/') {
         None => !text.is_empty(),
@@ -37,7 +37,7 @@ pub(super) fn is_keyword(text: &str) -> bool {
     parts_ok && text.chars().all(inner) && text.split('/').all(ends_ok) && !text.contains("::")
 }
 
-/// True if `text` is a symbol to every EDN reader, and not `nil`, `true`, `false` or a number.
+/// Whether every EDN reader parses `text` as a symbol rather than nil, a boolean or a number.
 pub(super) fn is_symbol(text: &str) -> bool {
     let after_sign = text.trim_start_matches(['+', '-', '.']);
     is_keyword(text)

@@ -1,4 +1,4 @@
-//! Writing EDN that Elle, Knossos and Jepsen read.
+//! Writes EDN for use with Elle, Knossos and Jepsen.
 //!
 //! Each operation is a map on one line. An operation with a key has the value `[k v]`, as in
 //! Jepsen, and is marked `:keyed true`. Other tools ignore the mark.

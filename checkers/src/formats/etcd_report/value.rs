@@ -46,7 +46,7 @@ fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Valu
     Ok(values)
 }
 
-/// A stored value: text, or the hash of a long one.
+/// Parses a stored value. Long values are recorded as a hash instead of text.
 fn stored(json: &mut Json<'_>) -> Parsed<Value> {
     if json.cursor.peek() != Some(b'{') {
         return json.value();

@@ -183,8 +183,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Sets the event type from `word`. A word for an invocation overrides an outcome, because some
-    /// tools write the outcome into both events.
+    /// Sets the event type from `word`. If an event is marked as an invocation, its outcome is
+    /// ignored, because some tools write the outcome into both events.
     fn guess_kind(&mut self, word: &str) {
         let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
             return;

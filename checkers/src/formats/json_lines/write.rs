@@ -4,7 +4,7 @@
 //! - Keywords, symbols, ratios and unrepresentable numbers (`##NaN`, `1e400M`) become strings.
 //! - Sets become sorted arrays, so that equal sets stay equal.
 //! - Tagged values become strings of EDN.
-//! - Map keys become strings, in EDN unless they are names or integers.
+//! - Map keys become strings. Keys other than names and integers are formatted as EDN.
 //! - A nil `error` is omitted.
 
 use std::io::Write as _;

@@ -35,7 +35,7 @@ impl Gathered {
         self.lines += 1;
         let owner = (line.session, line.transaction);
         let before = self.last.insert(line.session, line.transaction);
-        // Aborted transactions share an ID, so each ends when its session uses another ID.
+        // All aborted transactions share one ID, so only a change of ID marks where they end.
         let goes_on = line.transaction != ABORTED || before == Some(ABORTED);
         let known = self.places.get(&owner).filter(|_| goes_on).copied();
         let place = known.unwrap_or_else(|| {

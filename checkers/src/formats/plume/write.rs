@@ -64,7 +64,7 @@ impl OpWriter for Lines {
 /// A write flag, a key and a value. The value is `None` for a read of nil.
 type Access = (bool, i64, Option<i64>);
 
-/// The micro-operations of a transaction, with `None` for each that Plume cannot express.
+/// The micro-operations of a transaction. An entry is `None` if Plume cannot express it.
 fn micro_ops(op: &Op) -> Option<Vec<Option<Access>>> {
     if let Some(key) = &op.key {
         return Some(vec![parts(&op.f, key, &op.value)]);

@@ -7,7 +7,8 @@ use crate::formats::{edn, json_lines};
 use crate::history::Value;
 use crate::history::{OpType, Process};
 
-/// Returns the unpacked operations and any error as text, and the number of packed operations.
+/// Returns a dump of the unpacked operations, including any error. Also returns the number of
+/// operations that were packed.
 fn outcome(text: &str, packs: bool) -> (String, usize) {
     let mut reader = match reader(text, ReadOptions::default()) {
         Ok(reader) => reader,
@@ -103,7 +104,7 @@ fn packing_works_across_chunk_boundaries() {
     assert_eq!(packed(&op.repeat(9_001)), 9_001);
 }
 
-/// Pieces that make transactions, near-transactions and nonsense.
+/// Joins random fragments into valid, nearly valid and invalid transactions.
 fn pieces(json: bool) -> impl Strategy<Value = String> {
     let usual: Vec<&'static str> = if json {
         vec![

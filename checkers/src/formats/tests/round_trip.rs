@@ -1,4 +1,4 @@
-//! Round trips are exact through EDN, and through JSON except for the types it lacks.
+//! EDN round trips are exact. JSON round trips change only the types that JSON lacks.
 
 use std::borrow::Cow;
 

@@ -8,7 +8,7 @@ use super::*;
 use crate::formats::{Format, Unwritable, cobra};
 use crate::history::OpType;
 
-/// Each completion as `process type value`, after a check of the invocation before it.
+/// Formats each completion as `process type value`. Also checks the preceding invocation.
 fn completions(ops: &[Op]) -> Vec<String> {
     let mut lines = Vec::new();
     for (n, pair) in ops.chunks(2).enumerate() {
@@ -288,7 +288,7 @@ fn plume_writer_rejects_unsupported_operations() {
 }
 
 proptest! {
-    /// Sessions take turns; each line is a micro-operation of the turn's transaction.
+    /// Sessions take turns to run one transaction, with one micro-operation per line.
     #[test]
     fn through_plume_exactly(
         turns in prop::collection::vec(

@@ -88,8 +88,8 @@ impl Timeline {
         &self.lifted
     }
 
-    /// Calls `show` with each fault that overlaps `begin..end` and the overlap in nanoseconds.
-    /// `end` must be the current time.
+    /// Calls `show` for each fault that overlaps `begin..end`, passing the fault's index and the
+    /// overlap in nanoseconds. `end` must be the current time.
     pub fn during(&self, begin: i64, end: i64, mut show: impl FnMut(usize, u64)) {
         if self.changed.is_none_or(|changed| changed <= begin) {
             // The common case: no fault started or ended during the operation.

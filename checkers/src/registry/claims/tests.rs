@@ -20,7 +20,7 @@ fn answers(report: &Report) -> Vec<(&str, Validity)> {
     claims.map(|claim| (claim.model, claim.validity)).collect()
 }
 
-/// A write, then a read by another process that misses it.
+/// One process writes a value. Another process then reads and misses the write.
 fn stale_read() -> Recording {
     let mut recording = Recording::default();
     recording.call(0, "write", Value::Int(1));
@@ -147,7 +147,7 @@ fn cyclic_information_breaks_read_committed_by_its_name() {
 
 #[test]
 fn each_claim_of_transactions_has_its_answer() {
-    // Each reads what the other overwrites: write skew.
+    // Write skew: each transaction reads a key that the other overwrites.
     let mut recording = Recording::default();
     let skew = |read: i64, write: i64| {
         let read_of = Value::List(vec![Value::str("r"), Value::Int(read), Value::Nil]);

@@ -4,7 +4,7 @@ use super::verdicts::{Event, edn, judged};
 use super::*;
 use crate::consistency::Model;
 
-/// The verdict on a history. `independent` says whether pairs hold keys.
+/// Checks a history. `independent` says whether values are `[key value]` pairs.
 fn judge(events: &[Event], independent: Option<bool>) -> Validity {
     judged(&edn(events), "", independent, &Params::default()).validity
 }
@@ -351,7 +351,7 @@ fn transfer() -> Value {
     )
 }
 
-/// No order explains two reads that saw two increments in opposite orders.
+/// It is a violation for two reads to see two increments in opposite orders.
 #[test]
 fn counters_read_together_are_transactions() {
     let judge = |second: &str| {

@@ -122,7 +122,7 @@ fn equal_values_are_those_of_the_format() {
     assert_eq!(answer(&json(&added), "set", &[]), Validity::Valid);
 }
 
-/// Two reads at once, each with an element that the other lacks.
+/// Two concurrent reads each return an element that the other read lacks.
 #[test]
 fn a_forked_set_is_not_linearizable() {
     let forked = json(&[
@@ -144,7 +144,7 @@ fn a_forked_set_is_not_linearizable() {
             Validity::Invalid
         );
     }
-    // No element is lost, and no session misses an element that it must see.
+    // Every element survives, and every session sees the elements that it must see.
     assert_eq!(answer(&forked, "set", &[Model::Causal]), Validity::Valid);
 }
 
@@ -303,7 +303,7 @@ fn whole_reads_reveal_the_order() {
         let mut recording = Recording::default();
         let mut all = Vec::new();
         for at in 0..300 {
-            // Ten processes at once, whose writes take effect in turn.
+            // Ten processes write concurrently, and their writes take effect in order.
             for process in 0..10 {
                 recording.invoke(process, add, 10 * at + process);
                 recording.invoke(10 + process, "read", Value::Nil);
@@ -326,7 +326,7 @@ fn whole_reads_reveal_the_order() {
             judged.expect("a readable history").validity
         };
         assert_eq!(judge(&recording), Validity::Valid, "{model}");
-        // One read shows the next element, and not the one that had been acknowledged.
+        // One read returns the next element but misses an acknowledged element.
         let last = recording.ops.len() as i64;
         recording.call(0, add, last);
         recording.call(0, add, last + 1);
@@ -366,7 +366,7 @@ fn a_retried_value_belongs_to_the_successful_transaction() {
     }
 }
 
-/// A history without reads is valid. One whose reads all failed is unknown.
+/// A history without reads is valid. If it has reads and all fail, the verdict is unknown.
 #[test]
 fn a_history_without_reads_is_valid_and_says_so() {
     let mut recording = Recording::default();

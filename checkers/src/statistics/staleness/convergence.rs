@@ -12,8 +12,8 @@ pub struct Convergence {
     pub converged: u64,
     /// Keys on which the last reads from two nodes differ.
     pub diverged: u64,
-    /// Keys that were read from fewer than two nodes afterwards, or that have a write with an
-    /// unknown outcome.
+    /// Keys that could not be tested. Either a write has an unknown outcome, or fewer than two
+    /// nodes were read after the last write and fault.
     pub untested: u64,
     /// The longest time to converge, measured from the last write or fault, whichever is later.
     /// `None` if it could not be measured for any key.

@@ -1,5 +1,5 @@
-//! Counts the writes that each read missed in O(n log n), by sweeping over time with a binary
-//! indexed tree (Fenwick, 1994).
+//! Counts the writes that each read missed. A sweep over time with a binary indexed tree (Fenwick,
+//! 1994) takes O(n log n).
 
 use rustc_hash::FxHashMap;
 
