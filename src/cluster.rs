@@ -147,7 +147,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The user that the process should see itself running as.
+    /// The user that the process appears to run as.
     fn user(&self, process: usize) -> Result<Option<User>, String> {
         let user = self.target.description.process[process].user.as_deref();
         user.map_or(Ok(None), User::named)
@@ -199,7 +199,6 @@ impl Cluster {
         all
     }
 
-    /// Describes every crash so far.
     pub fn crashes(&self) -> Vec<String> {
         let crashes = self.members.iter().map(|m| m.lock().crashes.clone());
         crashes.collect::<Vec<_>>().concat()

@@ -82,7 +82,7 @@ pub struct Family {
     pub name: &'static str,
     pub about: &'static str,
     pub strikes: Scope,
-    /// The variants, selected with `family:mode`. A family's only mode has an empty name.
+    /// The variants, selected with `family:mode`. If there is only one, its name is empty.
     pub modes: &'static [Mode],
     /// Whether `--nemesis all` includes this family. Faults that a store cannot be expected to
     /// tolerate must be requested by name.
@@ -129,8 +129,8 @@ pub enum Strength {
     Only(fn() -> Arc<dyn Action>),
     /// No parameter. `inject` implements the fault.
     Plain { outage: Outage, inject: Inject },
-    /// The value of the field in [`Conditions`](crate::link::conditions::Conditions) that has the
-    /// family's name.
+    /// The parameter sets the field of [`Conditions`](crate::link::conditions::Conditions) that is
+    /// named after the family.
     OfPackets {
         draw: fn(&mut ChaCha8Rng) -> String,
         effect: Effect,

@@ -54,7 +54,7 @@ pub fn between(a: &[NodeId], b: &[NodeId]) -> Vec<Link> {
     one_way(a, b).chain(one_way(b, a)).collect()
 }
 
-/// The largest connected component under the symmetric `connected`; `None` if there is only one.
+/// The largest connected component; `None` if there is only one. `connected` must be symmetric.
 pub fn largest_side(
     nodes: usize,
     connected: impl Fn(NodeId, NodeId) -> bool,

@@ -58,7 +58,7 @@ pub struct Setting {
     /// The consistency models to check. If empty, the workload's defaults apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consistency: Vec<String>,
-    /// The models that decide the verdict when `compare` checks additional ones. `None` means all.
+    /// The models that decide the verdict; `None` means all. `compare` also checks other models.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promised: Option<Vec<String>>,
     /// Conditions on every link between nodes, for the whole run.
@@ -167,7 +167,7 @@ pub struct Plan {
 /// When the faults of a plan begin and end.
 #[derive(Debug, Clone)]
 pub enum Timing {
-    /// At random times, in this rhythm.
+    /// At random times, with these timing parameters.
     Drawn(FaultTiming),
     /// At the times given by `--schedule`.
     Written(Script),

@@ -119,7 +119,7 @@ pub struct RunFacts {
     pub client_broken: Option<String>,
     /// Calls during which the client exited without responding.
     pub clients_ended: Vec<Ended>,
-    /// Per node, the number of clients that kept failing while a new client was served.
+    /// Per node, the number of clients that kept failing although a new client succeeded.
     pub clients_stuck: Vec<(NodeId, u64)>,
     /// Why startup or setup failed. If set, the later phases did not run.
     pub setup_failed: Option<String>,
@@ -136,9 +136,9 @@ pub struct RunFacts {
     pub faults: Vec<FaultRecord>,
     /// Why healing the faults failed.
     pub heal_failure: Option<String>,
-    /// How long each node took to serve again after healing, or why it did not.
+    /// Each node's recovery time after healing, or the reason it failed to recover.
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,
-    /// Why the nodes did not converge after healing, for example on a leader.
+    /// Why the nodes failed to converge after healing, such as disagreement about the leader.
     pub unsettled: Option<String>,
     /// Final reads that never succeeded, such as `read through n3`, each with the reason.
     pub final_reads_missing: Vec<(String, Unserved)>,
@@ -272,7 +272,7 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
             }
         }
     }
-    // Faults last as planned, even if the calls run out first.
+    // Faults keep their planned duration, even if the workload finishes first.
     facts.faults = faults.join_all().await.concat();
     facts.interrupted = context.stop.is_requested();
     facts.load = start.elapsed();

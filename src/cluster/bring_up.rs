@@ -58,8 +58,9 @@ impl Cluster {
                 self.start_process(node, process)?;
                 if in_order {
                     self.until_serves(node, process, deadline).await?;
-                    // Data copied from earlier nodes must survive the first power cut. Servers that
-                    // start in parallel are expected to sync their own files.
+                    // A node may have copied data from earlier nodes, and that data must survive
+                    // the first power cut. Servers that start in parallel must sync their own
+                    // files.
                     self.disks.sync(node)?;
                 }
             }
@@ -80,8 +81,8 @@ impl Cluster {
         Ok(start.elapsed())
     }
 
-    /// Waits until the resources that clients need exist. Tries every node, because it is unknown
-    /// which node can create them.
+    /// Waits until the resources that clients need have been created. Tries every node, because we
+    /// do not know which node can create them.
     async fn until_prepared(&self, deadline: Deadline) -> Result<(), String> {
         loop {
             let mut missing = None;

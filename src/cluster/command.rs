@@ -43,7 +43,7 @@ pub struct NodeTask {
     clocks: Arc<Clocks>,
     node: NodeId,
     command: NodeCommand,
-    /// The user the command sees itself running as; the current user if `None`.
+    /// The user that the command appears to run as; the current user if `None`.
     pub user: Option<User>,
     /// The command's timeout.
     pub within: Duration,

@@ -76,7 +76,7 @@ impl Disks {
     }
 }
 
-/// Deletes a directory's contents and adds their totals to `removed`.
+/// Deletes a directory's contents and adds the amount deleted to `removed`.
 pub(super) fn empty(dir: &Path, removed: &mut Contents) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Cluster;
 use crate::node::NodeId;
 
-/// Generous, because some `init` commands copy all data from another node.
+/// This timeout is long because some `init` commands copy all data from another node.
 const INIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Cluster {

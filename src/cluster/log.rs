@@ -5,7 +5,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 const SHOWN_LINES: usize = 6;
-/// Generous, because JSON logs put the cause late in the line.
+/// This limit is high because JSON logs put the cause of an error late in the line.
 const SHOWN_LINE_CHARS: usize = 400;
 /// How many bytes at the end of a log are searched.
 const SHOWN_BYTES: u64 = 16 * 1024;

@@ -14,7 +14,6 @@ use crate::node::NodeId;
 
 const EXIT_POLL: Duration = Duration::from_millis(2);
 
-/// A node of the cluster.
 pub struct Member {
     dir: PathBuf,
     state: Mutex<State>,
@@ -67,8 +66,8 @@ impl Member {
         self.state.lock().expect("no holder of this lock panics")
     }
 
-    /// Sends SIGTERM, then SIGKILL after `within`, like a service manager. The node is unlocked
-    /// during the wait. Returns `None` if the node was down or another fault killed it first.
+    /// Sends SIGTERM, then SIGKILL after `within`. Releases the node's mutex while waiting. Returns
+    /// `None` if the node was down or another fault killed it first.
     pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
         let cannot = |error| format!("cannot stop {node}: {error}");
         let asked = Instant::now();
@@ -164,7 +163,7 @@ impl State {
         self.paused && self.incarnation == pause.incarnation
     }
 
-    /// Resumes the node if `pause` is still in effect, and returns whether it was.
+    /// Resumes the node if `pause` is still in effect. Returns true if the node was resumed.
     pub fn resume_from(&mut self, node: NodeId, pause: &Pause) -> Result<bool, String> {
         let still = self.is_still(pause);
         if still {
@@ -197,7 +196,8 @@ impl State {
             .map_err(|e| e.to_string())
     }
 
-    /// Stops (`back`) or resumes the node for CPU throttling. Does nothing during a pause fault.
+    /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
+    /// during a pause fault.
     pub fn hold_back(&mut self, node: NodeId, back: bool) -> Result<(), String> {
         if self.paused {
             return Ok(());

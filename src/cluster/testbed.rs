@@ -81,7 +81,7 @@ impl Testbed for Cluster {
     }
 
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
-        // Attribute exits so far to the previous disk state.
+        // Record exits first, since a disk fault affects whether they count as crashes.
         self.watch();
         self.disks.trouble(node, trouble)
     }
@@ -151,7 +151,7 @@ impl Testbed for Cluster {
     }
 
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
-        // Attribute exits so far to the previous memory limit.
+        // Record exits first, since a memory fault affects whether they count as crashes.
         self.watch();
         self.members[node.0].lock().refuse_memory(node, refuse)
     }

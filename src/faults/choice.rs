@@ -22,7 +22,7 @@ pub struct NodeChoice {
 
 #[derive(Debug)]
 enum Victims {
-    /// Random nodes. The function maps the cluster size to their number.
+    /// Random nodes. The function takes the cluster size and returns how many to choose.
     Some(fn(usize) -> usize),
     /// The nodes that have a role when the fault starts.
     Role(NodeSelector),
@@ -142,7 +142,7 @@ impl NodeChoice {
         self.name == MAJORITY_SIDE
     }
 
-    /// Chooses nodes or links that are compatible with the active faults, if there are any.
+    /// Chooses nodes or links. Returns `None` if the active faults leave no valid choice.
     pub fn draw(
         &self,
         scope: Scope,
@@ -160,8 +160,8 @@ impl NodeChoice {
             (Victims::Some(count), Scope::Links) => some(all.clone(), count(all.len()), rng),
             (Victims::Some(count), Scope::Nodes) => {
                 let count = count(all.len());
-                // The plan cannot know which nodes were stopped by role. Choose enough nodes that
-                // at least one of them is running.
+                // The planner cannot know which nodes a fault like `kill:leader` has stopped.
+                // Choose enough nodes that at least one is running.
                 let stopped = in_place.stopped_by_role();
                 let running = in_place.running();
                 let enough = running.len() >= count + stopped && count > stopped;

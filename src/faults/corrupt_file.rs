@@ -80,7 +80,7 @@ impl Action for CorruptFile {
     }
 }
 
-/// Flips random bits and returns their locations. Files are weighted by size.
+/// Flips random bits and returns their locations. Larger files are more likely to be hit.
 fn flip(data: &Path, rng: &mut ChaCha8Rng) -> io::Result<Vec<String>> {
     let mut files = Vec::new();
     list(data, &mut files)?;

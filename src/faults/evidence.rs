@@ -5,7 +5,6 @@ use serde::Serialize;
 
 use crate::node::NodeId;
 
-/// An active fault.
 pub trait Injected: Send {
     /// Describes the fault, with roles such as "leader" resolved to nodes.
     fn what(&self) -> String;

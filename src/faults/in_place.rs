@@ -53,7 +53,7 @@ impl InPlace {
             .map(|fault| &fault.on)
     }
 
-    /// Nodes that no fault stops by name.
+    /// All nodes except those that an active fault names explicitly and stops.
     pub fn running(&self) -> Vec<NodeId> {
         let stopped: BTreeSet<NodeId> = self
             .selected(Outage::Nodes)
@@ -64,7 +64,7 @@ impl InPlace {
         running
     }
 
-    /// The number of additional nodes that are stopped by role, such as "leader".
+    /// The number of nodes stopped by faults that select a role, such as "leader".
     pub fn stopped_by_role(&self) -> usize {
         let stopped = self.selected(Outage::Nodes);
         stopped.map(|selector| selector.by_role(self.nodes)).sum()
@@ -85,7 +85,8 @@ impl InPlace {
         self.isolated_leaders() > 0 || largest_side(self.nodes, self.connectivity()).is_some()
     }
 
-    /// Returns a test for whether two nodes reach each other. Ignores partitions by role.
+    /// Returns a predicate for whether two nodes can reach each other. Ignores partitions that
+    /// select nodes by role.
     fn connectivity(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
         let links = self
             .selected(Outage::Links)
@@ -95,7 +96,7 @@ impl InPlace {
         move |a, b| whole(a, b) && whole(b, a)
     }
 
-    /// The number of partitions by role. Each counts as isolating one node, the leader.
+    /// The number of partitions that select nodes by role. Each is assumed to isolate the leader.
     fn isolated_leaders(&self) -> usize {
         self.selected(Outage::Links)
             .filter(|selector| selector.is_role())

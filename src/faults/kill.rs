@@ -38,8 +38,8 @@ pub struct Down {
 }
 
 impl Down {
-    /// Stops the selected nodes by calling `end`, which describes the exit or returns `None` for a
-    /// node that is down. Fails if all are already down or a node cannot be stopped.
+    /// Stops each selected node by calling `end`. `end` returns a description of the exit, or
+    /// `None` if the node was already down. Fails if all were down or a node cannot be stopped.
     pub fn bring(
         family: &str,
         testbed: &Arc<dyn Testbed>,
@@ -77,8 +77,7 @@ impl Injected for Down {
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
             for &node in &self.nodes {
-                // A node that cannot be started stays down: the heal phase tries again and reports
-                // it.
+                // If the node fails to start, the heal phase retries and reports the error.
                 if let Err(error) = self.testbed.start(node) {
                     tracing::warn!("{error}");
                 }

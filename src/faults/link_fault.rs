@@ -58,7 +58,7 @@ impl LinkFault {
         }
     }
 
-    /// Parses `strength` as the value of the link condition that has the family's name.
+    /// Parses `strength` as a value for the link condition named after the family.
     pub fn of_strength(
         family: &'static Family,
         strength: &str,

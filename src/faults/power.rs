@@ -53,7 +53,6 @@ pub const STRICT: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// A power cut.
 #[derive(Debug)]
 struct Cut {
     family: &'static Family,

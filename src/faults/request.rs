@@ -49,7 +49,7 @@ impl Request {
     /// Returns an endless generator of faults. It uses every variant once, in random order, before
     /// repeating any. It yields `None` while all remaining variants conflict with active faults.
     ///
-    /// Fails if the request needs more nodes or a leader, or names a node that does not exist.
+    /// Fails if the cluster is too small, lacks a named node, or cannot report a required leader.
     pub fn faults(
         &self,
         members: Members,

@@ -37,7 +37,7 @@ pub trait Testbed: Send + Sync {
         selected: &'a [NodeId],
     ) -> BoxFuture<'a, Result<(), String>>;
 
-    /// Whether each client talks only to its own node, and so gets no response while it is stopped.
+    /// Whether each client talks only to its own node. If so, stopping a node blocks its clients.
     fn clients_keep_to_their_node(&self) -> bool;
 
     /// Sends SIGKILL to the node's processes. Returns the evidence, or `None` if the node was down.
@@ -59,8 +59,8 @@ pub trait Testbed: Send + Sync {
     /// Wipes the disk of a node that is down. Returns how much was deleted.
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String>;
 
-    /// Kills the node and discards its unsynced writes. With a `tear` seed, a random part of them
-    /// survives. Returns `None` if the node was down. Requires a virtual disk.
+    /// Kills the node and discards its unsynced writes. If a `tear` seed is given, a random subset
+    /// of the writes survives. Returns `None` if the node was down. Requires a virtual disk.
     fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String>;
 
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
@@ -86,13 +86,14 @@ pub trait Testbed: Send + Sync {
     /// Whether `pause` is still in effect: the node has not been killed or resumed since.
     fn is_paused(&self, node: NodeId, pause: &Pause) -> bool;
 
-    /// Sends SIGCONT if `pause` is still in effect, and returns whether it was.
+    /// Sends SIGCONT if `pause` is still in effect. Returns true if the node was resumed.
     fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String>;
 
     /// Total CPU time of the node's running processes; zero if the node is down.
     fn cpu_time(&self, node: NodeId) -> Result<Duration, String>;
 
-    /// Stops (`back`) or resumes a node for CPU throttling. Does nothing if it is paused or down.
+    /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
+    /// if the node is paused or down.
     fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String>;
 
     /// Caps the node's memory at current usage, or removes the cap. Returns the usage in bytes.
@@ -188,7 +189,7 @@ pub struct ClockSeen {
 /// Evidence that a node was paused.
 #[derive(Debug, Clone, Copy)]
 pub struct Pause {
-    /// Identifies which start of the node was paused.
+    /// The node's start count at the time of the pause, used to detect a restart.
     pub incarnation: u64,
     pub processes: usize,
     pub threads: usize,

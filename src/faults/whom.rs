@@ -9,7 +9,7 @@ use super::testbed::Testbed;
 use crate::link::{Link, between, largest_side, one_way};
 use crate::node::{NodeId, names};
 
-/// Selects nodes or links. Given nodes, a link fault targets their links to the other nodes.
+/// Selects nodes or links. For a link fault, selecting nodes means their links to all other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeSelector {
@@ -206,8 +206,8 @@ fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
 /// How long the larger side of a partition serves alone before a fault hits it.
 const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 
-/// Returns the larger side of a partition after letting it serve alone for a while. Losing that
-/// side any earlier would be no different from losing the whole cluster.
+/// Lets the larger side of a partition serve alone for a while, then returns its nodes. Without the
+/// wait, stopping these nodes would be equivalent to stopping the whole cluster.
 async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
     let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b))
         .ok_or_else(|| "no partition divides the nodes".to_owned())?;

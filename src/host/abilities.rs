@@ -58,7 +58,7 @@ impl State {
 pub struct Abilities {
     /// In display order, with required features first.
     pub abilities: Vec<Ability>,
-    /// The fabric's backend a run would use, and why.
+    /// The fabric backend that a run would use, and why.
     pub fabric: FabricChoice,
 }
 
@@ -68,13 +68,12 @@ impl Abilities {
         self.has_namespaces() || self.has(trial::FABRIC_LOOPBACK)
     }
 
-    /// Whether a sandbox can be entered and a fabric be built in it.
+    /// Whether the host supports entering a sandbox and building a fabric inside it.
     fn has_namespaces(&self) -> bool {
         let fabric = self.has(trial::FABRIC_TUN) || self.has(trial::FABRIC_PACKET);
         self.has(trial::SANDBOX) && fabric
     }
 
-    /// Whether the host has the ability of that name.
     pub fn has(&self, name: &str) -> bool {
         let mut abilities = self.abilities.iter();
         abilities.any(|ability| ability.name == name && !ability.state.is_no())

@@ -101,7 +101,7 @@ impl Disk {
         self.session.lock().expect("no holder of this lock panics")
     }
 
-    /// A node started while its disk is unmounted would find an empty directory.
+    /// Check this before starting the node, which would otherwise find an empty directory.
     pub fn is_mounted(&self) -> bool {
         self.session().is_some()
     }
@@ -114,8 +114,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Discards unsynced changes and remounts the disk. With a `tear` seed, a random part of them
-    /// survives. The node must be down.
+    /// Discards unsynced changes and remounts the disk. If a `tear` seed is given, a random subset
+    /// of the changes survives. The node must be down.
     ///
     /// If the disk is still in use, this fails and leaves it mounted and unchanged. If restoring
     /// the synced data fails, the disk stays unmounted, because its contents are inconsistent.

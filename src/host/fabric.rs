@@ -97,7 +97,7 @@ enum Carrier {
 
 impl Fabric {
     /// Builds the network on TUN devices, falling back to packet sockets. `seed` determines which
-    /// packets of each link random faults hit.
+    /// packets are affected by random faults such as loss.
     ///
     /// Fails if `nodes` is out of range or the host denies a step, as it typically does for an
     /// unprivileged caller outside the sandbox.
@@ -168,8 +168,8 @@ impl Fabric {
         }
     }
 
-    /// Adds conditions to links, merging them with existing conditions. They also apply to packets
-    /// already sent but not yet forwarded. A node's traffic to itself is never affected.
+    /// Adds conditions to links, on top of any existing ones. The new conditions also apply to
+    /// packets that are waiting to be forwarded. A node's traffic to itself is never affected.
     ///
     /// Fails without changing anything if the backend or the host does not support the conditions.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
@@ -253,7 +253,7 @@ impl Fabric {
         })
     }
 
-    /// The address that a socket on `node` must connect to in order to reach `to`. On the loopback
+    /// Returns the address that a socket on `node` should use to reach `to`. On the loopback
     /// fabric, fails if nothing listens at `to`.
     pub fn route(&self, node: NodeId, to: SocketAddr) -> io::Result<SocketAddr> {
         match (&self.carrier, to) {

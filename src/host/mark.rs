@@ -30,8 +30,8 @@ fn is_living_child(process: &Path) -> bool {
     lives && field(process, 1) == Some(std::process::id().to_string())
 }
 
-/// Whether the process is in the session of `leader`. This finds programs that set their process
-/// title, which overwrites their environment and the mark.
+/// Whether the process is in the session of `leader`. Some programs erase the mark when they set
+/// their process title, and this check still finds them.
 pub fn is_in_session(process: &Path, leader: i32) -> bool {
     field(process, 3) == Some(leader.to_string())
 }

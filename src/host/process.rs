@@ -33,8 +33,8 @@ const SIGNAL_EFFECT_MAX: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
 
-/// A process to start. Its stdin is empty unless piped; its environment is the caller's, with `env`
-/// on top.
+/// A process to start. Its stdin is empty unless piped. It inherits the caller's environment, and
+/// `env` adds or overrides variables.
 #[derive(Debug, Clone)]
 pub struct Spawn<'a> {
     pub program: PathBuf,
@@ -51,7 +51,7 @@ pub struct Spawn<'a> {
     pub clock: Option<&'a Clock>,
     /// Redirects the process's connections on the loopback fabric.
     pub diversion: Option<Diversion>,
-    /// The user the process sees itself running as; the caller if `None`.
+    /// The user that the process appears to run as; the current user if `None`.
     pub user: Option<User>,
 }
 
@@ -330,8 +330,8 @@ impl Process {
         self.signal_and_observe(Signal::SIGCONT, Member::is_resumed)
     }
 
-    /// Scans and signals until a scan finds only processes that were signalled earlier and show the
-    /// effect. None of them can have forked a child that the scan missed.
+    /// Repeatedly scans the tree and signals its processes. Stops once every process found has
+    /// reacted to an earlier signal. At that point, the scan cannot have missed a new child.
     fn signal_and_observe(
         &mut self,
         signal: Signal,

@@ -11,8 +11,8 @@
 //! (`pid_namespaces(7)`), which releases the run's mounts and network namespaces. Sending SIGKILL
 //! to outer, init or the controller has the same result at any time.
 //!
-//! On hosts without namespaces, a mark in the environment identifies the run's processes. Outer or
-//! init kills them, whichever survives.
+//! On hosts without namespaces, a mark in the environment identifies the run's processes. If either
+//! outer or init dies, the other kills the marked processes.
 
 mod init;
 mod outer;

@@ -20,15 +20,15 @@ pub struct Conditions {
     pub duplicate: Option<Share>,
     /// Packets that arrive after the next one.
     pub reorder: Option<Share>,
-    /// Packets with a flipped bit, which the receiver's checksum finds: the application sees loss.
+    /// Packets with a flipped bit. They fail the checksum, so the application sees packet loss.
     pub corrupt: Option<Share>,
-    /// Packets with a flipped payload bit and a fixed checksum: the application sees bad data.
+    /// Packets with a flipped payload bit and a valid checksum. The application receives bad data.
     pub tamper: Option<Share>,
     /// The bandwidth limit. Excess packets are queued, and dropped if the queue is full.
     pub rate_bits_per_s: Option<u64>,
     /// Larger IP packets are silently dropped (an MTU black hole, RFC 2923).
     pub mtu_bytes: Option<u16>,
-    /// TCP segments that become resets of their connection.
+    /// TCP segments that are replaced with a connection reset.
     pub reset: Option<Share>,
 }
 
@@ -46,7 +46,7 @@ pub enum Distribution {
     #[default]
     Uniform,
     Normal,
-    /// Mostly a little below the mean, and now and then many deviations above it.
+    /// Most delays are slightly below the mean, but a few are far above it.
     Pareto,
 }
 
@@ -123,7 +123,7 @@ fn both<T>(a: Option<T>, b: Option<T>, merge: impl FnOnce(T, T) -> T) -> Option<
 }
 
 impl Delay {
-    /// Halves the delay, but never below 1 ms, which would have no visible effect.
+    /// Halves the delay, down to a minimum of 1 ms. A shorter delay would have no visible effect.
     fn half(self) -> Delay {
         if self.mean_us < 2000 {
             self

@@ -53,7 +53,7 @@ macro_rules! counters {
 counters! {
     /// IP packets sent on the link, including dropped packets.
     packets,
-    /// Their bytes, IP headers included.
+    /// The total size of the packets sent, including IP headers.
     bytes,
     /// Packets dropped because the link was cut.
     cut_packets,
@@ -67,7 +67,7 @@ counters! {
     busy_packets,
     /// Packets that arrived twice.
     duplicated_packets,
-    /// Packets that arrived after the one sent next.
+    /// Packets that were overtaken by the next packet.
     reordered_packets,
     /// Packets with a flipped bit and an invalid checksum.
     corrupted_packets,
@@ -81,7 +81,7 @@ counters! {
     too_big_packets,
     /// Packets dropped because the queue for a rate limit, delay or hold was full.
     queue_full_packets,
-    /// Packets the receiving interface had no room for: congestion, not a fault.
+    /// Packets dropped because the receiving interface was full. This is congestion, not a fault.
     overrun_packets,
 }
 
@@ -102,7 +102,6 @@ impl LinkCounters {
     }
 }
 
-/// Increments a counter.
 pub fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }

@@ -1,7 +1,7 @@
 //! A packet's fate on a link: whether the packet is dropped, and when it arrives.
 //!
-//! The user-space fabric, the loopback proxies and the simulation all decide with this code. They
-//! differ only in how they act on the decision, since they carry packets, streams and messages.
+//! The user-space fabric, the loopback proxies and the simulation share this code. They apply its
+//! decisions to packets, streams and messages, respectively.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use super::dice::{Dice, Rolls};
 /// The state that one direction of a link keeps from packet to packet.
 pub struct Fate {
     pub dice: Dice,
-    /// When a rate limit will have passed everything sent so far.
+    /// The time at which a rate-limited link will finish sending its backlog.
     busy_until: Instant,
 }
 
@@ -63,12 +63,12 @@ impl Fate {
         wait + Duration::from_nanos(link.delay.map_or(0, |delay| delay.draw_ns(rolls.delay)))
     }
 
-    /// How long a rate limit is still busy with earlier packets.
+    /// How long a rate-limited link needs to finish sending earlier packets.
     pub fn backlog(&self, now: Instant) -> Duration {
         self.busy_until.saturating_duration_since(now)
     }
 
-    /// Switches to new conditions. Returns how much longer a queued packet may wait at most.
+    /// Switches to new conditions. Returns the maximum remaining wait for queued packets.
     pub fn change(&mut self, link: &Conditions, now: Instant) -> Duration {
         self.busy_until = self.busy_until.min(now);
         link.delay.map_or(Duration::ZERO, |delay| {

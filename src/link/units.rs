@@ -23,7 +23,7 @@ impl Share {
         }
     }
 
-    /// Halves a share above 1%. With a smaller share, most faults would hit no packets.
+    /// Halves the share if it is above 1%. At smaller shares, most faults would hit no packets.
     #[must_use]
     pub fn half(self) -> Share {
         if self.ppm <= MILLION / 100 { self } else { Share { ppm: self.ppm / 2 } }

@@ -11,7 +11,7 @@ use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
 use crate::seed::Seed;
 
-/// A fault with its time in the load phase, in milliseconds from its start.
+/// A scheduled fault. Times are in milliseconds from the start of the load phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedFault {
     /// Position in the schedule, from 1.
@@ -34,8 +34,8 @@ pub struct FaultTiming {
     pub calm: Duration,
     /// Give each nemesis its own timeline, so that faults overlap.
     pub overlap: bool,
-    /// The requests are a random mix. A request that cannot be scheduled, for example because other
-    /// faults stop too many nodes, is dropped instead of causing an error.
+    /// The requests are a random mix, so any request that cannot be scheduled is dropped without an
+    /// error. This happens, for example, when other faults stop too many nodes.
     pub mixed: bool,
 }
 

@@ -1,5 +1,5 @@
-//! A random fault mix for each run, following *Groce et al., Swarm Testing* (ISSTA 2012). Runs that
-//! each omit most kinds of faults find more bugs than runs that all include every kind.
+//! A random fault mix for each run, following *Groce et al., Swarm Testing* (ISSTA 2012). Using a
+//! few kinds of faults per run finds more bugs than using every kind in every run.
 
 use rand::Rng;
 use rand::seq::SliceRandom;

@@ -14,13 +14,13 @@ pub trait Client: Send {
     /// connection may hold a partial response.
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome>;
 
-    /// Resolves when the client learns that it has lost its lock, and so no longer relies on the
-    /// lock or needs to release it. Never resolves if the client cannot detect the loss.
+    /// Resolves when the client learns that it has lost its lock. From then on, the lock counts as
+    /// released. Never resolves if the client cannot detect the loss.
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::pending())
     }
 
-    /// Whether session state may make a node refuse this client while it serves a new client.
+    /// Whether a node may reject this client because of its session state, yet accept a new client.
     fn has_seen_more(&self) -> bool {
         false
     }

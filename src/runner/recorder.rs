@@ -2,8 +2,8 @@
 //!
 //! Events are numbered and timestamped under one lock, so line order matches time order. Whole
 //! lines are written every [`FLUSH_EVERY`]. Written lines survive a SIGKILL of the controller, but
-//! not a power failure of the host. Unwritten lines die with the controller, as do the nodes that
-//! those operations could have affected.
+//! not a power failure of the host. If the controller dies, buffered lines are lost. The nodes die
+//! with it, so no later operation can observe the unrecorded ones.
 
 use std::fs::File;
 use std::io::{self, Write};

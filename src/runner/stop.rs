@@ -34,7 +34,7 @@ impl Stop {
         }
     }
 
-    /// Sleeps until `deadline`, or less if asked to stop. True if it slept to the end.
+    /// Sleeps until `deadline`. Returns false early if a stop is requested.
     pub async fn sleep_until(&self, deadline: tokio::time::Instant) -> bool {
         tokio::select! {
             biased;

@@ -1,4 +1,4 @@
-//! Tracks failures caused by the clients, which may be user programs, rather than by the target.
+//! Tracks failures caused by clients rather than by the target. Clients may be user programs.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,13 +19,13 @@ pub struct ClientTrouble {
     ended: Mutex<BTreeMap<&'static str, (u64, NodeId)>>,
     /// Whether any client has responded while its input was still open.
     answered: AtomicBool,
-    /// When a client of each node was last compared with a new client.
+    /// Per node, the last time that a failing client was compared with a new client.
     compared: Mutex<BTreeMap<NodeId, Instant>>,
-    /// Per node, the number of clients that kept failing while a new client was served.
+    /// Per node, the number of clients that kept failing although a new client succeeded.
     stuck: Mutex<BTreeMap<NodeId, u64>>,
 }
 
-/// Calls of one function during which the client exited without responding.
+/// Counts how often a client exited without responding to a given function.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
     pub f: &'static str,
@@ -79,7 +79,7 @@ impl ClientTrouble {
         lock(&self.compared).remove(&node);
     }
 
-    /// Records a client that kept failing while a new client was served.
+    /// Records a client that kept failing although a new client succeeded.
     pub fn stuck(&self, node: NodeId) {
         *lock(&self.stuck).entry(node).or_default() += 1;
     }

@@ -25,7 +25,8 @@ pub struct Worker {
     client: Box<dyn Client>,
     /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
-    /// Extra time to wait before suspecting unflushed output. Grows after the first suspicion.
+    /// Extra time to wait before suspecting that the client did not flush its output. The wait is
+    /// longer after the first such timeout.
     grace: Duration,
     /// The client's current streak of failures.
     failing: Option<Failing>,
@@ -42,7 +43,7 @@ pub enum Unserved {
     Unavailable(String),
     /// The call timed out, because of either the store or the client.
     Late(String),
-    /// The client exited without responding, because its node was down or it has a bug.
+    /// The client exited without responding. Either its node was down or the client has a bug.
     ClientEnded(String),
 }
 

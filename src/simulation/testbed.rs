@@ -62,7 +62,7 @@ impl Testbed for Cluster {
         Ok(was_up.then(|| format!("{node} was killed")))
     }
 
-    /// Same as a kill, because the embedded stores also exit immediately as real processes.
+    /// Same as a kill. In real runs, the embedded stores also exit immediately on SIGTERM.
     fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
         self.kill(node)
     }

@@ -39,7 +39,6 @@ const PROBE_BYTES: usize = 0;
 /// How many packets per link and step get independent random choices.
 const PACKETS_PER_STEP: u64 = 1 << 12;
 
-/// The links of a cluster.
 pub struct Wires {
     start: Instant,
     nodes: usize,

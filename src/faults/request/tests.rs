@@ -119,7 +119,7 @@ fn rejects_requests_that_need_more_nodes() {
     assert!(grudge.faults(members(5), rng()).is_err());
 }
 
-/// Generates a fault for five nodes that is compatible with the active faults, if there is one.
+/// Generates a fault for five nodes; `None` if every variant conflicts with the active faults.
 fn beside(in_place: &InPlace, request: &str) -> Option<Fault> {
     let request: Request = request.parse().unwrap();
     let mut next = request.faults(members(5), rng()).unwrap();

@@ -9,10 +9,10 @@ use nix::unistd::geteuid;
 
 use super::{Ability, State};
 
-/// Below this a run of some minutes may fill the disk with histories and logs.
+/// With less free space than this, a run of a few minutes may fill the disk.
 const STORE_FREE_BYTES_MIN: u64 = 1 << 30;
 
-/// Below this many cores the clients, the fabric and the nodes wait for each other.
+/// With fewer cores than this, the clients, the fabric and the nodes compete for CPU time.
 const CORES_MIN: usize = 2;
 
 /// The minimum kernel version. PACKET_IGNORE_OUTGOING was added in 4.20.
@@ -141,7 +141,7 @@ fn netem() -> State {
     )
 }
 
-/// Free space where `store` is or would be created.
+/// Checks the free space on the file system that will hold `store`.
 fn store_space(store: &Path) -> State {
     let absolute = std::path::absolute(store).unwrap_or_else(|_| store.to_owned());
     let Some(existing) = absolute.ancestors().find(|dir| dir.exists()) else {

@@ -24,7 +24,7 @@ pub(super) const FABRIC_PACKET: &str = "fabric-packet-socket";
 const FABRIC_KERNEL: &str = "fabric-kernel";
 pub(super) const FABRIC_LOOPBACK: &str = "fabric-loopback";
 
-/// A trial that hangs (a mount waiting for a dead file server) is killed by SIGALRM.
+/// SIGALRM kills a trial that hangs, for example on a mount whose file server is down.
 const TRIAL_S_MAX: u32 = 5;
 
 type TrialResult = Result<(), Failure>;

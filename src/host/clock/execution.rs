@@ -27,7 +27,7 @@ const MEANING: &str = "cannot install the node's clock in a program";
 pub(super) enum Executed {
     /// The program uses its node's clock.
     Clocked,
-    /// It is a 32-bit program, which is left as it is.
+    /// The program is 32-bit, so it keeps the host's clock.
     Foreign,
     /// The exec failed or the process exited.
     Nothing,
@@ -60,8 +60,8 @@ pub(super) fn follow(
             };
         }
     };
-    // If the call is gone, its thread has exited and we attached to a thread that reused its id.
-    // Our own exit detaches from that thread.
+    // If the call is no longer pending, the caller has exited and we attached to an unrelated
+    // thread with the same id. The kernel detaches that thread when ours exits.
     if listener.let_pass(call).is_err() || !has_executed(&mut tracee, has_begun)? {
         return Ok(Executed::Nothing);
     }
@@ -94,9 +94,9 @@ fn is_followed(thread: i32) -> bool {
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
 /// before the new program starts.
 ///
-/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
-/// is the tree's root before its first exec. It is our child, and another thread waiting for it
-/// would mistake the stop for an exit. The root exits soon anyway if no exec succeeds.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. We skip this
+/// for the root process before its first exec, because our thread that waits for the root would
+/// mistake the stop for an exit. The root exits soon anyway if no exec succeeds.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;

@@ -20,7 +20,7 @@ const ARGUMENTS: u32 = 16;
 /// `linux/audit.h`
 const X86_64: u32 = 0xc000_003e;
 const I386: u32 = 0x4000_0003;
-/// `execve` and `execveat` of 32-bit programs, which may execute 64-bit ones.
+/// The 32-bit `execve` and `execveat`. A 32-bit program can use them to start a 64-bit program.
 const I386_EXEC: [u32; 2] = [11, 358];
 /// Start of the x32 system call numbers, which would bypass the rules below.
 const X32: u32 = 0x4000_0000;
@@ -129,7 +129,7 @@ impl Rule {
     /// Expects the system call number in the accumulator, and preserves it.
     fn append_to(&self, program: &mut Vec<sock_filter>) {
         let mut body = Vec::new();
-        // Jumps out of the rule, patched once its length is known.
+        // The jumps that leave the rule. They are patched once the rule's length is known.
         let mut exits = Vec::new();
         for &(argument, is) in self.when {
             let low = ARGUMENTS + 8 * argument;

@@ -28,7 +28,7 @@ pub(super) struct Image {
     /// Offset of the vDSO copy in `bytes`.
     copy: usize,
     vdso_length: u64,
-    /// Offsets in the vDSO of the functions the shim calls, and of a `syscall` instruction.
+    /// Offsets in the vDSO: first the functions that the shim calls, then a `syscall` instruction.
     clock_gettime: u64,
     gettimeofday: u64,
     syscall: u64,
@@ -104,7 +104,7 @@ impl Image {
         vdso + self.syscall
     }
 
-    /// Address of a `syscall` instruction in the shim, whose calls the filter does not trap.
+    /// Address of a `syscall` instruction in the shim. The filter does not trap calls from there.
     pub(super) fn syscall_in_shim(&self) -> u64 {
         SHIM + self.syscall_in_shim
     }

@@ -110,7 +110,8 @@ impl Page {
         // SAFETY: the mapping is as large as a page, zeroed at first and lives as long as `self`.
         let layout = unsafe { self.layout.as_ref() };
         let next = layout.generation.load(Ordering::Relaxed).wrapping_add(1);
-        // A slow reader of this slot must see the last generation change before these stores.
+        // A slow reader may still be using this slot. It must see the updated generation before it
+        // sees these stores.
         fence(Ordering::Release);
         let slot = &layout.slots[(next & 1) as usize];
         slot.host_ns.store(line.host_ns, Ordering::Relaxed);

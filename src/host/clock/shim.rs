@@ -26,7 +26,7 @@ const SA_MASK: u64 = !(1 << (libc::SIGSYS - 1)
     | 1 << (libc::SIGBUS - 1)
     | 1 << (libc::SIGTRAP - 1));
 
-/// Deadlines before 1987 or after 2242 are assumed not to be wall clock times.
+/// Only deadlines between 1987 and 2242 are treated as wall clock times.
 const DEADLINE_S_MIN: i64 = 1 << 29;
 const DEADLINE_S_MAX: i64 = 1 << 33;
 /// About two years. Even multiplied by the highest rate (16), this is less than the time since

@@ -41,8 +41,7 @@ impl Tracee {
         self.request(libc::PTRACE_INTERRUPT, 0, 0)
     }
 
-    /// Waits for the next stop. Fails with `ESRCH` if the tracee exited, leaving it for its parent
-    /// to reap.
+    /// Waits for the next stop. Fails with `ESRCH` if the tracee exited. Does not reap the tracee.
     pub(super) fn wait(&mut self) -> Result<Stop, Errno> {
         let (pid, code, status) = event(libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT)?;
         if code != libc::CLD_TRAPPED {

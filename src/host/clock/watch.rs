@@ -61,8 +61,8 @@ impl Watch {
         })
     }
 
-    /// Run the installer last in the child, because the filter applies to everything after it.
-    /// `self` must outlive that call.
+    /// Returns the filter installer. The child must run it last, because the filter applies to all
+    /// later system calls. Keep `self` alive until the installer has run.
     pub(in crate::host) fn installer(&self) -> Installer {
         let others: &[_] = if self.diverts { &[libc::SYS_connect] } else { &[] };
         Installer {

@@ -1,8 +1,8 @@
 //! An undo log of unsynced changes, which a power cut rolls back.
 //!
-//! Changes take effect immediately, as in the page cache. The data they replace is kept until a
-//! sync makes them durable. A power cut produces only states that the documentation of both ext4
-//! and XFS allows:
+//! Changes take effect immediately, as in the page cache. The old data is kept until the change is
+//! synced. Every state that a power cut produces is possible on both ext4 and XFS, according to
+//! their documentation:
 //!
 //! - Name and size changes are journaled and become durable in order. Syncing any file or directory
 //!   commits the whole journal (ext4 `data=ordered`). With *strict* names, only syncing the parent
@@ -65,7 +65,7 @@ enum Change {
 pub struct Forgotten {
     /// Files whose contents were rolled back.
     pub files: u64,
-    /// Overwritten bytes restored plus appended bytes dropped.
+    /// The number of bytes rolled back, counting both overwrites and appends.
     pub bytes: u64,
     /// Creations, renames and removals that were undone.
     pub names: u64,

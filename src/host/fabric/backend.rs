@@ -11,10 +11,9 @@ use crate::link::conditions::Conditions;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Backend {
-    /// A TUN device per port: IP packets straight from and to the kernel.
+    /// A TUN device per port, which exchanges IP packets directly with the kernel.
     Tun,
-    /// A veth pair per port, its far end read and written by an AF_PACKET socket: needs no device
-    /// file.
+    /// A veth pair per port, with an AF_PACKET socket on the far end. Needs no device file.
     PacketSocket,
     /// A veth pair per port, joined by a router in the kernel.
     Kernel,
@@ -33,7 +32,7 @@ impl fmt::Display for Backend {
     }
 }
 
-/// The conditions that a backend does not support, by nemesis name, and the reason.
+/// The names of the conditions that a backend does not support, with an explanation.
 #[derive(Debug, Clone, Copy)]
 pub struct Lacks {
     pub conditions: &'static [&'static str],

@@ -70,7 +70,7 @@ impl Control {
 
     fn notify(&self) {
         self.version.fetch_add(1, Ordering::Release);
-        // Only a full counter makes the write fail, and then the thread is woken anyway.
+        // The write fails only if the counter is full, in which case the thread wakes anyway.
         let _ = self.wake.write(1);
     }
 }

@@ -27,7 +27,7 @@ use crate::link::dice::Dice;
 /// Frames taken from one port before the others get their turn.
 const TURN_FRAMES: usize = 64;
 
-/// More than any frame of an interface with an MTU of 1500 bytes.
+/// Large enough for any frame at an MTU of 1500 bytes.
 const FRAME_BYTES_MAX: usize = 2048;
 
 /// epoll tokens. Ports use their index.
@@ -306,6 +306,6 @@ impl Switch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Turn {
     Over,
-    /// The port's interface was removed, which a node may do in its own namespace.
+    /// The port's interface is gone. A node can delete the interface in its own namespace.
     Gone,
 }

@@ -21,7 +21,7 @@ const REORDER_WAIT: Duration = Duration::from_millis(10);
 /// A packet as it came from its sender.
 pub(super) struct Sent<'a> {
     pub frame: &'a [u8],
-    /// Bytes of the frame before the IP packet.
+    /// The offset of the IP packet within the frame.
     pub header_bytes: usize,
     /// The number of earlier packets on the link.
     pub index: u64,
@@ -87,7 +87,7 @@ impl Lane {
         self.conditions = conditions;
     }
 
-    /// Drops or queues a packet. Returns a TCP reset for the sender, if there is one.
+    /// Drops or queues a packet. If a reset fault hits it, returns the TCP reset for the sender.
     pub(super) fn admit(&mut self, sent: &Sent<'_>, live: &LiveCounters) -> Option<Box<[u8]>> {
         let packet_bytes = sent.frame.len() - sent.header_bytes;
         let rolls = self.fate.dice.of_packet(sent.index);

@@ -11,7 +11,6 @@ use super::packet::IPV4_HEADER_BYTES;
 use crate::link::counters::LiveCounters;
 use crate::node::NodeId;
 
-/// An end of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Port {
@@ -86,7 +85,7 @@ impl Links {
         from * (self.nodes + 1) + to
     }
 
-    /// The ports of a link: from, to.
+    /// The source and destination ports of a link.
     pub(super) fn ends(&self, link: usize) -> (usize, usize) {
         (link / (self.nodes + 1), link % (self.nodes + 1))
     }

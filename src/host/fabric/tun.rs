@@ -15,8 +15,8 @@ use crate::host::refused::Refused;
 
 pub(super) const DEVICE: &str = "/dev/net/tun";
 
-/// Packets the device holds for the forwarding thread. The default of 500 loses packets of a busy
-/// TCP connection while the thread waits for a CPU.
+/// The device's queue length in packets. With the default of 500, a busy TCP connection loses
+/// packets whenever the forwarding thread has to wait for a CPU.
 const QUEUE_PACKETS: u32 = 10_000;
 
 pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
@@ -26,7 +26,7 @@ pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
     };
     for port in 0..=nodes {
         let namespace = Namespace::unshare()?;
-        // The device belongs to the namespace the opening thread is in.
+        // The device is created in the namespace of the thread that opens it.
         let fd = open_device()?;
         let index = netlink::interface_index(&namespace.netlink, INTERFACE)?;
         let mut batch = Batch::default();

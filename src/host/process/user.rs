@@ -9,7 +9,7 @@ use std::io;
 use nix::errno::Errno;
 use nix::unistd;
 
-/// The user that a program sees itself running as.
+/// The user that a program appears to run as.
 #[derive(Debug, Clone)]
 pub struct User {
     /// The `/proc/self` files to write and their contents, in order.

@@ -71,8 +71,8 @@ fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Marks every process that the controller starts. /proc does not show the mark on the controller
-/// itself, so it uses PDEATHSIG to die with init.
+/// Marks every process that the controller starts. The controller's own mark is invisible in /proc,
+/// so the controller relies on PDEATHSIG to be killed when init exits.
 fn begin_marked(mark: &Mark) {
     // It can only fail for a signal that does not exist.
     let _ = prctl::set_pdeathsig(Signal::SIGKILL);

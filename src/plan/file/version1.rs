@@ -1,5 +1,5 @@
-//! Converts version 1 plans, which stored partitions by shape and process faults by victim. Every
-//! version 1 fault has an equivalent in the current format.
+//! Converts version 1 plans to the current format. Version 1 described a partition by its shape and
+//! a process fault by its target nodes. Every version 1 fault can be converted.
 
 use serde::Deserialize;
 

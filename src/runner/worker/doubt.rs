@@ -9,7 +9,8 @@ use tokio::time::Instant;
 
 use super::{Unserved, Worker};
 
-/// How long a client must fail before a comparison, and the time between comparisons per node.
+/// A client is compared with a new one after failing for this long. This is also the minimum
+/// interval between comparisons on one node.
 const COMPARE_AFTER: Duration = Duration::from_secs(1);
 
 /// A streak of failed calls.

@@ -23,10 +23,10 @@ pub struct Changed {
     pages: BTreeMap<u64, Vec<u8>>,
     /// Explicit resizes, each with its journal number.
     resized: Vec<Size>,
-    /// Sizes reached by writes, each with the next journal number at that time. A size can survive
-    /// only if all earlier journal entries do.
+    /// The sizes that writes grew the file to, each paired with the next journal number at the
+    /// time. A size can survive a power cut only if all earlier journal entries survive.
     grown: Vec<Size>,
-    /// Lengths that the file system flushes before it commits the given journal entry.
+    /// Each item means that the file is flushed up to a length before a journal entry commits.
     written: Vec<Size>,
 }
 
@@ -44,7 +44,8 @@ struct Surviving {
     /// Bounds on the file's length.
     least: u64,
     most: u64,
-    /// Data up to this offset was written in place. Data beyond it followed an undone truncation.
+    /// Data up to this offset was written in place. The rest was written after a truncation that
+    /// the power cut undoes.
     in_place: u64,
     /// All overwrites survive.
     is_new: bool,

@@ -35,8 +35,8 @@ impl Rules {
     /// Creates the table in the calling thread's namespace.
     pub(super) fn new(links: &Links) -> Result<Rules, Refused> {
         let socket = netlink::socket(SockProtocol::NetlinkNetFilter)?;
-        // Exceed the host's buffer limit if permitted. Within the limit, a batch holds the rules of
-        // a few hundred links.
+        // Try to raise the buffer above the host's limit. If that is denied, a batch can still hold
+        // the rules for a few hundred links.
         let _ = setsockopt(&socket, sockopt::SndBufForce, &RULES_BYTES_MAX)
             .or_else(|_| setsockopt(&socket, sockopt::SndBuf, &RULES_BYTES_MAX));
         let nodes = links.nodes();

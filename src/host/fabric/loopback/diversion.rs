@@ -70,7 +70,7 @@ impl Diversion {
         };
     }
 
-    /// Rewrites the call's address to a gate if it belongs to another node.
+    /// If the call connects to another node, replaces the destination with a gate's address.
     fn divert(&self, call: Call, listener: &Listener) -> io::Result<()> {
         let [fd, place, length, ..] = call.arguments;
         let path = format!("/proc/{}/mem", call.thread);
@@ -98,7 +98,7 @@ impl Diversion {
 }
 
 impl Diverted {
-    /// Run the installer last in the child. `self` must outlive that call.
+    /// Returns the filter installer, which the child must run last. Keep `self` alive until then.
     pub(in crate::host) fn installer(&self) -> Installer {
         Installer {
             program: PROGRAM.to_vec(),

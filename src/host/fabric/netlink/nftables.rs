@@ -1,7 +1,7 @@
 //! Encodes nftables tables, chains, rules and counters, as `nft(8)` does.
 //!
-//! Messages and expressions follow linux/netfilter/nf_tables.h. Attribute types are numbered from 1
-//! there, and this module writes consecutive attributes in that order.
+//! Messages and expressions follow linux/netfilter/nf_tables.h. That header numbers attribute types
+//! from 1, and this module writes attributes in the same order.
 
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
@@ -102,7 +102,7 @@ impl Batch {
         self.ask_netfilter("NFT_MSG_NEWCHAIN(forward)", kind, |to| {
             to.text(1, table);
             to.text(3, name);
-            // The hook, and a priority among its chains.
+            // The hook, and this chain's priority on that hook.
             to.nested(4, |hook| {
                 hook.numbers(1, &[libc::NF_INET_FORWARD as u32, 0]);
             });
@@ -218,7 +218,7 @@ impl Batch {
         });
     }
 
-    /// Numbers the packets and hashes each burst's number, so that a burst shares one random value.
+    /// Groups packets into bursts and hashes the burst number to get one random value per burst.
     fn chance(&mut self, share: f64, row_bits: u32) {
         self.expression("numgen", |to| {
             to.numbers(1, &[REGISTER, RANDOM_END, libc::NFT_NG_INCREMENTAL as u32]);

@@ -35,7 +35,7 @@ pub(in super::super) struct Passed {
     pub dropped: u32,
 }
 
-/// The handle of a class. A packet selects the class by having this priority.
+/// The handle of a class. A packet goes to the class whose handle equals the packet's priority.
 pub(in super::super) fn class(number: u16) -> u32 {
     ROOT | u32::from(number)
 }
@@ -89,8 +89,8 @@ impl Batch {
                 options.attribute(TCA_HTB_PARMS, &numbers(&htb));
             });
         });
-        // Switching the qdisc kind replaces the queue and drops its packets. The same kind only
-        // updates the limit.
+        // Changing the qdisc kind replaces the queue and drops its packets. If the kind stays the
+        // same, only the limit is updated.
         let fifo = if waiting.is_some() { "bfifo" } else { "pfifo" };
         let kind = (libc::RTM_NEWQDISC, libc::NLM_F_CREATE | libc::NLM_F_REPLACE);
         let of_queue = header(interface, 0, class);
