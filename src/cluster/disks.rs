@@ -112,8 +112,8 @@ impl Cluster {
                 bytes,
                 names,
             } => format!(
-                "{killed}, losing {bytes} unsynced bytes in {files} files and {names} directory \
-                 changes"
+                "{killed}, losing {names} directory changes and {bytes} unsynced bytes in {files} \
+                 files"
             ),
         };
         Ok(Some(PowerCut {
