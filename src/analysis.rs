@@ -27,7 +27,7 @@ use intake::Intake;
 
 /// Options for analyzing a history.
 pub struct Request {
-    /// Explicit choices about the history. The rest is inferred from its first operations.
+    /// Settings that the user chose. Other settings are inferred from the first operations.
     pub asked: Asked,
     pub params: Params,
     /// Infer each register's initial value from its reads.
@@ -127,7 +127,7 @@ impl Request {
 /// Limits on the analysis of one history.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Wall-clock time, reading included.
+    /// Wall-clock time, including the time to read the history.
     pub wall: Duration,
     /// The memory that a search may use, excluding the history.
     pub bytes: u64,
@@ -235,7 +235,7 @@ impl Workers for Cores<'_> {
     }
 }
 
-/// How the examples of a violation are used, which determines the time spent shrinking them.
+/// The intended use of a violation's examples. It determines the time limit for shrinking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Examples {
     /// Saved for other programs and for report pages.
@@ -326,12 +326,12 @@ pub fn analyse_watched(
     })
 }
 
-/// Interprets a history from its first operations, and removes uncheckable ones from `ahead`.
+/// Detects a history's conventions from `ahead`, and drops operations that cannot be checked.
 fn understand(ahead: &mut Vec<Line>, asked: Asked) -> Result<Understood, String> {
     let ops: Vec<Op> = ahead.iter().map(|(_, op)| op.clone()).collect();
     let understood = registry::understand(&ops, asked)?;
     if understood.has_begins_alone {
-        // Some clients record the invocation again instead of a completion. Keep only the first.
+        // Some clients log a second invocation in place of the completion. Drop the duplicate.
         let mut seen = HashSet::new();
         ahead.retain(|(_, op)| op.process.client().is_none_or(|client| seen.insert(client)));
     }

@@ -48,8 +48,8 @@ pub struct Calls {
     pub functions: Vec<FunctionStatistics>,
 }
 
-/// The state of a node when it was called. Calls made while only unobserved faults were active are
-/// not counted.
+/// The state of a node when it was called. A call is ignored if faults were active but none of them
+/// had an observed effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Situation {
@@ -180,7 +180,7 @@ struct Service<'a> {
     /// When a fault began or ended, in order.
     changes: Vec<i64>,
     clients: ClientTime,
-    /// Total and served time, in nanoseconds.
+    /// The total client time and the time during which clients were served, in nanoseconds.
     times: BTreeMap<(usize, String), (u64, u64)>,
 }
 

@@ -13,7 +13,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
         return time
             .map_err(|error| format!("{error}; expected a time such as 90, 250ms or 1m 30s"));
     }
-    // Try the original case first, because `1M` is a month.
+    // Parse before lowercasing, because `1M` is a month and `1m` is a minute.
     humantime::parse_duration(text)
         .or_else(|error| humantime::parse_duration(&text.to_lowercase()).map_err(|_| error))
         .map_err(|error| error.to_string())

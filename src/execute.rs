@@ -164,8 +164,8 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
     })
 }
 
-/// Waits until the cluster serves. Returns the time taken and, with `ask_leader`, the leader.
-/// Returns `None` if interrupted.
+/// Waits until the cluster serves requests, and returns the time taken. Also returns the leader if
+/// `ask_leader` is set. Returns `None` if interrupted.
 async fn bring_up(
     cluster: Arc<Cluster>,
     within: Duration,

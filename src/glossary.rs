@@ -1,6 +1,6 @@
 //! Definitions and examples of all anomalies and consistency models.
 //!
-//! The tables of `docs/glossary.md` are the only copy, so the manual and the program cannot differ.
+//! The entries are read from the tables in `docs/glossary.md`, so they always match the manual.
 
 use faultbench_checkers::consistency::Model;
 
@@ -22,7 +22,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Three lines that show the anomaly, or an anomaly that the model forbids.
+    /// A three-line example of the anomaly. For a model, the example shows a forbidden anomaly.
     pub fn example(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.example.split("<br>")
     }
@@ -44,7 +44,7 @@ pub fn anomaly(name: &str) -> Option<Entry> {
     anomalies().find(|entry| entry.name == name)
 }
 
-/// The canonical name of an anomaly as a user typed it. The error suggests alternatives.
+/// Resolves user input to an anomaly's canonical name. The error suggests alternatives.
 pub fn anomaly_name(typed: &str) -> Result<String, String> {
     let known = || anomalies().map(|entry| entry.name);
     let found = names::find(typed, known()).map(str::to_owned);

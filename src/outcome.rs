@@ -165,7 +165,7 @@ pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, S
     Ok(results)
 }
 
-/// Adds nodes, faults and operations to the findings, and the weaker models that still hold.
+/// Adds nodes, faults and operations to the findings. Also lists weaker models that still hold.
 fn explain(dir: &RunDir, results: &mut Results) {
     let verdict_bytes = results.sentence.len() - sentence::evidence(results).len();
     let (Some(report), Some(statistics)) = (&mut results.report, &results.statistics) else {
@@ -193,10 +193,10 @@ fn explain(dir: &RunDir, results: &mut Results) {
     results.sentence += &sentence::evidence(results);
 }
 
-/// Checks a history of registers against the models below linearizability. Checkers of
-/// transactions answer this question by themselves.
+/// Finds the models weaker than linearizability that a register history satisfies. Transaction
+/// checkers already include this information in their reports.
 fn models_that_hold(dir: &RunDir, setting: &Setting) -> Option<ModelSet> {
-    /// A model that takes longer to decide is not named.
+    /// A model is omitted from the report if checking it takes longer than this.
     const BUDGET: Duration = Duration::from_millis(500);
     let weaker = ModelSet::all()
         .iter()

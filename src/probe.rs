@@ -66,7 +66,7 @@ pub fn read(results: &Results) -> Result<Probed, String> {
     })
 }
 
-/// Phases from this one on only repeat earlier kinds of calls.
+/// Reading stops at this phase, because the rest of the run has no new kinds of calls.
 const HEAL: Option<&str> = Some("heal");
 
 /// Records an event. If a call was retried, only the last attempt is kept.

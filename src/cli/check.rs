@@ -53,8 +53,8 @@ pub struct CheckArgs {
     #[arg(long, value_delimiter = ',', value_name = "MODEL", value_parser = typed::consistency)]
     consistency: Vec<Consistency>,
 
-    /// Guarantees to assume when deciding which of two values of a register is newer.
-    /// linearizable-writes and one-order apply to session guarantees, the rest to transactions
+    /// Guarantees to assume when ordering the writes to a register. Use linearizable-writes or
+    /// one-order to check session guarantees; use the other values to check transactions
     #[arg(long, value_delimiter = ',',
           value_parser = PossibleValuesParser::new(Assume::NAMES))]
     assume: Vec<String>,
@@ -86,7 +86,7 @@ pub struct CheckArgs {
     nil_read_is_unknown: bool,
 
     /// Treat a failed compare-and-set as proof that the register did not hold the expected value.
-    /// Sound only if the store's failures are as consistent as its reads
+    /// Use this only if the store gives failed operations the same guarantees as reads
     #[arg(long)]
     failed_cas_informs: bool,
 
@@ -95,7 +95,7 @@ pub struct CheckArgs {
     #[arg(long)]
     sessions_only: bool,
 
-    /// For a valid history, print an order of operations that explains it (in full with --json)
+    /// If the history is valid, print a legal order of its operations (in full with --json)
     #[arg(long)]
     witness: bool,
 
@@ -103,7 +103,7 @@ pub struct CheckArgs {
     #[arg(long)]
     staleness: bool,
 
-    /// Emulate another tool's options, output and exit codes; give that tool's options next
+    /// Emulate another tool's options, output and exit codes; its options follow the tool name
     #[arg(long = "as", value_name = "TOOL", value_parser = ["elle-cli"])]
     tool: Option<String>,
 
@@ -116,7 +116,7 @@ pub struct CheckArgs {
     #[arg(long)]
     skip_bad_lines: bool,
 
-    /// Ignore a truncated last line, such as a killed run may leave
+    /// Ignore the last line if it is truncated, which can happen when a run is killed
     #[arg(long)]
     drop_torn_line: bool,
 
@@ -205,7 +205,7 @@ fn check(
     Ok(verdict.exit())
 }
 
-/// Reads the history again for the operations of the findings that will be shown.
+/// Rereads the history to look up the operations that the displayed findings cite.
 fn explain(
     args: &CheckArgs,
     file: &Path,
@@ -285,7 +285,7 @@ impl CheckArgs {
     }
 }
 
-/// A value of `--init`: an integer, nil, a keyword with its colon, or else a string.
+/// Parses `--init` as an integer, nil or a `:keyword`. Any other text becomes a string.
 fn parse_init(text: &str) -> Value {
     match (text, text.strip_prefix(':'), text.parse()) {
         ("nil" | "null", _, _) => Value::Nil,

@@ -43,11 +43,11 @@ pub struct ConvertArgs {
     #[arg(long, value_parser = PossibleValuesParser::new(FORMATS.iter().map(|f| f.name)))]
     format: Option<String>,
 
-    /// Skip lines that cannot be parsed, and report their number
+    /// Skip lines that cannot be parsed, and report how many were skipped
     #[arg(long)]
     skip_bad_lines: bool,
 
-    /// Ignore a truncated last line, as left by a run that was killed
+    /// Ignore the last line if it is truncated, which can happen when a run is killed
     #[arg(long)]
     drop_torn_line: bool,
 }
@@ -140,7 +140,6 @@ impl ConvertArgs {
     }
 }
 
-/// Why a conversion ended early.
 enum Stopped {
     /// The input is invalid, or the output format cannot represent it.
     History(String),

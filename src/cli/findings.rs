@@ -17,7 +17,7 @@ use crate::verdict::Exit;
 /// Reproduce known results for real databases, and print the command for each
 ///
 /// Some databases lose acknowledged writes; others keep their guarantees. docs/findings.md lists
-/// the results. Each database must be installed, or its program passed with --versions.
+/// the results. Install each database first, or pass the path of its binary with --versions.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -31,7 +31,7 @@ With --versions, the summary shows which versions changed a result.
 
 Exit codes: 0 if all results were expected, including known violations; otherwise as for `gate`.")]
 pub struct FindingsArgs {
-    /// Run only the case with this name, or else the cases whose name contains this text
+    /// Run only the case with this name; if none has it, run all cases whose name contains TEXT
     #[arg(long, value_name = "TEXT")]
     only: Option<String>,
 

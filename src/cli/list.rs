@@ -151,7 +151,7 @@ fn option_rows(target: &TargetKind) -> Vec<Row> {
     options.into_iter().map(row).collect()
 }
 
-/// The promises with which a target overrides the workloads' defaults.
+/// Lists the target's promises that override a workload's default.
 fn promise_rows(target: &TargetKind) -> Vec<Row> {
     let description = targets::describe(target.name);
     let promises = description.map_or_else(|_| Default::default(), |target| target.promises);

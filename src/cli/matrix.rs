@@ -41,8 +41,8 @@ pub struct MatrixOptions {
     #[arg(long)]
     list: bool,
 
-    /// Start no new run after this time. Spare time is spent on shrinking the plans of new
-    /// unexpected violations, and on more seeds for open-ended cases
+    /// Stop starting runs after this time. If time remains, faultbench shrinks the plans that found
+    /// new unexpected violations, then runs more seeds of open-ended cases
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     pub time_limit: Option<Duration>,
 
@@ -211,7 +211,6 @@ impl MatrixOptions {
     }
 }
 
-/// Prints the summary.
 pub fn print(summary: &Summary, words: &Formatters, json: bool) {
     super::print_either(summary, json, words.summary);
 }
@@ -225,7 +224,6 @@ pub fn broken(folder: &Folder, error: impl std::fmt::Display) -> Failure {
 }
 
 impl Files {
-    /// Writes the requested files.
     pub fn write(&self, summary: &Summary) -> Result<(), Failure> {
         let write = |path: &Option<PathBuf>, text: &dyn Fn() -> Result<String, String>| {
             let Some(path) = path else { return Ok(()) };

@@ -180,8 +180,8 @@ pub struct TargetOptions {
           value_parser = crate::duration::parse)]
     op_timeout: Duration,
 
-    /// How long the cluster may take to start serving, both at startup and after the faults are
-    /// healed [default: set by the target, or 20s]
+    /// Time limit for the cluster to start serving requests. Applies at startup and again after the
+    /// faults are healed [default: set by the target, or 20s]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     recovery_deadline: Option<Duration>,
 }
@@ -299,7 +299,7 @@ impl PlanOptions {
         self.workload.as_deref().unwrap_or("bank")
     }
 
-    /// Whether `all` was given. Its faults overlap, because each would be rare if they took turns.
+    /// Whether `--nemesis` includes `all`. If so, faults overlap so that each kind occurs often.
     fn is_swarm(&self) -> bool {
         self.nemesis
             .iter()

@@ -1,4 +1,4 @@
-//! `faultbench selftest`: the harness itself under test.
+//! `faultbench selftest`: tests the harness itself.
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -13,9 +13,9 @@ use crate::report::selftest as text;
 
 /// Verify that faultbench catches known bugs on this machine
 ///
-/// Runs the embedded stores with each planted bug; every bug must be caught. Then runs the stores
-/// without bugs, with each workload they support, under partitions, kills and pauses; these runs
-/// must pass.
+/// First runs the embedded stores with each planted bug. Every bug must be caught. Then runs every
+/// supported workload on the bug-free stores while injecting partitions, kills and pauses. These
+/// runs must pass.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

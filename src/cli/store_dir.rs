@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-/// The directory of a store.
+/// The directory that holds saved runs.
 #[derive(Args)]
 pub struct StoreDir {
     /// Directory where runs are saved

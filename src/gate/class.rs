@@ -10,8 +10,8 @@ use crate::verdict::Exit;
 /// Maximum number of additional seeds to list per class.
 const SEEDS_SHOWN: usize = 5;
 
-/// The grouping key of a run: its first anomaly, or else its problem text without digits. `None` if
-/// the run went as expected.
+/// The key by which runs are grouped. This is the run's first anomaly if it has one, and otherwise
+/// its problem message with digits removed. `None` if the run went as expected.
 pub fn kind(run: &RunOutcome) -> Option<String> {
     let surprise = run.surprise.as_ref()?;
     let anomaly = run.record.anomalies.first();

@@ -65,9 +65,9 @@ struct UnexpectedResults {
 impl GateRun<'_> {
     /// Runs `cases` until all are done, time runs out, or the user interrupts.
     ///
-    /// Cases with a finite seed list run first. If there is a deadline and time remains, the first
-    /// run with each new violation is then shrunk. Finally, open-ended cases take turns, one seed
-    /// each.
+    /// Cases with a finite seed list run first. If a deadline is set, the remaining time is used to
+    /// shrink one run for each new kind of violation. Finally, open-ended cases take turns, running
+    /// one seed at a time.
     pub fn carry_out(mut self, cases: &[Case]) -> Result<Summary, String> {
         let mut met = UnexpectedResults::default();
         if self.limited(cases, &mut met)? {

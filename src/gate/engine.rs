@@ -19,7 +19,7 @@ pub struct Job {
     /// The gate file's path and contents.
     pub file: String,
     pub text: String,
-    /// The local faultbench binary, and worker arguments other than the gate file and shard.
+    /// The local faultbench binary. The worker arguments below omit the gate file and the shard.
     pub program: String,
     pub args: Vec<String>,
     /// The local `--store` directory.

@@ -16,8 +16,8 @@ pub struct Expectation {
     pub minimum: Minimum,
 }
 
-/// Minimum activity for a run to count. These are counts rather than rates, so that a slow machine
-/// does not fail a gate.
+/// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
+/// gate also passes on a slow machine.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Minimum {
@@ -38,7 +38,7 @@ pub struct Minimum {
 /// An unexpected result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Surprise {
-    /// The exit code that this result gives the gate.
+    /// The gate's exit code for this result.
     pub exit_code: u8,
     pub problem: String,
 }

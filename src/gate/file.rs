@@ -327,7 +327,8 @@ fn points(axes: &[Axis]) -> Vec<Vec<OptionValue<'_>>> {
     points
 }
 
-/// Names a case: its given name (or else its `NAMING_OPTIONS`), plus the options that vary.
+/// Builds a case's name from `given` and the options that vary. If `given` is `None`, the name
+/// starts with the values of `NAMING_OPTIONS`.
 fn name(given: Option<&str>, axes: &[Axis], point: &[OptionValue<'_>]) -> String {
     let differs = |option: &str| {
         let mut axes = axes.iter();

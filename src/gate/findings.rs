@@ -47,7 +47,7 @@ impl FromStr for Versions {
 }
 
 impl Versions {
-    /// Every case whose target starts the program, once with each version.
+    /// Selects the cases that use the program, and repeats each case for every version.
     pub fn of(&self, cases: &[Case]) -> Vec<Case> {
         let program = Template::of(&self.program);
         let starts = |case: &&Case| {

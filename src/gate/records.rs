@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::file::Case;
 use super::record::Record;
 
-/// Keeps one record per run. Records without a harness failure win; after that, the newest wins.
+/// Keeps the newest record of each run, but prefers records that have no harness failure.
 #[derive(Debug, Default)]
 pub struct Records(HashMap<String, BTreeMap<u64, Record>>);
 

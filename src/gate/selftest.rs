@@ -10,8 +10,8 @@ use crate::targets;
 /// A gate file with the cases that expose each bug.
 const BUGS: &str = include_str!("bugs.toml");
 
-/// Faults for the correct stores: one of each kind, just long enough for a failover. None targets
-/// the leader, because there may be no leader right after the previous fault.
+/// Faults for the correct stores. Each kind occurs once and lasts just long enough for a failover.
+/// No fault targets the leader, because the previous fault may leave the cluster without a leader.
 const FAULTS: [&str; 4] = [
     "--nemesis=partition:halves,kill:minority,pause:majority",
     "--fault-duration=2s",
@@ -19,7 +19,7 @@ const FAULTS: [&str; 4] = [
     "--time-limit=8s",
 ];
 
-/// Minimum activity for a correct store's run to count.
+/// The minimum activity required in a run of a correct store.
 const MINIMUM: Minimum = Minimum {
     ok: 50,
     faults: 3,
@@ -42,7 +42,7 @@ fn is_of(case: &Case, target: &str, bug: &str) -> bool {
     case.option("target") == Some(target) && case.option("bug") == Some(bug)
 }
 
-/// One case for each correct store and each workload for which it makes a guarantee.
+/// Creates cases for the bug-free stores: one per workload for which a store makes a guarantee.
 pub fn right() -> Vec<Case> {
     let cases = STORES.iter().flat_map(|store| {
         let description = targets::describe(store.name).expect("embedded stores are built in");

@@ -38,7 +38,7 @@ impl Service {
         }
     }
 
-    /// `served 93.1 % of the time, longest outage 1240 ms, led by n3, n1`.
+    /// Formats the statistics: `served 93.1 % of the time, longest outage 1240 ms, led by n3, n1`.
     pub fn text(&self) -> String {
         let mut text = format!(
             "served {:.1} % of the time, longest outage {:.0} ms",

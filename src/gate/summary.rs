@@ -137,7 +137,7 @@ impl Summary {
         format!("gate: {runs}, {surprises}{stopped}")
     }
 
-    /// The exit code of the worst unexpected result. An incomplete gate is at best not covered.
+    /// The exit code of the worst unexpected result. An incomplete gate never passes.
     pub fn exit(&self) -> Exit {
         let least = if self.complete() { Exit::Valid } else { Exit::Coverage };
         let surprises = self.surprises();
@@ -173,7 +173,7 @@ pub mod tests {
         outcome
     }
 
-    /// A set case with an unexpected loss, and a bank case that lacks its expected anomaly.
+    /// Two failing cases: `set` loses data unexpectedly, and `bank` lacks its expected anomaly.
     pub fn summary() -> Summary {
         let mut lost = record(Exit::Safety, &["lost"]);
         lost.seed = 2;

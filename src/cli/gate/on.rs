@@ -133,7 +133,7 @@ impl OnOptions {
 }
 
 impl<'a> Running<'a> {
-    /// With `resume`, reattaches to the recorded job if it is still running. Otherwise submits one.
+    /// Submits a job. With `resume`, reattaches to the previous job instead if it is still running.
     fn begin(
         engine: &'a dyn Engine,
         described: &str,
@@ -151,7 +151,7 @@ impl<'a> Running<'a> {
         Ok(Running { engine, id, folder })
     }
 
-    /// Reports how many shards ended early, with the end of the first such shard's log.
+    /// Reports how many shards ended early, and prints the last log lines of the first of them.
     fn report_incomplete_shards(&self, cases: &[Case], records: &Records, parts: usize) {
         let early = Shard::all(parts).filter(|part| ended_early(&part.of(cases.to_vec()), records));
         let early: Vec<usize> = early.map(Shard::number).collect();
@@ -202,7 +202,7 @@ impl<'a> Running<'a> {
     }
 }
 
-/// Whether a shard is missing runs. An open-ended shard only needs to have finished one run.
+/// Whether a shard has unfinished runs. An open-ended shard counts as complete after one run.
 fn ended_early(part: &[Case], records: &Records) -> bool {
     let summary = Summary::of(part, records);
     !summary.complete() || !part.is_empty() && summary.ended() == 0

@@ -11,7 +11,7 @@ use crate::targets;
 use crate::targets::description::Description;
 
 impl PlanOptions {
-    /// Generates a plan per target. All share one fault schedule unless their node counts differ.
+    /// Generates a plan per target. Targets share a fault schedule if their node counts match.
     pub fn plans_to_compare(
         &self,
         names: &[String],
@@ -75,7 +75,7 @@ impl PlanOptions {
     }
 }
 
-/// The smallest default node count, clamped to the range that all targets support, if any.
+/// Picks the smallest default node count, adjusted if possible so that every target supports it.
 fn nodes_for_all(targets: &[Description]) -> Option<usize> {
     let least = targets.iter().map(|target| target.nodes.min).max()?;
     let most = targets.iter().map(|target| target.nodes.max).min()?;

@@ -15,8 +15,8 @@ pub(super) struct TimingOptions {
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     fault_gap: Option<Duration>,
 
-    /// How long clients send operations [default: 30s, or longer if a slow target needs that for
-    /// one fault of each kind]
+    /// How long clients send operations [default: 30s, extended for slow targets so that each kind
+    /// of fault can occur once]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     time_limit: Option<Duration>,
 }
@@ -35,8 +35,8 @@ const USUAL: Times = Times {
 };
 
 impl TimingOptions {
-    /// Chooses durations for `in_turn` kinds of faults that take turns. A fault has an effect only
-    /// if it outlasts `notices`, the target's failure detection time.
+    /// Chooses the durations. `in_turn` is the number of fault kinds that take turns. `notices` is
+    /// the target's failure detection time, which a fault must outlast to have an effect.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
         // Generated durations differ from their mean by up to 40%.
@@ -45,7 +45,7 @@ impl TimingOptions {
         };
         let (mut fault, mut calm) = (USUAL.fault.max(2 * notices), USUAL.calm.max(notices));
         if self.time_limit.is_some_and(|load| load < all(fault, calm)) {
-            // Short faults of each kind are better than none.
+            // Shorten the faults so that more kinds fit within the time limit.
             (fault, calm) = (USUAL.fault, USUAL.calm);
         }
         let fault = self.fault_duration.unwrap_or(fault);

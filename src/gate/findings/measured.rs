@@ -14,7 +14,6 @@ use crate::verdict::Exit;
 /// The results of one case with one version of its database.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
-    /// The name of the case.
     pub case: String,
     /// The value of `--binary`, if given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,7 +28,7 @@ pub struct Measured {
     pub anomalies: Vec<String>,
     /// Median time of the first finding, in seconds since the start of the run.
     pub shows_at_s: Option<f64>,
-    /// Lost acknowledged elements: the median percentage, and the largest count in any run.
+    /// The median percentage of acknowledged elements that were lost.
     pub lost_percent: Option<f64>,
     pub lost_max: Option<u64>,
 }
@@ -112,7 +111,7 @@ impl Measurements {
         fs::write(path, text)
     }
 
-    /// Adds or replaces measurements, drops those of removed cases, and sorts them in case order.
+    /// Merges in new measurements and sorts by case. Drops the measurements of removed cases.
     pub fn renew(&mut self, new: Vec<Measured>, cases: &[Case]) {
         let same = |a: &Measured, b: &Measured| a.case == b.case && a.binary == b.binary;
         for measured in new {
