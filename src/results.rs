@@ -14,13 +14,12 @@ use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
 use crate::verdict::Verdict;
 
-/// The version of the document's format.
 pub const RESULTS_VERSION: u32 = 1;
 
 #[derive(Serialize)]
 pub struct Results {
     pub version: u32,
-    /// The version of faultbench that wrote it.
+    /// The version of faultbench that wrote these results.
     pub faultbench: &'static str,
     /// The commit, target and features of that faultbench binary.
     pub build: &'static str,
@@ -40,10 +39,9 @@ pub struct Results {
     pub faults: Vec<FaultRecord>,
     /// Whether the load phase was stopped early.
     pub interrupted: bool,
-    /// How each node's packets reached the others: `tun`, `packet-socket`, `kernel` or `loopback`;
-    /// `simulated` if there were none.
+    /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback` or `simulated`.
     pub network: String,
-    /// The machine it ran on: kernel, architecture, cores and memory.
+    /// The host's kernel, architecture, cores and memory.
     pub machine: String,
     /// The version reported by the target, if queried.
     pub target_version: Option<String>,
@@ -60,7 +58,7 @@ pub struct Times {
     /// From node startup until all nodes agreed on the leader.
     pub ready: Option<u64>,
     pub load: u64,
-    /// From healing the last fault until every node served; `None` if a node never recovered.
+    /// Time for all nodes to recover after the last fault healed. `None` if a node never did.
     pub recovery: Option<u64>,
     pub analysis: u64,
 }

@@ -32,11 +32,11 @@ use faultbench_checkers::check::shrink::least;
 use crate::node::NodeId;
 use crate::plan::Plan;
 
-/// Gaps to try between events, in this order: long enough for a call, long enough for nodes to
-/// notice a fault, and unchanged.
+/// The gaps between events to try, in order. The first is long enough for a call to finish. The
+/// second lets nodes detect a fault. The third keeps the original gaps.
 const GAPS_MS: [u64; 3] = [200, 1500, u64::MAX];
 
-/// Tries plans.
+/// Runs candidate plans.
 pub trait Trial {
     /// Whether the plan reproduces the failure. `None` stops the search at the best plan so far.
     fn still_fails(&mut self, plan: &Plan) -> Option<bool>;
@@ -57,11 +57,11 @@ pub struct Smallest {
     pub is_least: bool,
 }
 
-/// Shrinks the first failing plan in `starts`. Returns `None` if none failed before the trial
-/// stopped.
+/// Shrinks the first failing plan in `starts`. Returns `None` if the trial stops before any plan
+/// fails.
 ///
-/// The last plan is the original. Earlier plans are guesses, such as only the calls in a finding. A
-/// correct guess saves most of the search.
+/// The last plan in `starts` is the original. The others are smaller guesses, such as a plan with
+/// only the calls cited by a finding. A correct guess saves most of the search.
 pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
     let mut starts = starts.iter();
     let start = loop {

@@ -1,8 +1,9 @@
-//! The run directory: everything a run leaves behind.
+//! The run directory, which holds all files of a run.
 //!
 //! `STORE/<target>-<workload>/<UTC time>-<seed>/` holds `plan.json`, `history.jsonl` (appended
-//! live), `results.json`, `report.html`, `run.log`, and for each node `nodes/<name>/` with its
-//! logs and, unless the run passed, its data. `STORE/latest` points to the newest.
+//! live), `results.json`, `report.html` and `run.log`. Each node's logs and data are in
+//! `nodes/<name>/`. By default, the data is deleted if the run passes. `STORE/latest` points to the
+//! newest run.
 
 pub mod listing;
 

@@ -1,4 +1,4 @@
-//! Print macros that ignore write errors, and strip colors if the output is not a terminal.
+//! Printing macros that ignore write errors. They strip colors unless writing to a terminal.
 //!
 //! `println!` and `eprintln!` panic on a closed pipe, as in `faultbench run | head`. A run should
 //! continue in that case, because its results are saved to disk.

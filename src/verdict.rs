@@ -87,9 +87,9 @@ impl Exit {
         named.find(|exit| exit.code() == code)
     }
 
-    /// The more severe of two exits. A violation stands whatever else went wrong. Otherwise causes
-    /// outrank effects: a broken harness can cause an unavailable store, which can cause low
-    /// coverage, which can cause an undecided check.
+    /// Returns the more severe exit. A violation is always the most severe. The other exits rank
+    /// causes above their effects: a harness failure comes first, then an unavailable store, then
+    /// low coverage, then an undecided check.
     pub fn worse(self, other: Exit) -> Exit {
         if self.rank() <= other.rank() { self } else { other }
     }
@@ -220,8 +220,8 @@ fn liveness(findings: &VerdictInputs<'_>) -> Vec<String> {
     problems.chain(unsettled).collect()
 }
 
-/// Failed recovery probes and final reads, each with whether the client is to blame. A client is to
-/// blame if it exited although there were no faults or crashes.
+/// Lists failed recovery probes and failed final reads. Each entry says whether the client is to
+/// blame, meaning that it exited during a run without faults or crashes.
 fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, String)> + use<'a> {
     let facts = findings.facts.into_iter();
     let silent = facts.clone().flat_map(|facts| &facts.recovery);
@@ -238,7 +238,7 @@ fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, Str
     })
 }
 
-/// The longest any node took to serve again; `None` unless all did.
+/// The recovery time of the slowest node, or `None` if any node failed to recover.
 pub fn recovery_time(facts: &RunFacts) -> Option<Duration> {
     let times = facts.recovery.iter().map(|(_, took)| took.as_ref().ok());
     times

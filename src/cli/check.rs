@@ -148,7 +148,7 @@ pub fn main(args: &CheckArgs) -> CommandResult {
     if draws && histories.len() > 1 {
         let count = histories.len();
         return Err(Failure::usage(format!(
-            "--html and --pictures draw one history, but {count} are given; check them one at a time"
+            "--html and --pictures need a single history, but got {count}; check each separately"
         )));
     }
     if histories.len() > args.files.len() && !args.json {

@@ -137,7 +137,7 @@ impl PlanSource {
             return self.options.drawn(seed, cannot, draw);
         };
         if let Some(other) = self.options.asked.0.first() {
-            let problem = format!("--plan already fixes all settings; remove {other}");
+            let problem = format!("--plan already defines all settings; remove {other}");
             return Err(Failure::usage(problem));
         }
         let mut plan = Plan::load(file).map_err(Failure::usage)?;

@@ -14,7 +14,6 @@ use super::resources::Resources;
 
 /// A gate to submit to an engine.
 pub struct Job {
-    /// The name of the gate.
     pub name: String,
     /// The gate file's path and contents.
     pub file: String,

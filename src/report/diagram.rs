@@ -1,7 +1,7 @@
 //! SVG and DOT diagrams of dependency cycles and of the lattice of consistency models.
 //!
 //! An SVG works inline or as a file. It inherits the text colour and is legible on light and dark
-//! backgrounds. Symbols repeat the information that colours carry.
+//! backgrounds. Everything shown by a colour is also shown by a symbol.
 
 pub mod cycle;
 mod dot;

@@ -38,7 +38,7 @@ use crate::verdict::{Exit, Verdict};
 
 /// Small enough to open quickly and to send by email.
 pub const PAGE_BYTES_MAX: usize = 16 << 20;
-/// Calls that belong to findings are included even beyond this limit.
+/// The maximum number of calls on a page. Calls cited by findings are always included.
 pub const PAGE_CALLS_MAX: usize = 200_000;
 const NOTES_MAX: usize = 50;
 const SOURCE_CHARS_MAX: usize = 300;

@@ -12,7 +12,7 @@ use crate::verdict::Exit;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CaseResult {
-    /// The bug showed in as many runs as required.
+    /// The bug was detected in the required number of runs.
     Caught,
     Missed,
     /// All runs of a correct store were valid.

@@ -9,7 +9,8 @@ use super::style::DIM;
 use crate::results::Results;
 use crate::runner::faults::FaultRecord;
 
-/// Without `-v`, only this many faults are listed: unobserved ones first, then by longest outage.
+/// The number of faults listed without `-v`. Faults with no observed effect have priority, followed
+/// by the faults with the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
 /// Lines such as `served 98.3 % of the time, 4011 of 4025 calls; p99 of read 11.7 ms`, followed by

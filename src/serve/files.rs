@@ -23,7 +23,7 @@ const ARCHIVE: &str = ".tar.gz";
 pub enum Found {
     /// The page of a run.
     Page(PathBuf),
-    /// The page of an active run, which has not been written yet.
+    /// The report page of an active run. The page does not exist on disk yet.
     Unwritten(PathBuf),
     File(PathBuf),
     Folder(PathBuf),

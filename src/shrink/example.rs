@@ -31,7 +31,7 @@ pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
         planned,
     ));
     // The sort is stable, so the finding's marked copy of an operation is the one that stays.
-    // It takes the other copy's steps, of which none are folded away.
+    // The marked copy may have folded steps, so take all steps from the other copy.
     rows.sort_by_key(|row| row.indices);
     rows.dedup_by(|copy, kept| {
         if copy.indices == kept.indices {

@@ -1,4 +1,4 @@
-//! Shrinks the plan of a run that broke its promise.
+//! Shrinks the plan of a run that found a violation.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -53,7 +53,7 @@ pub struct Shrunk {
 /// Why there is no smaller plan.
 #[derive(Debug, thiserror::Error)]
 pub enum ShrinkError {
-    /// There is no such run, or it broke no promise.
+    /// The run does not exist or has no violation.
     #[error("{0}")]
     Unfit(String),
     #[error("could not reproduce {violation} reliably in {runs} runs")]
@@ -98,7 +98,7 @@ pub fn shrink(
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
     if plan.setting.simulated {
-        // Simulation is deterministic, so the original plan fails even if no guess does.
+        // Fall back to the original plan, which always fails again in simulation.
         starts.push(plan.clone());
     }
     let until = started + within;

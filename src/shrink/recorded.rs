@@ -181,8 +181,8 @@ impl Recorded {
         }
     }
 
-    /// All calls on the same keys, from shortly before the overlapping faults. A finding does not
-    /// always name the writes that its reads observed.
+    /// Selects all calls on the finding's keys, starting shortly before the faults that overlap it.
+    /// This includes writes that the finding depends on but does not cite.
     fn on_its_keys(&self, story: &Story) -> Story {
         let key = |n: &usize| self.plan.ops[*n].call.key();
         let keys: Vec<_> = story.calls.iter().map(key).collect();
@@ -200,8 +200,8 @@ impl Recorded {
         }
     }
 
-    /// Samples the calls around a fault. A failure that needs many concurrent calls is usually a
-    /// race and rarely reproduces, whereas a few calls show the effect of the fault itself.
+    /// Samples a few calls around a fault, which is enough to show the fault's own effect. Failures
+    /// that need many concurrent calls are usually races and rarely reproduce.
     fn sample_around(&self, fault: &PlannedFault) -> Story {
         let begin = self.time(fault.start_ms) - FAULT_MARGIN_NS;
         let end = self.time(fault.end_ms) + FAULT_MARGIN_NS;
@@ -228,7 +228,7 @@ impl Recorded {
         let mut ops: Vec<_> = story.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
         let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
-        // The removed earlier faults may have changed the leader.
+        // Earlier faults were removed from the plan, but they may have changed the leader.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
             origin.leader = self.leader_at(starts.min().unwrap_or(story.begin));
@@ -236,8 +236,8 @@ impl Recorded {
         smaller::without_idling(&small, u64::MAX)
     }
 
-    /// Like `only`, but if a call raced with injecting or healing a fault, moves it after that
-    /// event.
+    /// Like `only`, but delays calls that raced with the start or end of a fault until just after
+    /// it.
     fn after_faults(&self, story: &Story) -> Plan {
         let faults = self.plan.faults.iter().zip(&self.in_place);
         let changes = faults.flat_map(|(fault, in_place)| {

@@ -13,7 +13,7 @@ use crate::report::layout::{counted, field, fields};
 use crate::report::markup::escape;
 use crate::store::SMALLEST;
 
-/// Seeds of the suggested gate case. One run may miss the anomaly, but all three should not.
+/// Seeds of the suggested gate case. With three runs, at least one should show the anomaly.
 const GATE_SEEDS: &str = "1-3";
 
 /// The result for the terminal.

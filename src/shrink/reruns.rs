@@ -80,7 +80,7 @@ pub struct Reruns<'a> {
     pub until: Instant,
     /// Runs so far.
     pub runs: usize,
-    /// Every plan that still failed, the smallest last, each with one failing run.
+    /// The failing plans from largest to smallest, each with an example run.
     pub failed: Vec<(Plan, Explanation)>,
     pub ended: Option<StopReason>,
 }

@@ -61,7 +61,7 @@ impl Trial for Simulations<'_> {
     }
 }
 
-/// Simulates a failing plan once more, for the answers to its calls.
+/// Simulates a failing plan again to record the responses to its calls.
 pub fn example(plan: &Plan, violation: &Violation) -> Option<Explanation> {
     let Judged {
         results, history, ..

@@ -13,7 +13,7 @@ const FAULT_MS_MIN: u64 = 100;
 /// Enough time for a call to complete or for a fault to be injected.
 const ROOM_US: u64 = 100_000;
 
-/// The first `count` calls, and the faults that began before the next one was due.
+/// Keeps the first `count` calls, and the faults that start before the first removed call.
 pub fn beginning(plan: &Plan, count: usize) -> Plan {
     let end_us = plan.ops.get(count).map_or(u64::MAX, |next| next.at_us);
     let has_begun = |fault: &&PlannedFault| fault.start_ms.saturating_mul(1000) < end_us;
@@ -48,7 +48,7 @@ pub fn with_ops(plan: &Plan, ops: &[PlannedOp]) -> Plan {
 /// The index of a call and the index of a step in its transaction.
 pub type StepAt = (usize, usize);
 
-/// The steps of all transactions that have several.
+/// Lists the steps of all multi-step transactions.
 pub fn steps(plan: &Plan) -> Vec<StepAt> {
     let of = |(at, op): (usize, &PlannedOp)| match &op.call {
         Call::Txn { ops } if ops.len() > 1 => (0..ops.len()).map(|step| (at, step)).collect(),
@@ -76,8 +76,8 @@ pub fn with_steps(plan: &Plan, kept: &[StepAt]) -> Plan {
     with_ops(plan, &ops)
 }
 
-/// Removes a node and renumbers the rest. Returns `None` if the node is the leader or a client uses
-/// it, or if a fault or the cluster would have no nodes left.
+/// Removes a node and renumbers the rest. Returns `None` if the node is needed: it is the leader, a
+/// client uses it, or it is the last node of a fault or of the cluster.
 pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
     let mut plan = plan.clone();
     plan.setting.nodes = plan.setting.nodes.checked_sub(1).filter(|left| *left > 0)?;

@@ -8,11 +8,11 @@ use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
 
-/// Minimum share of the calls due outside faults that clients must make. A brief stall of a busy
-/// machine costs less than 10%; too few or too slow clients cost more.
+/// The share of scheduled calls that clients must make while no fault is active. A brief stall on a
+/// busy machine loses under 10% of calls. Larger losses mean that clients are too few or too slow.
 const PACE_KEPT_MIN: f64 = 0.9;
 
-/// Client exits needed to blame the client. One or two exits could be caused by a fault.
+/// The client is blamed after this many exits. One or two exits could be caused by a fault.
 const ENDED_MIN: u64 = 3;
 
 /// The shortest stall to report. Shorter stalls are normal on a busy machine and cause no timeouts.
@@ -81,7 +81,7 @@ fn never_reconnected(facts: &RunFacts) -> Option<String> {
     })
 }
 
-/// Reports a missed `--rate`. Calls that were due during faults are not counted as missed.
+/// Warns if clients fell short of `--rate`. Calls missed during faults are ignored.
 fn missed_pace(setting: &Setting, facts: &RunFacts) -> Option<String> {
     let seconds = facts.load.as_secs_f64();
     let calm = 1.0 - (under_faults(facts) / seconds).min(1.0);

@@ -11,7 +11,7 @@ use crate::targets;
 use crate::targets::description::Description;
 
 impl PlanOptions {
-    /// Generates a plan per target. Targets share a fault schedule if their node counts match.
+    /// Generates a plan per target. The plans share a fault schedule if all node counts match.
     pub fn plans_to_compare(
         &self,
         names: &[String],

@@ -123,7 +123,7 @@ impl Cycle {
         document.to_string()
     }
 
-    /// Straight down to the next transaction, or around on the right side in a lane of its own.
+    /// Draws an edge. Edges to the next transaction go straight down; others curve on the right.
     fn arrow(&self, edge: &Edge, tops: &[f64], boxes: f64, lane: usize) -> Group {
         let colour = colour(&edge.kind);
         let bottom = |n: usize| tops[n] + self.nodes[n].height();

@@ -11,7 +11,7 @@ const MARGIN: f64 = 12.0;
 const HEIGHT: f64 = 26.0;
 /// Vertical space between layers.
 const GAP: f64 = 40.0;
-/// Passes that straighten the edges.
+/// The number of layout passes used to straighten the edges.
 const SWEEPS: usize = 8;
 
 /// Which models hold, are ruled out, or are undecided for a history.
@@ -169,7 +169,8 @@ impl Standing {
             .add(ink::text(x + 8.0, y + 17.0, &name))
     }
 
-    /// Layers models by the longest chain of stronger models, and keeps related models close.
+    /// Assigns models to layers, keeping related models close together. A model's depth is the
+    /// length of the longest chain of stronger models above it.
     fn layers(&self) -> Vec<Vec<Model>> {
         let mut depth = vec![0; MODELS.len()];
         // The table is not topologically sorted. One pass per model is enough to converge.

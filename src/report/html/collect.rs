@@ -103,7 +103,7 @@ impl Collector {
         bar.error = op.error.as_ref().map(|error| self.texts.id(error));
     }
 
-    /// Uses the survey to complete bars whose completions were skipped.
+    /// Fills in completions that were skipped during reading, using data from the survey.
     pub(super) fn end_open(&mut self) {
         for (number, at) in self.open.drain() {
             let (seen, bar) = (&self.survey.calls[number], &mut self.bars[at]);

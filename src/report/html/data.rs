@@ -22,7 +22,7 @@ struct Document<'a> {
     timed: bool,
     /// Times are relative to this origin, because JavaScript numbers are exact only up to 2⁵³.
     origin: i64,
-    /// The right edge, from the origin.
+    /// The time at the right edge of the timeline, relative to `origin`.
     end: i64,
     texts: Vec<&'a str>,
     /// The node of each lane. Optional text references use -1 for none.
@@ -68,7 +68,7 @@ struct Stretch<'a> {
     family: &'a str,
     what: &'a str,
     begin: i64,
-    /// The right edge of the timeline if the interval never ended.
+    /// The end time. An unfinished interval extends to the right edge of the timeline.
     end: i64,
 }
 
@@ -83,7 +83,7 @@ struct FaultData<'a> {
     away: Option<(i64, i64)>,
 }
 
-/// A clock at several moments, in nanoseconds.
+/// Readings of one clock over time, in nanoseconds.
 #[derive(Default, Serialize)]
 struct Readings {
     at: Vec<i64>,
@@ -132,7 +132,7 @@ struct Encoder<'a> {
     window: &'a Window,
     origin: i64,
     end: i64,
-    /// New numbers of the texts, lanes and rows that are in the window.
+    /// Texts, lanes and rows are renumbered, because only those in the window are encoded.
     texts: FxHashMap<TextId, i64>,
     used: Vec<&'a str>,
     lanes: HashMap<u32, u32>,
@@ -319,7 +319,7 @@ impl<'a> Encoder<'a> {
     }
 
     /// Places each linearization point as early as its invocation and the preceding points allow.
-    /// That is never after the call's completion.
+    /// The point always falls at or before the call's completion.
     fn points(&self) -> Vec<Point> {
         let mut points = Vec::new();
         for (object, order) in (0..).zip(&self.picture.linearizations) {

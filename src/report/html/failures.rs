@@ -11,7 +11,7 @@ use crate::report::diagram::cycle::Cycle;
 
 /// Limits a finding's text, which may quote a large value.
 pub const STORY_CHARS_MAX: usize = 2000;
-/// Operations of a finding that are drawn and listed.
+/// The maximum number of operations shown per finding.
 pub const FAILURE_OPS_MAX: usize = 64;
 const STATES_MAX: usize = 32;
 const STATE_CHARS_MAX: usize = 100;
@@ -23,7 +23,7 @@ pub fn of(report: &Report, bars: &[Bar]) -> Vec<Failure> {
     report.findings.iter().map(failure).collect()
 }
 
-/// The indices of all operations that findings name, in order.
+/// The sorted indices of all operations cited by findings.
 pub fn named(report: &Report) -> Vec<u64> {
     let findings = report.findings.iter();
     let named = findings.flat_map(|finding| {
@@ -50,7 +50,7 @@ fn rows(report: &Report, bars: &[Bar]) -> BTreeMap<u64, u32> {
     rows
 }
 
-/// The index of the operation that cannot be explained, where the checker names one.
+/// The index of the offending operation, if the checker identified one.
 fn about(finding: &Finding) -> Option<u64> {
     let operation = &finding.details["operation"];
     let complete = operation["complete"].as_u64();

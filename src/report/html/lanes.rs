@@ -53,7 +53,7 @@ fn last_rows(bars: &[Bar]) -> FxHashMap<i64, usize> {
     rows.map(|(row, bar)| (bar.process, row)).collect()
 }
 
-/// Whether no process speaks to more than one node.
+/// Whether each process uses at most one node.
 fn each_has_its_node(bars: &[Bar]) -> bool {
     let mut nodes: FxHashMap<i64, Option<TextId>> = FxHashMap::default();
     bars.iter()

@@ -19,8 +19,9 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// Calls shown for a longer run, unless its findings need more. Each costs a few microseconds, and
-/// the page should take a tenth of the analysis time for a million calls.
+/// The number of calls shown for a longer run, unless its findings need more. Each call takes a few
+/// microseconds to render. The limit aims to keep rendering to a tenth of the time needed to
+/// analyze a million calls.
 const CHOSEN_MAX: usize = 10_000;
 /// Extra events to read after a range of invocations, to find their completions.
 const TAIL_OPS: u64 = 100;
@@ -152,7 +153,7 @@ fn line_before(file: &mut File, index: u64) -> io::Result<u64> {
         lines.read_until(b'\n', &mut line)?;
         match serde_json::from_slice::<Numbered>(&line) {
             Ok(found) if found.index <= index => low = middle + torn,
-            // Treat a line truncated at `high` as past the index.
+            // If `high` cuts the line short, assume that the line comes after `index`.
             _ => high = middle,
         }
     }

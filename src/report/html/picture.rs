@@ -17,7 +17,6 @@ pub struct Picture {
     pub lanes: Vec<Lane>,
     /// Calls, in the order of their invocations.
     pub ops: Vec<Bar>,
-    /// The texts the bars refer to.
     pub texts: Texts,
     pub faults: Vec<Fault>,
     pub phases: Vec<Band>,
@@ -42,7 +41,7 @@ pub enum Clock {
     /// Nanoseconds since the start of the run.
     #[default]
     Nanoseconds,
-    /// Operation indices, of a history that has no times.
+    /// Operation indices, used if the history has no timestamps.
     Indices,
 }
 
@@ -67,7 +66,7 @@ pub enum Outcome {
 /// A call from its invocation to its completion.
 #[derive(Debug, Clone)]
 pub struct Bar {
-    /// How many calls began before it.
+    /// The number of calls invoked before this call.
     pub number: u32,
     /// Position in [`Picture::lanes`].
     pub lane: u32,
@@ -115,7 +114,7 @@ impl Band {
 /// An injected fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// Its number in the plan.
+    /// The fault's number in the plan.
     pub number: u64,
     pub band: Band,
     /// The observed effect, or why none was observed. Empty if unknown.
@@ -124,7 +123,7 @@ pub struct Fault {
     pub outages: Option<Outages>,
 }
 
-/// A finding with the bars it is about.
+/// A finding and the bars of its operations.
 #[derive(Debug, Clone, Default)]
 pub struct Failure {
     /// The anomaly's name.

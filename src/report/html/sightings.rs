@@ -24,7 +24,7 @@ pub struct LeaderInterval {
 pub struct ClockReading {
     pub node: String,
     pub at: i64,
-    /// Nanoseconds by which it is ahead of the true time.
+    /// How far the clock is ahead of the true time, in nanoseconds.
     pub ahead: i64,
 }
 

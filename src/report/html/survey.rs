@@ -30,14 +30,13 @@ pub enum Kind {
     Open,
 }
 
-/// A call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seen {
     /// Nanoseconds since the start of the run.
     pub begin: i64,
     /// Index of the invocation.
     pub invoke: u64,
-    /// Nanoseconds it took; 0 if it never ended.
+    /// The latency in nanoseconds, or 0 if the call never completed.
     pub took: u64,
     /// Completion index minus invocation index; 0 on overflow or if the call never completed.
     pub complete: u32,
@@ -70,7 +69,7 @@ pub struct Survey {
     pub functions: Vec<String>,
     pub timeline: Timeline,
     pub sightings: HarnessEvents,
-    /// Some operation of a client has no time.
+    /// Whether any client operation lacks a timestamp.
     pub lacks_times: bool,
 }
 
@@ -172,7 +171,8 @@ impl Survey {
         named.map(|(number, _)| number).collect()
     }
 
-    /// Notable calls: the first, one at each fault's start and end, and each chunk's slowest.
+    /// Selects notable calls: the first call, a call at the start and end of each fault, and the
+    /// slowest call in each chunk.
     pub fn telling(&self) -> Vec<u32> {
         let at = |time: i64| self.calls.partition_point(|seen| seen.begin < time) as u32;
         let windows = self.timeline.windows().iter().take(FAULTS_MAX);

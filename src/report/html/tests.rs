@@ -230,7 +230,7 @@ fn the_smallest_plan_has_one_place_in_a_page() {
     add_smallest(&path, "").unwrap_err();
 }
 
-/// Two overlapping calls on a key, taking effect in the other order, and one on another key.
+/// Two overlapping calls on one key take effect in reverse order. A third call uses another key.
 #[test]
 fn a_linearization_becomes_moments_within_its_calls() {
     let mut picture = Picture {
@@ -299,7 +299,7 @@ fn a_witness_is_drawn_where_it_keeps_real_time() {
     assert_eq!(drawn(vec![1, 99]), []);
 }
 
-/// Looked-up calls must equal collected calls, and must include every call of a finding.
+/// `lookup` must produce the same calls as `collect`, including every call cited by a finding.
 #[test]
 fn the_calls_of_a_run_are_looked_up_in_its_history() {
     let dir = tempfile::tempdir().unwrap();

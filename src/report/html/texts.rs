@@ -10,7 +10,6 @@ pub const TEXT_CHARS_MAX: usize = 400;
 /// A text's number, from 0 in order of first appearance.
 pub type TextId = u32;
 
-/// Texts by number.
 #[derive(Debug, Default)]
 pub struct Texts {
     texts: Vec<Box<str>>,
@@ -37,7 +36,7 @@ impl Texts {
         &self.texts[id as usize]
     }
 
-    /// Bytes of all texts together.
+    /// The total size of all texts.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -9,7 +9,7 @@ use super::survey::{FUNCTIONS_MAX, Kind, Survey};
 
 /// Roughly one bin per pixel.
 const BINS: usize = 1500;
-/// Buckets for each doubling of the latency, as a power of two.
+/// The base-2 logarithm of the number of buckets per doubling of latency.
 const BUCKETS_LOG2: u32 = 3;
 /// Covers every `u64` latency.
 const BUCKETS: usize = 64 << BUCKETS_LOG2;
@@ -19,7 +19,7 @@ const KINDS: usize = 4;
 /// The cells of a history.
 #[derive(Debug, Default, Serialize)]
 pub struct Tracks {
-    /// Nanoseconds each bin lasts; the first begins with the first call.
+    /// The width of a bin in nanoseconds. The first bin starts at the first call.
     pub step: u64,
     pub functions: Vec<String>,
     pub series: Vec<Series>,

@@ -8,13 +8,13 @@ use super::picture::Picture;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Window {
     pub rows: Vec<Range<u32>>,
-    /// Bars of the picture that are in no range.
+    /// The number of bars outside these ranges.
     pub left_out: u64,
 }
 
 impl Window {
-    /// Selects the failing and notable bars, even beyond `bars_max`, plus as many neighbours as
-    /// fit. If there are no such bars, selects the start of the history.
+    /// Selects all failing and notable bars, then adds their neighbours up to `bars_max`. If no bar
+    /// is failing or notable, selects the start of the history.
     pub fn around_notable(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
         let telling = telling(picture, bars_max);
@@ -64,7 +64,7 @@ pub fn widest(rows: &[u32], count: u32, rows_max: usize) -> Vec<Range<u32>> {
     around(rows, fits, count)
 }
 
-/// The rows with a margin on both sides, as ranges that do not touch.
+/// Adds a margin on both sides of each row, and merges ranges that touch.
 fn around(rows: &[u32], margin: u32, count: u32) -> Vec<Range<u32>> {
     let mut ranges: Vec<Range<u32>> = Vec::new();
     for &row in rows {

@@ -17,7 +17,7 @@ use crate::report::explanation::{self, WRONG};
 use crate::report::markup::escape;
 use crate::report::outage;
 
-/// Further findings start collapsed.
+/// The number of findings that are expanded when the page opens.
 const FINDINGS_OPEN: usize = 3;
 /// With more faults than this, their table starts collapsed.
 const FAULTS_OPEN: usize = 12;
@@ -124,7 +124,7 @@ fn diagram(svg: &str) -> String {
     format!("<div class=\"diagram\" tabindex=\"0\">\n{svg}\n</div>\n")
 }
 
-/// The section on which consistency models hold.
+/// Renders the section that shows which consistency models hold.
 pub fn lattice(report: &Report) -> String {
     let checked = report
         .claims

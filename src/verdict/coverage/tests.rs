@@ -1,4 +1,4 @@
-//! Tests runs that have no violation only because too little happened.
+//! Tests that runs with too little activity are reported as not covered.
 
 use faultbench_checkers::history::Pairing;
 use faultbench_checkers::statistics::Collector;
