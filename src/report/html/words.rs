@@ -14,11 +14,12 @@ use crate::explanation::Explanation;
 use crate::glossary;
 use crate::report::diagram::lattice::Standing;
 use crate::report::explanation::{self, WRONG};
+use crate::report::layout::counted;
 use crate::report::markup::escape;
 use crate::report::outage;
 
 /// The number of findings that are expanded when the page opens.
-const FINDINGS_OPEN: usize = 3;
+const FINDINGS_OPEN: usize = 1;
 /// With more faults than this, their table starts collapsed.
 const FAULTS_OPEN: usize = 12;
 const SCOPES_MAX: usize = 100;
@@ -38,9 +39,9 @@ pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> St
     if !folded.is_empty() {
         let _ = write!(
             out,
-            "<details><summary>{} more findings</summary>\n\
+            "<details><summary>{}</summary>\n\
              <ol class=\"findings\" start=\"{}\">\n{}</ol>\n</details>\n",
-            folded.len(),
+            counted(folded.len(), "more finding"),
             open.len() + 1,
             folded.concat()
         );
@@ -82,6 +83,9 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
         escape(found.anomaly)
     );
     out.extend(glossary::anomaly(found.anomaly).map(|entry| definition(entry, "Example")));
+    if let Some(cause) = found.title().and_then(glossary::usual_cause) {
+        let _ = writeln!(out, "<p>Usual cause: {}</p>", escape(cause));
+    }
     if let Some(proof) = found.proof() {
         let _ = writeln!(
             out,
