@@ -58,11 +58,11 @@ use template::Template;
 
 /// The client side of a built-in target.
 pub trait Driver: Send + Sync {
-    /// Creates a client for the seat's node.
+    /// Creates a client for `seat.node`.
     fn connect(&self, seat: ClientLocation) -> Box<dyn Client>;
 
-    /// The status of the seat's node. `None` if the node does not answer or the target reports no
-    /// status.
+    /// Returns the status of the given node. Returns `None` if the node does not answer or the
+    /// target does not report status.
     fn status<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async { None })
     }
@@ -78,13 +78,13 @@ pub trait Driver: Send + Sync {
         false
     }
 
-    /// Whether the seat's node believes that it has caught up with the others. Until then, reads
-    /// from this node may not show the final state.
+    /// Whether the given node believes that it has caught up with its peers. Until then, reads from
+    /// this node may not show the final state.
     fn has_caught_up<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async { true })
     }
 
-    /// Asks the seat's node to remove a stopped node from the cluster and add it back as an empty
+    /// Asks the client's node to remove a stopped node from the cluster and add it back as an empty
     /// member. Returns a description of the change.
     fn replace<'a>(
         &'a self,
@@ -166,7 +166,7 @@ impl TargetKind {
     }
 }
 
-/// Loads the description of a setting's target, with moving clients if the workload needs them.
+/// Loads the target's description. Makes clients move between nodes if the workload requires it.
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     let workload = setting.workload().map_err(|error| error.to_string())?;
@@ -198,7 +198,7 @@ fn built_in(name: &str) -> Option<&'static TargetKind> {
     TARGETS.iter().find(|kind| kind.name == name)
 }
 
-/// Builds the target of a setting. Fails if the target is unknown or does not support the setting.
+/// Builds the target for a run. Fails if the target is unknown or does not support the settings.
 pub fn build(setting: &Setting) -> Result<Target, String> {
     let description = described(setting)?;
     let kind = built_in(&setting.target);
@@ -295,7 +295,7 @@ impl Target {
         }
     }
 
-    /// Creates a client for the seat's node.
+    /// Creates a client for `seat.node`.
     pub fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         let client_error = self.client_error.get().cloned();
         if let Some(problem) = client_error.or(sql::check_built(&self.description.client).err()) {
@@ -331,8 +331,8 @@ impl Target {
         Some(SqlClient::new(seat.clone(), dialect, database, render))
     }
 
-    /// Creates the objects that clients need, such as tables. Fails if they are not visible on the
-    /// seat's node yet.
+    /// Creates the objects that clients need, such as tables. Fails if they are not visible on
+    /// `seat.node` yet.
     pub async fn prepare(&self, seat: &ClientLocation) -> Result<(), String> {
         let Some(mut client) = self.sql_client(seat) else {
             return match &self.driver {

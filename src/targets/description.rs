@@ -52,7 +52,7 @@ pub struct Description {
     pub client: ClientKind,
     #[serde(default)]
     pub clients: ClientPlacement,
-    /// The default for how long a node may take to serve requests again.
+    /// The default time limit for a node to resume serving requests.
     #[serde(default, deserialize_with = "crate::duration::deserialize")]
     pub recovery_deadline: Option<Duration>,
     /// How long the cluster may take to detect a failed node and continue without it. By default,
@@ -70,7 +70,7 @@ pub struct Description {
     pub env: BTreeMap<String, Template>,
     /// The processes of a node, in start order.
     pub process: Vec<ProcessKind>,
-    /// Prints the version on its first line.
+    /// A command whose first line of output is the version.
     #[serde(default)]
     pub version: Argv,
     /// The versions that the target was tested with, oldest first.
@@ -82,7 +82,7 @@ pub struct Description {
     /// Runs on each node before its first start, to delete state kept outside `{data}`.
     #[serde(default)]
     pub wipe: Argv,
-    /// Runs on each node to find the leader. Must exit with status 0 on the leader only.
+    /// A command that runs on each node and exits with status 0 only on the leader.
     #[serde(default)]
     pub leader: Argv,
     /// Set if the target's embedded client cannot identify a leader.
@@ -346,7 +346,7 @@ impl Description {
         assume
     }
 
-    /// The commands that do not belong to a process.
+    /// The commands defined outside the `[[process]]` tables.
     fn helpers(&self) -> impl Iterator<Item = &Argv> {
         let own = [
             &self.version,

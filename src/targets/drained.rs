@@ -7,8 +7,8 @@ use std::time::Duration;
 use faultbench_checkers::Value;
 use faultbench_workloads::ints;
 
-/// Shorter than the operation timeout, so that a slow dequeue is a definite failure: unacknowledged
-/// messages return to the queue.
+/// This timeout expires before the operation timeout, so that a slow dequeue can be recorded as
+/// failed. That is safe because unacknowledged messages return to the queue.
 const DEQUEUE_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// Runs a dequeue or a drain with a timeout.

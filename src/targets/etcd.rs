@@ -38,9 +38,9 @@ const CONFIRMED_WITHIN: Duration = Duration::from_millis(150);
 /// The values of the target's options.
 #[derive(Debug, Clone, Copy)]
 struct Choices {
-    /// A node answers reads without consulting the others.
+    /// Whether nodes answer reads without consulting their peers.
     serializable: bool,
-    /// Acquiring a lock returns a fencing token.
+    /// Whether acquiring a lock returns a fencing token.
     fencing: bool,
     lease: Duration,
 }
@@ -128,7 +128,7 @@ impl Etcd {
     }
 }
 
-/// Removes the member at this address, if there is one, and adds a new one there.
+/// Removes any existing member at `url`, then adds a new member with the same URL.
 async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, GatewayError> {
     let listed = gateway.ask("/v3/cluster/member/list", &json!({})).await?;
     let is_there = |member: &&Json| {

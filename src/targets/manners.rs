@@ -1,5 +1,5 @@
-//! Starts nodes with another program or extra arguments, for `upgrade`, `config-drift` and
-//! `replace`.
+//! Starts nodes with a different program or extra arguments, as required by the `upgrade`,
+//! `config-drift` and `replace` faults.
 
 use std::ffi::OsString;
 use std::net::Ipv4Addr;

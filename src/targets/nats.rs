@@ -281,8 +281,8 @@ struct Taken {
     at: String,
 }
 
-/// Fetches up to `count` messages. Fails if the queue delivers none because it has no responders
-/// (503) or its leader has changed (409).
+/// Fetches up to `count` messages. Fails if the first response is an error, such as 503 (no
+/// responders) or 409 (leader changed).
 async fn take(wire: &mut Wire, count: usize) -> Result<Vec<Taken>, String> {
     let next = format!("$JS.API.CONSUMER.MSG.NEXT.{STREAM}.{QUEUE}");
     let wanted = json!({ "batch": count, "no_wait": true }).to_string();

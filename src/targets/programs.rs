@@ -1,4 +1,4 @@
-//! Finds programs of targets on this machine.
+//! Locates the programs that a target runs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

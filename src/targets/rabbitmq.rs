@@ -18,8 +18,8 @@ use crate::runner::client::Client;
 use wire::{Channel, Delivery, Published};
 
 const QUEUE: &str = "faultbench";
-/// Kept small, because an empty get is as slow as a successful get. In a quorum queue, both need a
-/// majority.
+/// The batch is small because a `basic.get` is just as slow when the queue is empty. In a quorum
+/// queue, every such request needs a majority.
 const DRAIN_BATCH_SIZE: usize = 20;
 /// How long the server may take to requeue the messages of a disconnected client.
 const REQUEUE_DELAY: Duration = Duration::from_millis(200);

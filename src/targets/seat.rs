@@ -1,4 +1,4 @@
-//! A seat is a client's location in the network. Clients connect and start programs through it.
+//! A client's location in the network, from which it opens connections and starts programs.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -35,10 +35,10 @@ pub struct ClientLocation {
 
 /// The network as a client sees it.
 pub trait Network: Send + Sync {
-    /// Connects from the network location of the clients of `node`.
+    /// Connects to `to` on behalf of a client of `node`.
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>>;
 
-    /// Starts a program at the same location. Dropping its pipes kills the program.
+    /// Starts a program as a client of `node`. Dropping the pipes kills the program.
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String>;
 }
 
@@ -51,7 +51,7 @@ pub struct Pipes {
 }
 
 impl ClientLocation {
-    /// The address of the seat's own node.
+    /// The address of the client's node.
     pub fn address(&self) -> Ipv4Addr {
         self.addresses[self.node.0]
     }

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::node::{NodeId, names};
 
-/// A node's own view.
+/// A node's view of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct NodeStatus {
     /// The leader according to this node.

@@ -20,7 +20,7 @@ use wire::{Problem, Wire};
 /// Helper functions prepended to every script.
 const FUNCTIONS: &str = include_str!("tarantool/functions.lua");
 
-/// The key of the counter, and the key that a confirmed read writes to order itself among writes.
+/// Reserved keys for the counter and for a marker. Confirmed reads write the marker.
 const COUNTER: i64 = -1;
 const MARK: i64 = -2;
 

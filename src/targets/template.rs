@@ -1,5 +1,5 @@
-//! Text with placeholders such as `{ip}`. `{{ip}}` produces a literal `{ip}`. Braces around
-//! anything other than a name are literal, so JSON needs no escaping.
+//! Text with placeholders such as `{ip}`. `{{ip}}` produces a literal `{ip}`. Braces are special
+//! only around a name, so JSON can be written as is.
 
 use serde::Deserialize;
 
@@ -99,7 +99,7 @@ impl Template {
     }
 }
 
-/// Splits a leading name between `open` and `close` from the rest of the text.
+/// Parses a leading name enclosed in `open` and `close`. Returns the name and the remaining text.
 fn braced<'a>(text: &'a str, open: &str, close: &str) -> Option<(&'a str, &'a str)> {
     let (name, after) = text.strip_prefix(open)?.split_once(close)?;
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';

@@ -58,7 +58,7 @@ pub struct Database {
     /// The isolation level of transactions; the database's own default if `None`.
     #[serde(default)]
     pub isolation: Option<Template>,
-    /// How transactions that may write lock the rows they read: `share`, `update` or `none`.
+    /// The lock that read-write transactions take on each row read: `share`, `update` or `none`.
     #[serde(default)]
     pub row_locks: Option<Template>,
     /// Statements to run on each new connection.

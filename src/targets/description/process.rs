@@ -14,7 +14,7 @@ pub struct ProcessKind {
     #[serde(default)]
     pub name: String,
     pub command: Argv,
-    /// The user that the process sees in place of root. Some programs refuse to run as root.
+    /// The user that the process appears to run as, for programs that refuse to run as root.
     #[serde(default)]
     pub user: Option<String>,
     /// Runs on each node before the first start, and again after the node loses its disk.

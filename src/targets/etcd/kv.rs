@@ -15,7 +15,7 @@ use crate::targets::outcomes::{declined, unavailable, unsupported};
 
 pub struct Kv {
     pub gateway: Gateway,
-    /// The node answers reads without consulting the others.
+    /// Whether the node answers reads without consulting its peers.
     pub serializable: bool,
 }
 
@@ -215,7 +215,7 @@ fn list(key: i64) -> String {
     format!("list/{key}")
 }
 
-/// The conditions that no key has changed since it was read.
+/// Builds one condition per key, requiring that the key is unchanged since it was read.
 fn conditions(keys: &[String], read: &BTreeMap<String, Found>) -> Vec<Json> {
     let revision = |key: &String| read.get(key).map_or(0, |found| found.mod_revision);
     keys.iter()

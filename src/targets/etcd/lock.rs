@@ -5,9 +5,9 @@
 //! so two clients can briefly hold the lock. Jepsen showed this for etcd 3.4.3 (2020). etcd's
 //! advice is to use the lock's revision as a fencing token.
 //!
-//! While a client holds a lock, only the release may have an unknown outcome. An unknown outcome
-//! ends the client, and after any other operation the history would not show that it gave up the
-//! lock.
+//! While a client holds a lock, only the release may have an unknown outcome. The runner drops a
+//! client after an unknown outcome, which gives up its lock. The history shows that the lock was
+//! given up only if the operation was a release.
 
 use std::time::Duration;
 

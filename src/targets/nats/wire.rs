@@ -1,9 +1,8 @@
 //! The NATS client protocol (`docs.nats.io/reference/reference-protocols/nats-protocol`): text
 //! lines, some followed by a payload of the stated length.
 //!
-//! The `async-nats` crate (0.53) is not used because it adds about 30 crates to the build and
-//! queues requests while it reconnects, so a request that was never sent would time out with an
-//! unknown outcome.
+//! The `async-nats` crate (0.53) would add about 30 crates to the build. It also queues requests
+//! while it reconnects, so a request that was never sent would time out with an unknown outcome.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -86,7 +86,7 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Connects to the seat's node. On failure, no request was sent.
+    /// Connects to `seat.node`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation) -> Result<Channel, String> {
         let server = SocketAddr::from((seat.address(), PORT));
         connected(server, CONNECT_WITHIN, Channel::greet(seat, server)).await

@@ -46,7 +46,7 @@ impl Driver for Cluster {
         true
     }
 
-    /// Reports the primary that owns the keys, according to the seat's node.
+    /// Reports the primary that owns the keys, according to `seat.node`.
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut node = Wire::open(seat, server(seat.address())).await.ok()?;

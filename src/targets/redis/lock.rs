@@ -25,8 +25,8 @@ const EXTEND: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
 
 const RENEWALS_PER_LEASE: u32 = 3;
 
-/// The timeout for releasing a lock that the client does not hold. If the runner timed out first,
-/// it would drop the client and any lock it does hold.
+/// The timeout for releasing a lock that the client does not hold. It must expire before the
+/// runner's timeout, which would drop the client while it may hold a different lock.
 const ASK_WITHIN: Duration = Duration::from_millis(400);
 
 /// A client's lock state. A client holds at most one lock at a time.

@@ -68,7 +68,7 @@ impl Driver for Sentinel {
         true
     }
 
-    /// Reports the primary that the node's sentinel names, if the node's server agrees.
+    /// Reports the primary, provided that the node's sentinel and Redis server agree on it.
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut sentinel = Wire::open(seat, sentinel(seat.address())).await.ok()?;
@@ -114,7 +114,7 @@ impl Role {
         self.word(0) == Some("master")
     }
 
-    /// Whether the seat's node has the role it should have when `leader` is the primary.
+    /// Whether the role of `seat.node` is consistent with `leader` being the primary.
     fn fits(&self, leader: NodeId, address: &str, seat: &ClientLocation) -> bool {
         if leader == seat.node {
             return self.is_primary();

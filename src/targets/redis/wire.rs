@@ -1,7 +1,7 @@
 //! The Redis protocol, RESP2 (`redis.io/docs/latest/develop/reference/protocol-spec`).
 //!
-//! The `redis` crate (1.8) accepts an existing socket and need not retry, but it would add about 17
-//! crates to the build to replace this one file.
+//! The `redis` crate (1.8) could replace this file, since it accepts an existing socket and can run
+//! without retries. However, it would add about 17 crates to the build.
 
 use std::fmt::Display;
 use std::net::SocketAddr;

@@ -68,7 +68,7 @@ impl SqlClient {
         }
     }
 
-    /// Writes a marker and waits until reads see it, and therefore all earlier writes.
+    /// Writes a marker and waits until reads return it. All earlier writes are then visible too.
     pub async fn has_caught_up(&mut self) -> bool {
         self.see_mark().await.unwrap_or(false)
     }
@@ -101,7 +101,7 @@ impl SqlClient {
             .is_ok_and(|m| m.urls[READS].is_some())
     }
 
-    /// The open connection for a purpose, or a new one.
+    /// Returns the `ALL` or `READS` connection, opening it if necessary.
     async fn connection(&mut self, purpose: usize) -> Result<&mut dyn Connection, SqlError> {
         let settings = self.settings.as_ref();
         let settings = settings.map_err(|problem| SqlError::Misconfigured(problem.clone()))?;

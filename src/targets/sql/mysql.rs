@@ -48,7 +48,7 @@ impl Dialect for Mysql {
         format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")
     }
 
-    /// Ignores the seat, because MySQL clients always run on the client network.
+    /// Ignores the client's location, because MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
         _seat: &'a ClientLocation,

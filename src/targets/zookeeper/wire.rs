@@ -1,9 +1,9 @@
 //! ZooKeeper's client protocol: length-prefixed records of big-endian integers and strings.
 //! `zookeeper.jute` in the ZooKeeper source defines the records.
 //!
-//! The `zookeeper-client` crate (0.11) is not used because it adds about 50 crates to the build and
-//! queues requests while it reconnects, so a request that was never sent would time out with an
-//! unknown outcome.
+//! The `zookeeper-client` crate (0.11) would add about 50 crates to the build. It also queues
+//! requests while it reconnects, so a request that was never sent would time out with an unknown
+//! outcome.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -180,7 +180,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Opens a session with the seat's node. On failure, no request was sent.
+    /// Opens a session with `seat.node`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation) -> Result<Session, String> {
         let server = server(seat.address());
         let greetings = Session::greet(seat, server).map_err(|problem| problem.reason());
@@ -346,7 +346,7 @@ fn put_part(to: &mut Vec<u8>, kind: i32, is_end: bool) {
 /// The error code of the request that aborted a `multi`. `None` on success.
 fn failed_part(mut answer: &[u8]) -> Result<Option<i32>, Problem> {
     const ERROR: i32 = -1;
-    /// The codes of the requests after and before the failed request.
+    /// The codes reported for the other requests in a failed `multi`.
     const NOT_TO_BLAME: [i32; 2] = [-2, 0];
     let mut failed = None;
     while answer.try_get_i32()? == ERROR && answer.try_get_u8()? == 0 {
