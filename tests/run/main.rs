@@ -44,7 +44,6 @@ fn main() -> std::process::ExitCode {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [
-        manual::TESTS,
         real::TESTS,
         faults::TESTS,
         compare::TESTS,
@@ -58,7 +57,10 @@ fn main() -> std::process::ExitCode {
         selftest::TESTS,
         starts::TESTS,
     ];
-    trials::run(2 * cores, &tests)
+    let exit = trials::run(2 * cores, &tests);
+    // The manual's simulations and shrinking would starve the databases above of CPU time.
+    let manual = trials::run(cores, &[manual::TESTS]);
+    if exit == std::process::ExitCode::SUCCESS { manual } else { exit }
 }
 
 #[cfg(not(target_os = "linux"))]

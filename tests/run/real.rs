@@ -97,7 +97,7 @@ fn zookeeper_clients_reconnect() -> Outcome {
     if !Path::new("/usr/share/java/zookeeper.jar").exists() {
         return skip("zookeeper is not installed");
     }
-    let kill = ["--schedule", "kill:n2 at 2s for 1s", "--time-limit", "15s"];
+    let kill = ["--schedule", "kill:n2 at 2s for 1s", "--time-limit", "25s"];
     let run = lab.run(&args("zookeeper", "list-append", &kill));
     assert_eq!(run.code, Some(0), "{run}");
     assert!(!run.stdout.contains("served a new client"), "{run}");
