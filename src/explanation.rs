@@ -1,4 +1,4 @@
-//! Findings for people: a checker's sentence together with the nodes, the fault and the operations.
+//! Human-readable findings: the checker's message plus the nodes, fault and operations involved.
 //!
 //! Checkers keep neither nodes nor faults, so this module looks both up after the check.
 

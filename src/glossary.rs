@@ -61,7 +61,7 @@ pub fn model(model: Model) -> Entry {
     Entry {
         name,
         definition,
-        ..anomaly(forbidden).expect("a model's example is an anomaly of the glossary")
+        ..anomaly(forbidden).expect("the glossary lists each model's example")
     }
 }
 

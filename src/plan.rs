@@ -187,7 +187,7 @@ pub enum PlanError {
         found: u64,
         expected: String,
     },
-    #[error("an operation uses a client of {node}, but the last node is n{nodes}")]
+    #[error("an operation is sent to {node}, but the cluster has only {nodes} nodes")]
     NoSuchNode { node: NodeId, nodes: usize },
     #[error("the plan has {ops} operations, but the limit is {max}; lower --rate or --time-limit")]
     TooLong { ops: u64, max: u64 },
@@ -263,7 +263,7 @@ impl Plan {
                 .find(|node| node.0 >= nodes)
             {
                 return Err(PlanError::Nemesis(format!(
-                    "fault {} ({}) names {node}, but the last node is n{nodes}",
+                    "fault {} ({}) names {node}, but the cluster has only {nodes} nodes",
                     planned.id, planned.fault
                 )));
             }

@@ -309,7 +309,7 @@ impl Request {
                 let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
                 let known = known.join(", ");
                 format!(
-                    "{selector:?} is not a mode or node choice for {family}; use one of {known}, \
+                    "{family} has no mode or selector named {selector:?}; use one of {known}, \
                      or nodes such as n1+n3"
                 )
             })

@@ -218,7 +218,7 @@ fn invariant_checkers_agree_with_jepsen() -> Outcome {
     );
     assert_eq!(
         bounds.findings[0].details,
-        json!({ "lower": 1, "value": 5, "upper": 3 })
+        json!({ "lower": 1, "value": 5, "upper": 3, "title": "Counter too high" })
     );
     Ok(())
 }

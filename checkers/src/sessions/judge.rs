@@ -91,10 +91,10 @@ where
     /// The report for a minimal set of claims that fail together, or `None` if they all hold.
     fn together(&self, claims: &[Model]) -> Option<Report> {
         let found = |claims: &[Model]| {
-            let is_several = claims.len() > 1;
-            is_several
-                .then(|| self.find(self.history, claims, &mut self.budget.meter()))
-                .unwrap_or(Ok(Vec::new()))
+            if claims.len() < 2 {
+                return Ok(Vec::new());
+            }
+            self.find(self.history, claims, &mut self.budget.meter())
         };
         match found(claims) {
             Ok(broken) if broken.is_empty() => return None,

@@ -103,7 +103,7 @@ const TRIALS: [Trial; 10] = [
     },
     Trial {
         name: FABRIC_PACKET,
-        about: "--fabric user over packet sockets on veth pairs: all link faults",
+        about: "all link faults, with --fabric user (using packet sockets on veth pairs)",
         run: || fabric(Backend::PacketSocket).map(drop),
     },
     Trial {
