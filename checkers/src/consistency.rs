@@ -1,8 +1,8 @@
 //! The lattice of consistency models, and the anomalies that rule out each model.
 //!
 //! This module computes transitive closures over the [`models`] and [`anomalies`] tables. An
-//! anomaly *rules out* a model if that model or a weaker model forbids it. Implied anomalies count
-//! too.
+//! anomaly *rules out* each model that forbids it, and every stronger model. If anomaly A implies
+//! anomaly B, then A also rules out the models that B rules out.
 
 pub mod anomalies;
 pub mod models;
@@ -142,7 +142,7 @@ static WEAKER: LazyLock<Vec<ModelSet>> = LazyLock::new(|| {
     MODELS.iter().map(|kind| reached(kind).collect()).collect()
 });
 
-/// For each model, the anomalies forbidden by it or by a weaker model.
+/// For each model, its forbidden anomalies, including those inherited from weaker models.
 static FORBIDDEN: LazyLock<Vec<AnomalySet>> = LazyLock::new(|| {
     let weaker = |kind: &ModelKind| weaker_or_equal(kind.model).iter();
     let forbidden = |kind| weaker(kind).flat_map(|model| model.kind().forbids.iter().copied());
@@ -173,8 +173,8 @@ pub fn weaker_or_equal(model: Model) -> ModelSet {
     WEAKER[model as usize]
 }
 
-/// The anomalies forbidden by the model or by a weaker one. Excludes anomalies that only imply a
-/// forbidden anomaly; see [`ruled_out`].
+/// The anomalies that `model` or a weaker model forbids directly. Unlike [`ruled_out`], this
+/// function ignores implications between anomalies.
 pub fn forbidden(model: Model) -> AnomalySet {
     FORBIDDEN[model as usize]
 }
@@ -189,7 +189,7 @@ pub fn ruled_out(anomalies: AnomalySet) -> ModelSet {
         .collect()
 }
 
-/// Whether this one anomaly breaks the model.
+/// Whether `anomaly` alone rules out `model`.
 pub fn breaks(anomaly: Anomaly, model: Model) -> bool {
     ruled_out([anomaly].into_iter().collect()).contains(model)
 }

@@ -1,23 +1,25 @@
 //! Checks session guarantees and causal consistency of registers.
 //!
 //! A session is the sequence of operations of one process. The guarantees come from Terry et al.,
-//! *Session guarantees for weakly consistent replicated data*, PDIS 1994. Each requires certain
-//! writes to be visible to a read. A read violates the guarantee if it returns an older value.
+//! *Session guarantees for weakly consistent replicated data*, PDIS 1994. Each guarantee requires
+//! certain writes to be visible. A read must never return a value older than a visible write.
 //!
 //! - *Read your writes*: the session's earlier writes are visible.
-//! - *Monotonic reads*: writes that the session has read stay visible. For these two guarantees,
-//!   [`own`] defines which values are older.
-//! - *Monotonic writes*: if a write is visible, so are earlier writes of the same session.
-//! - *Writes follow reads*: if a write is visible, so are the writes that its session had read.
-//!   Here "older" refers to causal order. A read reveals only one write, so this check and the
-//!   previous one skip sessions that violate either of the first two guarantees.
+//! - *Monotonic reads*: writes that the session has read stay visible.
+//! - *Monotonic writes*: if a write is visible, the writer's earlier writes are also visible.
+//! - *Writes follow reads*: if a write is visible, everything the writer had read is also visible.
 //! - *PRAM*: each session sees all writes in some order that respects every session's order.
 //! - *Causal*, *causal convergence*, *causal memory*: see [`causal`](crate::sessions::causal).
 //! - *Consistent prefix* is always `unknown`, because any single-register read matches some prefix.
 //!
-//! Guarantees claimed together must hold under the same write order. Suppose a session writes 1,
-//! reads 2 and then reads 1. Monotonic reads needs 2 to be older, while read your writes needs it
-//! to be newer. If all sessions are known to share one write order, [`agreement`] detects more.
+//! [`own`] defines "older" for the first two guarantees. Writes-follow-reads uses causal order. A
+//! read reveals only one write, so the third and fourth guarantees can be checked only in sessions
+//! that satisfy the first two.
+//!
+//! If several guarantees are claimed, a single write order must satisfy them all. Suppose a session
+//! writes 1, reads 2 and then reads 1. Monotonic reads requires 2 to be the older value, while
+//! read-your-writes requires 2 to be the newer value. If all sessions are known to share one write
+//! order, [`agreement`] detects additional violations.
 
 pub mod agreement;
 mod calls;
@@ -113,8 +115,8 @@ pub fn judge(
     judge::judge(history, claims, "registers", succeeded, budget, violations)
 }
 
-/// Returns the guarantees that must be checked jointly. The result is empty if the check for a
-/// single claim already covers all of them.
+/// Returns the guarantees that must be checked jointly. The result is empty if one of the claims is
+/// strong enough to make a joint check redundant.
 fn united(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();
@@ -141,7 +143,7 @@ pub(crate) fn anomaly(guarantee: Model) -> &'static str {
     }
 }
 
-/// Finds violations of `guarantee`, in unit order, without assuming a shared write order.
+/// Returns the violations of `guarantee`, sorted by unit. Does not assume a shared write order.
 pub fn violations(
     history: &History,
     guarantee: Model,

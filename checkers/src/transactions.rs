@@ -1,10 +1,10 @@
 //! Checks transaction isolation, following Adya (1999, 2000) and Elle (Kingsbury & Alvaro, VLDB
 //! 2020).
 //!
-//! Events are stored in columns as they arrive. At the end, the checker infers dependencies and
-//! single-key anomalies for each key, then searches the dependency graph for cycles. The lattice of
+//! Events are stored in columns as they arrive. At the end, the checker infers each key's
+//! dependencies and anomalies. It then searches the dependency graph for cycles. The lattice of
 //! consistency models determines which models the anomalies rule out. For registers, the checker
-//! first looks for a serial order, which makes the graph unnecessary.
+//! first looks for a serial order, and skips the graph if it finds such an order.
 //!
 //! Each datatype implements `Datatype` in its own module.
 
@@ -65,7 +65,7 @@ pub(crate) trait Datatype: Default + 'static {
     /// Describes the valid micro-operations, for error messages.
     const EXPECTED: &'static str;
     const READS_SHOW: Shown;
-    /// Adapts the history for the weak isolation axioms. If `None`, anomalies decide those models.
+    /// Adapts the history for the weak isolation axioms. If `None`, the axioms are not checked.
     const AXIOMS: Option<View<Self>> = None;
     /// Checks the models for which the dependency graph is inconclusive.
     const SEARCH: Search<Self> = serialization::search;
@@ -79,8 +79,8 @@ pub(crate) trait Datatype: Default + 'static {
     /// Checks the internal consistency of one transaction's micro-operations on a key.
     fn check_internal(own: &[u32], inference: &mut Inference<Self>);
 
-    /// Infers dependencies from the micro-operations on a key. If reads identify their writers,
-    /// those writers are already resolved.
+    /// Infers dependencies from the micro-operations on a key. For all datatypes except counters,
+    /// the caller has already filled in `inference.writers`.
     fn infer_key(
         &mut self,
         key: u32,
@@ -108,10 +108,10 @@ pub(crate) trait Datatype: Default + 'static {
     }
 }
 
-/// The strings are the names of the source and target transactions.
+/// Explains an edge. The two strings name the source and target transactions.
 type Explain<D> = fn(&History<D>, &Step, &str, &str) -> Option<Reason>;
 
-/// Returns the number of reads-from dependencies, or `None` if no order is found.
+/// Looks for a serial order. On success, returns the number of reads-from dependencies.
 type SerialOrder<D> = fn(&History<D>, &mut Meter) -> Option<usize>;
 
 type Search<D> = fn(&Evidence<D>, &Graph, Vec<Access>, &mut Meter) -> Searched;
@@ -123,7 +123,7 @@ pub(crate) enum Shown {
     Order,
     /// Only the last write (registers).
     Last,
-    /// A sum that does not identify its writes (counters).
+    /// Only a sum, which hides the individual writes (counters).
     Sum,
 }
 
@@ -184,7 +184,7 @@ impl<D: Datatype> Transactions<D> {
         }
     }
 
-    /// Determines the initial value and treats equivalent results, such as nil, as reads of it.
+    /// Determines the initial value, and normalizes equivalent read results such as nil.
     fn settle_initial(&mut self) {
         let history = &mut self.history;
         let is_written = |value: &Value| {
@@ -211,8 +211,8 @@ impl<D: Datatype> Transactions<D> {
         let claims = &self.params.consistency;
         let by_order = serialization::prove_by_order(&self.history, claims, &mut meter);
         let proven = by_order.or_else(|| {
-            // Short histories are cheap to analyze fully. For long ones, first try to prove only
-            // the claimed models.
+            // Short histories are cheap to analyze fully. For a long history, first try to prove
+            // only the claimed models.
             let is_short = serialization::is_short(&self.history);
             let in_time = self.params.assume.linearizable_keys;
             (!is_short && !in_time)

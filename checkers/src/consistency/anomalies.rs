@@ -1,4 +1,4 @@
-//! The table of anomalies: their names in the literature, and which anomalies each implies.
+//! The table of anomalies, with their names in the literature and the implications between them.
 //!
 //! - G0 to G2, lost update and cursor stability: Adya, *Weak Consistency* (1999), and Adya, Liskov
 //!   & O'Neil (2000).
@@ -193,7 +193,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     row(WriteSkew, "write-skew", &[G2]),
     row(PredicateReadMiss, "predicate-read-miss", &[]),
     row(Internal, "internal", &[]),
-    // Reported separately when every isolation level forbids it; see Plume (OOPSLA 2024), AWDIT.
+    // A case of `internal` that every isolation level forbids. See Plume (OOPSLA 2024) and AWDIT.
     row(UnseenOwnWrite, "unseen-own-write", &[Internal]),
     // The later of the two versions was written while the transaction was running.
     row(
@@ -229,7 +229,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     ),
     row(NonsnapshotRealtime, "nonsnapshot-realtime", &[]),
     row(Nonprefix, "nonprefix", &[]),
-    // The axioms of Biswas & Enea (OOPSLA 2019): no commit order satisfies all reads.
+    // The next three mean that no commit order satisfies the axioms of Biswas & Enea (OOPSLA 2019).
     row(Noncausal, "noncausal", &[]),
     row(Noncommitted, "noncommitted", &[]),
     row(NonatomicView, "nonatomic-view", &[]),

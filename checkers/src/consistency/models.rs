@@ -1,14 +1,16 @@
 //! The table of consistency models, with their relative strength and forbidden anomalies.
 //!
-//! The order and forbidden phenomena follow Adya (1999) for the portable levels, Bailis et al.,
-//! *Highly Available Transactions* (2013), for monotonic atomic view and cursor stability, Cerone,
-//! Bernardi & Gotsman (2015) and Cerone & Gotsman (2016) for the models of atomic visibility,
-//! Daudjee & Salem (2004, 2006) for the strong and strong-session variants, Liu et al. (ROLA, 2018)
-//! for update atomicity, Viotti & Vukolić (2016) for the models of single objects, and Bouajjani,
-//! Enea, Guerraoui & Hamza (2017) for the three causal ones.
+//! The definitions come from these sources:
+//! - Portable isolation levels: Adya (1999).
+//! - Monotonic atomic view, cursor stability: Bailis et al., *Highly Available Transactions*, 2013.
+//! - Atomic visibility models: Cerone, Bernardi & Gotsman (2015) and Cerone & Gotsman (2016).
+//! - Strong and strong-session variants: Daudjee & Salem (2004, 2006).
+//! - Update atomicity: Liu et al. (ROLA, 2018).
+//! - Single-object models: Viotti & Vukolić (2016).
+//! - The three causal models: Bouajjani, Enea, Guerraoui & Hamza (2017).
 //!
 //! Each row inherits the forbidden anomalies of all weaker models. The atomic visibility models
-//! ignore session order, as in the 2015 paper. `causal` and weaker models take it into account.
+//! ignore session order, as in the 2015 paper. `causal` and weaker models respect session order.
 
 use super::anomalies::Anomaly::{self, *};
 use Model::*;
@@ -58,15 +60,15 @@ pub enum Model {
 #[derive(Debug)]
 pub struct ModelKind {
     pub model: Model,
-    /// The name `--consistency` takes.
+    /// The name that selects this model in `--consistency`.
     pub name: &'static str,
     pub aliases: &'static [&'static str],
-    /// Directly weaker models.
+    /// The models directly below this model in the lattice.
     pub weaker: &'static [Model],
-    /// Anomalies forbidden in addition to the weaker models' anomalies.
+    /// The anomalies that this model forbids. The model also inherits the lists of weaker models.
     pub forbids: &'static [Anomaly],
-    /// Whether the absence of the listed anomalies proves that the model holds. If not, the proof
-    /// must come from the model's axioms or from a stronger model.
+    /// True if every history that is free of the forbidden anomalies satisfies the model.
+    /// Otherwise, proving the model requires checking its axioms or proving a stronger model.
     pub complete: bool,
 }
 
@@ -112,7 +114,7 @@ pub const MODELS: &[ModelKind] = &[
         StrongSessionSerializable,
         "strong-session-serializable",
         &[],
-        // With one operation per transaction, a serial order that respects sessions is sequential.
+        // When each transaction has one operation, this model implies sequential consistency.
         &[Serializable, StrongSessionSnapshotIsolation, Sequential],
         &[G1Process, G2Process, NonserializableProcess],
     ),
@@ -268,7 +270,7 @@ pub const MODELS: &[ModelKind] = &[
         "read-committed",
         &["PL-2", "RC"],
         &[ReadUncommitted],
-        // The last two apply only under the definition of Biswas & Enea (OOPSLA 2019).
+        // The last two anomalies apply only under the definition of Biswas & Enea (OOPSLA 2019).
         &[G1, Noncommitted, UnseenOwnWrite],
     ),
     row(
@@ -324,8 +326,8 @@ pub const MODELS: &[ModelKind] = &[
         Causal,
         "causal",
         &["causal-consistency", "CC"],
-        // Implies neither PRAM nor monotonic reads, because different orders may explain two reads
-        // of the same session.
+        // This model lets each read of a session see the writes in a different order. It therefore
+        // implies neither PRAM nor monotonic reads.
         &[WritesFollowReads, MonotonicWrites, ReadYourWrites],
         &[CyclicCo, WriteCoInitRead, ThinAirRead, WriteCoRead],
     ),

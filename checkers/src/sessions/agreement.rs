@@ -1,19 +1,20 @@
-//! Checks session guarantees when all sessions share one order of each key's writes.
+//! Checks session guarantees, assuming that all sessions see a key's writes in the same order.
 //!
-//! A guarantee holds if, under some write order, each read is at least as recent as every write
-//! that it must see. A read must see the following writes:
+//! A guarantee holds if there is a write order in which no read is stale. A read is stale if its
+//! value is older than a visible write. Each guarantee defines which writes are visible:
 //!
 //! - Read your writes, monotonic reads: the writes that the session made or read earlier.
-//! - Monotonic writes: also the earlier writes of each visible write's session.
-//! - Writes follow reads: also the writes that those sessions had read. The order must be causal.
-//! - PRAM: as for monotonic writes. Each write must follow the writes visible to it.
-//! - Causal models: the whole causal past. The order must be causal.
+//! - Monotonic writes: in addition, the earlier writes of each visible writer.
+//! - Writes follow reads: in addition, the writes that each visible writer had read.
+//! - PRAM: the same as monotonic writes. Each write is also ordered after the writes it saw.
+//! - Causal models: all writes in the causal past.
 //!
-//! Causal convergence already implies a shared order, so it gains only the real-time constraints of
-//! linearizable writes.
+//! For writes-follow-reads and the causal models, the write order must respect causal order. Causal
+//! convergence already implies a shared order. For that model, this module only adds the real-time
+//! constraints that apply when writes are linearizable.
 //!
-//! Guarantees claimed together must hold under the same order. If no shared order is assumed, each
-//! session may use its own.
+//! If several guarantees are claimed, a single write order must satisfy them all. That order may
+//! differ between sessions, unless a shared order is assumed.
 
 use super::own;
 use crate::check::Params;
@@ -49,7 +50,7 @@ impl Agreement {
         }
     }
 
-    /// Finds the violations that this assumption reveals in addition to `found`.
+    /// Uses this assumption to find more violations. `found` lists the violations already known.
     pub fn violations(
         self,
         history: &History,
@@ -109,7 +110,7 @@ impl Agreement {
     }
 }
 
-/// The guarantees that can be checked jointly. Each adds to the writes that a read must see.
+/// The guarantees that can be checked jointly. Each one requires a read to see more writes.
 pub const UNITED: [Model; 4] = [
     Model::ReadYourWrites,
     Model::MonotonicReads,
@@ -205,8 +206,8 @@ impl OrderCheck<'_> {
         Ok(order)
     }
 
-    /// Collects the constraints of all `guarantees`. Returns `None` if causal order is cyclic,
-    /// which the individual checks report.
+    /// Collects the constraints of all `guarantees`. Returns `None` if causal order has a cycle.
+    /// The checks of the individual guarantees report such cycles.
     fn together(
         &self,
         guarantees: &[Model],
@@ -234,8 +235,8 @@ impl OrderCheck<'_> {
         Ok(Some(order))
     }
 
-    /// Adds the sessions that violate read your writes or monotonic reads to `broken`. The other
-    /// guarantees cannot be checked in those sessions.
+    /// Extends `broken` with the sessions that violate read-your-writes or monotonic reads. The
+    /// other guarantees cannot be checked in those sessions.
     fn already_violating(
         &self,
         mut broken: Vec<u32>,

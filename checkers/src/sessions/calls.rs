@@ -13,7 +13,7 @@ pub(crate) trait Recording {
     /// The reads and writes of one call.
     type Done;
 
-    /// Parses an event, including read results if `is_ok`. Fails if it does not fit the datatype.
+    /// Parses an event. Parses read results only if `is_ok` is set. Fails on a malformed event.
     fn lower(&mut self, op: &Op, is_ok: bool) -> Result<Self::Done, OpError>;
 
     /// Whether the invocation fully describes the call, so the completion's value can be ignored.
@@ -47,7 +47,6 @@ impl<R: Recording> Calls<R> {
         }
     }
 
-    /// Handles an invocation or a completion.
     pub fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if op.kind == OpType::Invoke {
             let open = Open {

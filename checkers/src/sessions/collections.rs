@@ -22,8 +22,8 @@ use crate::consistency::Model;
 use crate::history::CallId;
 use history::Lowering;
 
-/// Accepts `add` or `append` with one element, `read` returning all elements, and `txn` with a list
-/// of `[append key element]` and `[r key elements]`.
+/// Checks sets and lists. An `add` or `append` takes one element, and a `read` returns all
+/// elements. A `txn` is a list of `[append key element]` and `[r key elements]`.
 pub(crate) struct CollectionsChecker {
     claims: Vec<Model>,
     /// True for lists, false for sets.

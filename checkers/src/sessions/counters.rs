@@ -1,11 +1,12 @@
 //! Session guarantees for counters.
 //!
-//! A read returns a sum, which does not show which adds it includes. Each read is first checked
-//! against bounds: it must include the adds that the guarantee requires, and may include any other
-//! add attempted before it ended. Then some combination of adds must explain each session's reads;
-//! see [`sums`]. This decides read-your-writes, monotonic reads and PRAM, alone and together. The
-//! other guarantees depend on which adds other sessions saw, so they stay `unknown` unless they are
-//! violated.
+//! A read returns only a sum, so the individual adds that it saw are unknown. A sum must include
+//! the adds that the guarantee requires. It may also include any add that started before the read
+//! ended. The checker first compares each read with the resulting bounds. Then [`sums`] searches
+//! for a combination of adds that explains each session's reads.
+//!
+//! These two steps can prove read-your-writes, monotonic reads and PRAM, separately or combined.
+//! The other guarantees depend on what other sessions saw, so their best verdict is `unknown`.
 
 mod sums;
 
@@ -152,7 +153,7 @@ fn rule(claims: &[Model]) -> Rule {
     }
 }
 
-/// Whether sums are enough to decide the claim.
+/// Whether the claim can be proved from counter values alone.
 fn is_bounded(claim: Model) -> bool {
     use Model::*;
     matches!(claim, ReadYourWrites | MonotonicReads | Pram)
@@ -170,7 +171,7 @@ enum Chosen {
 struct Session {
     /// The session's acknowledged adds.
     own: Sums,
-    /// The session's last read, and its adds up to that read.
+    /// The session's last read, and the value of `own` at the time of that read.
     last: Option<(Call, Sums)>,
 }
 
@@ -187,8 +188,8 @@ struct Breach {
 }
 
 impl Breach {
-    /// Whether this breach in a sub-history reproduces `whole`. A breach does not count if removing
-    /// other sessions' adds tightened its bound.
+    /// Whether this breach, found in a sub-history, reproduces the original breach `whole`.
+    /// Returns false if removing adds made the violated bound tighter than the original bound.
     fn shows(&self, whole: &Breach) -> bool {
         let value = i128::from(self.read.done.value);
         let is_low = value < self.least && self.least <= whole.least;
@@ -421,7 +422,7 @@ impl Counters {
         Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
     }
 
-    /// The fewest calls that reproduce breach `number` without causing a new breach.
+    /// Finds a minimal set of calls that reproduces `whole[number]` without causing a new breach.
     fn minimal(
         &self,
         claim: Model,

@@ -15,18 +15,18 @@ pub(crate) struct Explanation {
     pub proof: Vec<String>,
     /// The units that returned a wrong result.
     pub wrong: Vec<UnitId>,
-    /// The units involved. The finding takes its time from the last one.
+    /// The units involved. The finding uses the timestamp of the last unit.
     pub units: Vec<UnitId>,
     pub details: Json,
 }
 
 impl<D> SessionHistory<D> {
-    /// `process 3`.
+    /// Formats a unit as `process 3`.
     pub(crate) fn who(&self, unit: UnitId) -> String {
         format!("process {}", self.processes[self.session_of(unit) as usize])
     }
 
-    /// `process 3 (at 0.012 s)`, for proofs that mention a process several times.
+    /// Formats a unit as `process 3 (at 0.012 s)`, to distinguish units of the same process.
     pub(crate) fn who_and_when(&self, unit: UnitId) -> String {
         format!("{} ({})", self.who(unit), Moment::from(self.span(unit)))
     }

@@ -140,7 +140,7 @@ impl<T> Units<T> {
         });
     }
 
-    /// Starts a new session with the process's next unit.
+    /// Ends the process's current session. The process's next unit starts a new session.
     pub fn end_session(&mut self, process: i64) {
         self.open.remove(&process);
     }

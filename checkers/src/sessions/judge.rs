@@ -11,26 +11,26 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn sessions(&self) -> usize;
 
-    /// Returns a label and a count for the values whose writer is ambiguous.
+    /// Returns the name and value of the report figure that counts ambiguous values.
     fn ambiguous(&self) -> (&'static str, u64);
 
-    /// The number of impossible reads, and findings for the first few.
+    /// Returns the total number of impossible reads. Also returns findings for the first few.
     fn misreads(&self) -> (usize, Vec<Finding>);
 
     fn explain(&self, claim: Model, violation: &Self::Violation) -> Finding;
 
-    /// Returns a reason if the claim remains unproven even when no violation is found.
+    /// Explains why `claim` cannot be proved, or returns `None` if a clean check proves the claim.
     fn doubt(&self, claim: Model) -> Option<String>;
 
-    /// Units that the violation depends on, but that its finding does not mention.
+    /// The extra units needed to reproduce the violation, beyond the units listed in its finding.
     fn between(
         &self,
         violation: &Self::Violation,
         meter: &mut Meter,
     ) -> Result<Vec<u32>, Exhausted>;
 
-    /// The sub-history of `units` (ascending) restricted to `keys`, renumbered from 0. Returns
-    /// `None` if a unit reads a value that none of them wrote.
+    /// Builds a sub-history from the sorted `units` and `keys`, and renumbers the units from 0.
+    /// Returns `None` if the sub-history contains a read without the matching write.
     fn part(&self, units: &[u32], keys: &[u32]) -> Option<Self>;
 
     fn mark(&self, violation: &Self::Violation) -> Mark;
@@ -41,7 +41,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 pub(crate) enum Mark {
     /// The invocation index of the wrong read.
     Reader(u64),
-    /// The kind of a violation that has no single wrong read, such as a cycle.
+    /// Names the kind of violation, for cases such as cycles in which no single read is to blame.
     Sort(&'static str),
 }
 
@@ -55,8 +55,8 @@ struct Judge<'a, H, F> {
     misreads: (usize, Vec<Finding>),
 }
 
-/// Checks each claim separately and, if none is violated, all of them together. `violations` finds
-/// the violations of a set of claims.
+/// Checks each claim separately. If no claim is violated, also checks the claims together. The
+/// callback `violations` checks one set of claims.
 pub(super) fn judge<H: Judged>(
     history: &H,
     claims: &[Model],
@@ -88,7 +88,7 @@ where
     H: Judged,
     F: Fn(&H, &[Model], &mut Meter) -> Result<Vec<H::Violation>, Exhausted>,
 {
-    /// The report for a minimal set of claims that fail together, or `None` if they all hold.
+    /// Reports a minimal set of claims that cannot hold together. Returns `None` if there is none.
     fn together(&self, claims: &[Model]) -> Option<Report> {
         let found = |claims: &[Model]| {
             if claims.len() < 2 {
@@ -151,7 +151,7 @@ where
         report
     }
 
-    /// Builds findings for the first violations, and minimizes the first few.
+    /// Builds up to `FINDINGS_MAX` findings and minimizes the first `FINDINGS_SHRUNK_MAX`.
     fn explain(&self, claims: &[Model], found: &[H::Violation]) -> Vec<Finding> {
         let (history, budget) = (self.history, self.budget);
         let first = found.iter().take(Report::FINDINGS_MAX);

@@ -1,4 +1,4 @@
-//! Checks read your writes, monotonic reads and monotonic writes from a single session's view.
+//! Checks read-your-writes, monotonic reads and monotonic writes, one session at a time.
 //!
 //! A read violates a guarantee if it returns a value older than a write that must be visible. A
 //! session knows that write `a` is older than write `b` if:
@@ -19,7 +19,7 @@ use crate::sessions::causal::history::{History, INIT, Read, UnitId};
 pub struct Broken {
     pub read_your_writes: Vec<Overwritten>,
     pub monotonic_reads: Vec<Overwritten>,
-    /// Excludes sessions that violate the other two guarantees, where this check is inconclusive.
+    /// Checked only in sessions that satisfy the other two guarantees, which are prerequisites.
     pub monotonic_writes: Vec<Overwritten>,
 }
 
@@ -27,13 +27,13 @@ pub struct Broken {
 struct SessionView<'a> {
     history: &'a History,
     session: u32,
-    /// For each other session, the position of the latest unit read from.
+    /// For each other session, the position of its latest write that the current session has read.
     known: Vec<u32>,
-    /// The history of `known`, as `(reading unit, new value)`.
+    /// Every change to `known`, as `(reading unit, new value)`.
     raised: Vec<Vec<(UnitId, u32)>>,
     /// The session's last write of each key.
     own: FxHashMap<u32, UnitId>,
-    /// The latest source read for each `(key, source session)`.
+    /// For each `(key, writing session)`, the latest write that the current session has read.
     read: FxHashMap<(u32, u32), UnitId>,
     /// The source of the last read of each key.
     read_of_key: FxHashMap<u32, UnitId>,
@@ -76,7 +76,7 @@ pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted>
 }
 
 impl Broken {
-    /// The sessions that violate read your writes or monotonic reads, in ascending order.
+    /// The sessions that violate read-your-writes or monotonic reads, in ascending order.
     pub fn sessions(&self, history: &History) -> Vec<u32> {
         let found = self.read_your_writes.iter().chain(&self.monotonic_reads);
         let mut sessions: Vec<u32> = found.map(|found| history.session_of(found.unit)).collect();
@@ -154,7 +154,7 @@ impl SessionView<'_> {
             .or_else(|| last.filter(|last| is_read_again && *last != read.source))
     }
 
-    /// Finds a newer write that monotonic writes requires this read to see.
+    /// Finds a newer write that this read must see under the monotonic-writes guarantee.
     fn newer_known(&self, read: &Read, meter: &mut Meter) -> Result<Option<UnitId>, Exhausted> {
         let writers = self.history.writers(read.key);
         let is_known = |writer: UnitId| {

@@ -62,7 +62,7 @@ const KEYS: u64 = 3;
 /// History lengths for correct and faulty stores.
 const CALLS: usize = 60;
 const CALLS_BROKEN: usize = 1200;
-/// The number of random extra writes that each read sees, along with their dependencies.
+/// The number of random extra writes that each read sees. The read also sees their dependencies.
 const OTHERS_SEEN: usize = 1;
 
 struct Random(u64);
@@ -95,7 +95,7 @@ struct Session {
     read: BTreeSet<usize>,
 }
 
-/// Returns the closure of `of` under the dependencies that the store respects.
+/// Extends `of` with its transitive dependencies, ignoring the `broken` kind of dependency.
 fn with_dependencies(issued: &[Issued], broken: Break, of: &BTreeSet<usize>) -> BTreeSet<usize> {
     let mut all = BTreeSet::new();
     let mut open: Vec<usize> = of.iter().copied().collect();
@@ -120,8 +120,8 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
         Break::Nothing | Break::Prefix => CALLS,
         _ => CALLS_BROKEN,
     };
-    // Restart sessions periodically. Only a session that has seen little can miss a dependency, and
-    // with `Shows::All` sessions soon see everything.
+    // Restart sessions periodically, because only a young session can miss a dependency. With
+    // `Shows::All`, a session quickly sees every write.
     let life = match (broken, shows) {
         (Break::ReadDependencies, _) | (_, Shows::All) => CALLS,
         _ => count,
@@ -170,9 +170,9 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
     calls
 }
 
-/// Simulates a store in which each session applies writes in its own order. With `is_causal`, a
-/// write waits for all writes that its writer had applied (causal memory). Otherwise it only waits
-/// for the writer's own earlier writes (PRAM).
+/// Simulates a store in which each session applies writes in its own order. If `is_causal` is set,
+/// a write depends on everything that the writer had seen (causal memory). Otherwise a write
+/// depends only on the writer's earlier writes (PRAM).
 fn simulate_memory(is_causal: bool, seed: u64) -> Vec<Call> {
     let mut random = Random::new(seed);
     // The session, key and dependencies of each write.
@@ -235,9 +235,9 @@ pub(crate) enum Store {
     Beginnings,
     /// Reads see causally closed subsets of one total order.
     Convergent,
-    /// Each session sees its own extension of causal order.
+    /// Each session sees the writes in its own order, which respects causal order.
     Memory,
-    /// Each session sees its own extension of session order.
+    /// Each session sees the writes in its own order, which respects session order.
     Pram,
 }
 
@@ -268,8 +268,8 @@ impl Object<'_> {
         flagged
     }
 
-    /// Breaks each of the four session guarantees in turn. Asserts that the checker flags that
-    /// guarantee if it is in `detectable`, and never flags another.
+    /// Breaks each of the four session guarantees in turn. The checker must flag the broken
+    /// guarantee if `detectable` lists it. The checker must never flag the other three.
     pub fn is_caught_at_each_of(&self, detectable: &[Model]) {
         let breaks = [
             (Break::OwnWrites, ReadYourWrites),

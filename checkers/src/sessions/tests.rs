@@ -21,7 +21,7 @@ use crate::testing::recording::{Recording, anomalies};
 struct Naive<'a> {
     history: &'a History,
     causality: Relation,
-    /// The order of units as each session can observe it.
+    /// For each session, the order of units that the session can observe.
     own: Vec<Relation>,
 }
 
@@ -42,7 +42,7 @@ impl Naive<'_> {
         self.history.session_of(unit) == self.history.session_of(writer) && writer < unit
     }
 
-    /// Whether `unit`'s session read from `writer` before.
+    /// Whether an earlier unit in the same session as `unit` read from `writer`.
     fn had_read(&self, unit: UnitId, writer: UnitId) -> bool {
         let mut earlier = self.history.session(self.history.session_of(unit));
         earlier.any(|earlier| earlier < unit && self.reads_from(earlier, writer))
@@ -86,8 +86,7 @@ impl Naive<'_> {
         })
     }
 
-    /// Whether some order of each key's writes fits the session's view and makes its reads
-    /// monotonic.
+    /// Whether the session's reads are monotonic in some write order that fits the session's view.
     fn goes_on(&self, session: u32) -> bool {
         let own = &self.own[session as usize];
         (0..self.history.keys() as u32).all(|key| {
@@ -103,7 +102,7 @@ impl Naive<'_> {
         })
     }
 
-    /// Whether the session satisfies read your writes and monotonic reads.
+    /// Whether the session satisfies read-your-writes and monotonic reads.
     fn is_steady(&self, session: u32) -> bool {
         let mut units = self.history.session(session);
         self.goes_on(session) && units.all(|unit| self.is_fresh(ReadYourWrites, unit))
@@ -177,7 +176,6 @@ fn calls(calls: &[(i64, &'static str, i64, Option<i64>)]) -> Recording {
     recording
 }
 
-/// The guarantees that a history breaks.
 fn broken(recording: &Recording) -> Vec<&'static str> {
     GUARANTEES
         .iter()

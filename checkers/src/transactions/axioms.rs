@@ -1,9 +1,9 @@
-//! Checks monotonic atomic view, read atomic and causal consistency by their axioms, for
-//! transactions on registers and lists.
+//! Checks register and list transactions against the axioms of three weak isolation levels:
+//! monotonic atomic view, read atomic and causal consistency.
 //!
-//! The axioms need no version order; see [`isolation`]. Lists reveal their version order, so the
-//! commit order must agree with it. Each level is first checked together with session order, which
-//! is stricter but faster. Only if that fails is the level checked alone.
+//! The axioms work without a version order; see [`isolation`]. Lists do reveal a version order, and
+//! the commit order must then match it. The first check of each level includes session order, which
+//! makes the check stricter but faster. If that check fails, it is repeated without session order.
 
 use super::Datatype;
 use super::evidence::Evidence;
@@ -19,7 +19,7 @@ use crate::transactions::isolation::{self, Level};
 /// The limit on findings per axiom.
 const FINDINGS_MAX: usize = 4;
 
-/// The axiom that decides a model, and the anomaly to report if it fails.
+/// The axiom that defines a model, and the anomaly to report if the axiom is violated.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Axiom {
     pub level: Level,
@@ -30,10 +30,10 @@ pub(crate) struct Axiom {
     pub proves: &'static [Model],
 }
 
-/// Presents a datatype's transactions to the axioms as units on registers.
+/// Converts a datatype's transactions to the register history that the axioms expect.
 pub(crate) struct View<D: Datatype> {
     pub units: fn(&Evidence<D>) -> causal::History,
-    /// Whether building the units and detecting impossible reads work without inference.
+    /// True if this view can build units and detect impossible reads before inference has run.
     pub stands_alone: bool,
     /// The sorted version order constraints, if reads reveal them.
     pub versions: fn(&Evidence<D>, &causal::History, &mut Meter) -> Versions,
@@ -44,9 +44,9 @@ pub(crate) type Versions = Result<Option<Vec<Constraint>>, Exhausted>;
 
 /// Returns the axiom of a model, if it has one.
 ///
-/// If the history has timing information, read committed means Adya's PL-2 and needs no axiom. In a
-/// sessions-only history, it means monotonic atomic view, as in Biswas & Enea. The tools that write
-/// such histories use this stricter definition.
+/// In a history with timing information, `read-committed` means Adya's PL-2 and needs no axiom. In
+/// a sessions-only history, the name means monotonic atomic view, as in Biswas & Enea. The tools
+/// that produce such histories use this stricter definition.
 pub(crate) fn axiom(model: Model, sessions_only: bool) -> Option<Axiom> {
     use Model::*;
     let (level, anomaly, proves): (_, _, &[Model]) = match model {

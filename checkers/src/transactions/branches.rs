@@ -7,7 +7,7 @@ use super::Results;
 use super::codes::{Code, Codes};
 use super::part::ValueRef;
 
-/// Branches to try before starting a new one. This affects memory use but not the verdict.
+/// How many branches to try before starting a new branch. Affects memory use but not the verdict.
 pub(crate) const BRANCHES_TRIED_MAX: usize = 8;
 
 /// Maximum number of branches per key. Only a faulty store needs more than one.
@@ -24,7 +24,7 @@ pub(crate) struct BranchRef {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Stored {
     Value(Code),
-    /// A collection and, for sets, an element that the read returned twice.
+    /// A collection. If a set read returned a duplicate, the second field holds that element.
     Collection(BranchRef, Option<Code>),
 }
 
@@ -101,7 +101,7 @@ impl<B: Branch> Branches<B> {
         self.branches.get(number).map_or(&[], B::elements)
     }
 
-    /// The index of the longest branch. Ties go to the first.
+    /// The index of the longest branch. In a tie, returns the lowest index.
     pub fn longest(&self) -> usize {
         (0..self.branches.len())
             .rev()

@@ -10,7 +10,7 @@ use crate::history::value::{big, natural, numbers};
 /// An encoded value. Most values are small integers, which encode as themselves.
 pub(crate) type Code = u32;
 
-/// Non-negative integers below this encode as themselves. Interned values start here.
+/// Integers in `0..SMALL` encode as themselves. The codes of interned values start at `SMALL`.
 const SMALL: u32 = 1 << 31;
 
 /// Nil has the first interned code.
@@ -112,7 +112,7 @@ impl Keys {
     }
 }
 
-/// A map keyed by code that is cheap to clear. Small codes, the common case, index an array.
+/// A map from codes to `u32` values. Clearing it is cheap. Small codes are looked up in an array.
 #[derive(Debug, Default)]
 pub(crate) struct CodeMap {
     dense: Vec<u32>,

@@ -1,19 +1,21 @@
 //! Dependencies of transactions that add to counters and read them.
 //!
-//! A sum does not show which increments it includes, so only facts that hold for every possible
-//! combination are inferred. A read's value, minus the initial value and its own transaction's
-//! increments, must lie within the range that other transactions may have added ([`Totals`]).
+//! Many combinations of increments can give the same sum, so this module infers only facts that
+//! hold for every combination. It first subtracts the initial value and the reader's own increments
+//! from each result. The remainder must lie within the bounds that [`Totals`] computes.
 //!
-//! - If a read is impossible without a transaction's increments, the read saw that transaction
-//!   (`ww` and `wr`). If it is impossible with them, the read missed that transaction (`rw`, then
-//!   `ww`). Both kinds of edge go through a tree of waypoints ([`below`]).
-//! - If all increments have the same sign, sorting the values read gives their version order. A
-//!   waypoint between consecutive values stands for the writers in between. Readers of the first
-//!   value lead to it by `rw`, and it leads to readers of the second by `wr`, so each path across
-//!   has one anti-dependency. Two transactions that added to the same value are a lost update.
-//! - A transaction with an unknown outcome committed if some read is impossible without it.
+//! If a result must include a transaction's increments, the read saw that transaction (`ww`, `wr`).
+//! If the result must exclude the increments, the read missed that transaction (`rw`, then `ww`).
+//! Both kinds of edge go through a tree of waypoints ([`below`]). A transaction with an unknown
+//! outcome counts as committed if some read saw it.
 //!
-//! These rules cannot prove that a serial order exists. [`placing`] searches for one.
+//! If all increments have the same sign, sorting the read results gives the version order. One
+//! waypoint represents all writers between two consecutive values. The waypoint has `rw` edges from
+//! readers of the older value and `wr` edges to readers of the newer value. Each path through it
+//! therefore has one anti-dependency. If two transactions read the same value and both increment
+//! it, that is a lost update.
+//!
+//! These rules cannot prove that a serial order exists, so [`placing`] searches for such an order.
 
 mod explain;
 mod placing;
@@ -47,15 +49,15 @@ struct CounterRead {
     base: i128,
     /// The part of the value that other transactions added.
     others: i128,
-    /// All increments of the reading transaction, including later ones.
+    /// All increments of the reading transaction, including increments after this read.
     own: Sums,
-    /// Whether the transaction's update is based on this read. This is the last read before the
-    /// first increment, or the first read overall if the transaction starts with an increment.
+    /// Whether the transaction's update is based on this read. Normally set on the last read before
+    /// the first increment. If the transaction starts with an increment, set on the first read.
     is_updated: bool,
 }
 
 impl CounterRead {
-    /// The distances from the value read to its upper and lower bounds.
+    /// How far the result is from its upper bound and from its lower bound.
     fn room(&self, all: Sums) -> [i128; 2] {
         let others = all - self.own;
         [others.plus - self.others, self.others - others.minus]
@@ -209,7 +211,7 @@ fn gcd(a: u64, b: u64) -> u64 {
     }
 }
 
-/// The anomaly for an out-of-bounds read, and a description of the increments that set the bound.
+/// Classifies an out-of-bounds read. Also describes the increments that determine the bound.
 fn wrong(
     history: &History<Counter>,
     seen: &CounterRead,
@@ -332,7 +334,7 @@ impl Counter {
         }
     }
 
-    /// Adds edges for the increments that each read must include, or cannot include.
+    /// Adds an edge for each increment that a read certainly saw or certainly missed.
     fn add_visibility_edges(
         &self,
         all: Sums,
@@ -358,11 +360,11 @@ impl Counter {
                     .map(|(amounts, txn)| (sign * amounts[side], *txn))
                     .collect::<Vec<(i128, Node)>>()
             };
-            // The read includes every increment larger than its distance to the upper bound.
+            // If an increment exceeds the gap to the upper bound, the read must have seen it.
             let mut readers = rooms.iter().map(|(room, txn)| (room[side], *txn)).collect();
             let builder = &mut inference.builder;
             below(builder, &writers(1, &incs), &mut readers, WR, meter)?;
-            // The read excludes every increment larger than its distance to the lower bound.
+            // If an increment exceeds the gap to the lower bound, the read must have missed it.
             let readers = rooms.iter().map(|(room, txn)| (-room[1 - side], *txn));
             let readers: Vec<(i128, Node)> = readers.collect();
             below(builder, &readers, &mut writers(-1, &incs), RW, meter)?;
@@ -431,7 +433,7 @@ impl History<Counter> {
         sums.into_iter().map(Sums::direction).collect()
     }
 
-    /// Each read of `key` in `txn`, with its value minus the transaction's own earlier increments.
+    /// Returns the reads of `key` in `txn`. Each result excludes the transaction's own increments.
     pub(crate) fn shown_of_others(&self, txn: TxnId, key: u32) -> Vec<(&Mop, i128)> {
         let mut own = 0;
         let mut shown = Vec::new();

@@ -20,7 +20,7 @@ pub(crate) struct Evidence<'h, D: Datatype> {
     pub phenomena: Phenomena,
     /// The order of some versions is unknown.
     pub is_open: bool,
-    /// Search results for the models that dependencies did not decide.
+    /// Search results for the models that the dependency graph left undecided.
     pub searched: Searched,
     /// Only the claimed models were checked.
     pub is_narrow: bool,

@@ -19,9 +19,9 @@ use crate::graph::{Kinds, PROCESS, REALTIME, RW, WR, WW};
 /// Names the transactions of a finding T1, T2 and so on.
 #[derive(Debug, Default)]
 pub(crate) struct Labels {
-    /// In the order of their cycles, which is the order that diagrams use.
+    /// The transactions in cycle order, as shown in diagrams.
     txns: Vec<TxnId>,
-    /// In the order of their numbers.
+    /// The same transactions, sorted by label.
     numbered: Vec<TxnId>,
 }
 
@@ -62,7 +62,7 @@ impl Labels {
     }
 }
 
-/// An edge of a cycle between transactions with labels.
+/// An edge of a cycle, with its explanation and the labels of its two transactions.
 pub(crate) struct Explained {
     pub from: String,
     pub to: String,
@@ -70,7 +70,7 @@ pub(crate) struct Explained {
     pub reason: Reason,
 }
 
-/// The reasons of a cycle in one sentence.
+/// Joins the explanations of a cycle's edges into one sentence.
 pub(crate) fn sentence(cycle: &[Explained]) -> String {
     let why: Vec<&str> = cycle.iter().map(|edge| edge.reason.why.as_str()).collect();
     why.join("; ")
@@ -94,7 +94,7 @@ pub(crate) fn steps(cycle: &[Edge], txns: usize) -> Vec<Step> {
     steps
 }
 
-/// One sentence for each edge of a cycle, and the conclusion.
+/// Returns one sentence per edge of the cycle, followed by a conclusion.
 pub(crate) fn proof(cycle: &[Explained]) -> Vec<String> {
     let step = |edge: &Explained| {
         format!(
@@ -106,7 +106,7 @@ pub(crate) fn proof(cycle: &[Explained]) -> Vec<String> {
     cycle.iter().map(step).chain([conclusion]).collect()
 }
 
-/// The transactions to blame for a cycle: the ones that missed a write, or else all of them.
+/// The transactions to blame for a cycle. Prefers transactions that missed a write, if any did.
 pub(crate) fn culprits(cycle: &[Explained]) -> Vec<TxnId> {
     let has_miss = cycle.iter().any(|edge| edge.step.kind == RW);
     let is_blamed =
@@ -183,7 +183,8 @@ impl<D: Datatype> History<D> {
             .with_labels(self.completions(labels.numbered()))
     }
 
-    /// A simpler summary for a long cycle, if its only missed write had finished before the read.
+    /// Returns a simpler summary for a long cycle with exactly one missed write. Applies only if
+    /// the write finished before the read began.
     fn missed_finished_write(&self, cycle: &[Explained]) -> Option<String> {
         let mut misses = cycle.iter().filter(|edge| edge.step.kind == RW);
         let miss = misses.next().filter(|_| misses.next().is_none())?;

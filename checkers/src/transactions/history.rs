@@ -80,7 +80,7 @@ impl Mop {
 }
 
 pub(crate) struct History<D: Datatype> {
-    /// The initial value of every object. Final only after the last event.
+    /// The initial value of every object. It is determined after the last event is recorded.
     pub initial: Code,
     /// The order of events is meaningful only within each session.
     pub sessions_only: bool,
@@ -149,8 +149,8 @@ impl<D: Datatype> History<D> {
     }
 
     fn begin(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
-        // Drop a leftover transaction with this number: another checker may have rejected its
-        // event.
+        // If another checker rejected the previous invocation, its call number is reused. Drop the
+        // transaction that was recorded under that number.
         if call.number < self.txns.len() {
             self.forget_mops(call.number as TxnId);
             self.txns.truncate(call.number);
@@ -223,8 +223,8 @@ impl<D: Datatype> History<D> {
         self.errors.refusal(txn as usize, end)
     }
 
-    /// Replaces the invoked micro-operations with the completed ones, in place if their counts
-    /// match.
+    /// Replaces the invocation's micro-operations with the completion's micro-operations. Reuses
+    /// the storage if both lists have the same length.
     fn settle(&mut self, txn: TxnId, first_mop: u32, mops: u32) {
         let row = &mut self.txns[txn as usize];
         if row.mops == mops && mops > 0 {
@@ -279,7 +279,7 @@ impl<D: Datatype> History<D> {
         Ok((first, self.mops.len() as u32 - first))
     }
 
-    /// Lowers a micro-operation that fits the datatype.
+    /// Encodes and stores a micro-operation that has already been validated.
     #[inline]
     fn append(&mut self, op: &Op, txn: TxnId, part: Part, results: bool) -> Result<(), OpError> {
         let code = self.codes.given(part.key);
@@ -344,7 +344,7 @@ impl<D: Datatype> History<D> {
         )
     }
 
-    /// Treats reads of these values as reads of the initial value.
+    /// Rewrites each read that returned a value in `of`, so that it returns the initial value.
     pub fn take_reads(&mut self, of: &[Code]) {
         let reads = self.mops.iter_mut().filter(|mop| mop.kind == MopKind::Read);
         for mop in reads.filter(|mop| of.contains(&mop.value)) {

@@ -1,5 +1,5 @@
-//! Dependency inference shared by all datatypes: which transactions committed, which one wrote each
-//! value, and whether each read was legal.
+//! Dependency inference shared by all datatypes. Determines which transactions committed, which
+//! transaction wrote each value, and whether each read was legal.
 
 use rustc_hash::FxHashSet;
 use serde_json::{Value as Json, json};
@@ -17,7 +17,7 @@ use crate::history::sorting::sort_pairs;
 use crate::history::value::MicroF;
 use crate::transactions::isolation::polygraph::{Access, NOTHING};
 
-/// An anomaly that needs no cycle as evidence.
+/// An occurrence of an anomaly that can be shown without a dependency cycle.
 pub(crate) struct Case {
     pub summary: String,
     pub txns: Vec<TxnId>,
@@ -25,7 +25,7 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    /// The finding for this case, one of `count` cases of its anomaly.
+    /// Builds the finding for this case. `count` is the total number of cases of the anomaly.
     pub fn finding<D: Datatype>(
         &self,
         history: &History<D>,
@@ -77,7 +77,7 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub ambiguous: Vec<Ambiguous>,
     /// For the current key, the micro-operation that wrote each value.
     pub writers: CodeMap,
-    /// For the current key, the micro-operation that replaced each value in the same transaction.
+    /// Maps each intermediate value of the current key to the micro-operation that overwrote it.
     replaced: CodeMap,
     /// Each transaction's accesses, for the search over unknown version orders.
     pub accesses: Vec<Access>,
@@ -85,7 +85,7 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub exhausted: Option<Exhausted>,
 }
 
-/// A write of a value that also has another source.
+/// A write whose value is not unique for its key.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Ambiguous {
     pub write: u32,
@@ -140,7 +140,7 @@ pub(crate) enum Origin {
     Nobody,
 }
 
-/// The positions of the first aborted and the first never-written element in a key's order.
+/// Positions in a key's version order: the first aborted element and the first unwritten element.
 #[derive(Debug, Default)]
 pub(crate) struct Uncommitted {
     pub aborted: Option<u32>,
@@ -209,7 +209,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
         match self.history.txn(txn).outcome {
             Outcome::Fail => Origin::Aborted(txn),
-            // Somebody read it, so it took effect.
+            // The value was read, so the write took effect.
             Outcome::Ok | Outcome::Info => Origin::Committed(txn),
         }
     }
@@ -223,8 +223,8 @@ impl<'h, D: Datatype> Inference<'h, D> {
         self.builder.edge(from as Node, to as Node, kind);
     }
 
-    /// Records acknowledged transactions that read the same version of a key and then wrote the
-    /// key. `updates` holds pairs of version and transaction, and `seen` formats a version.
+    /// Records lost updates, in which several acknowledged transactions read the same version and
+    /// then wrote the key. `updates` holds `(version, txn)` pairs. `seen` formats a version.
     pub fn lost_updates(
         &mut self,
         key: u32,
@@ -255,7 +255,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
-    /// Records set reads that returned an element twice.
+    /// Records an anomaly for each duplicate element that was read from a set.
     fn repeats(&mut self) {
         let history = self.history;
         for (txn, key, element) in &history.repeats {
@@ -282,14 +282,14 @@ impl<'h, D: Datatype> Inference<'h, D> {
         self.misread(anomaly, read, &[], what);
     }
 
-    /// Records a read of a failed transaction's write, which `what` describes.
+    /// Records a read that saw a write from a failed transaction. `what` describes the write.
     pub fn aborted_read(&mut self, read: &Mop, writer: TxnId, what: &str) {
         let what = format!(", {what} {}", self.history.refusal(writer));
         self.misread(Anomaly::G1a, read, &[writer], &what);
     }
 
-    /// Records a read of uncommitted elements. Pass `known` if `seen` is a prefix of the key's
-    /// order.
+    /// Records an anomaly if `seen` contains uncommitted elements. If `seen` is a prefix of the
+    /// key's version order, pass `known` to avoid a scan.
     pub fn uncommitted_read(&mut self, read: &Mop, seen: &[Code], known: Option<&Uncommitted>) {
         let find = |place: fn(&Uncommitted) -> Option<u32>, is_it: fn(Origin) -> bool| match known {
             Some(known) => seen.get(place(known)? as usize).copied(),
@@ -310,7 +310,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
-    /// Records two reads of a key, neither of which is a `how` ("prefix" or "subset") of the other.
+    /// Records two incompatible reads. `how` is their expected relation, "prefix" or "subset".
     pub fn incompatible(
         &mut self,
         key: u32,
@@ -337,7 +337,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         });
     }
 
-    /// Records that no read shows the order in which these transactions wrote a key.
+    /// Records that `writers` wrote `key` in an unknown order.
     pub fn unordered_writers(&mut self, key: u32, writers: &[TxnId]) {
         self.accesses.extend(writers.iter().map(|txn| Access {
             key,
@@ -347,7 +347,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }));
     }
 
-    /// Records an anomaly of one read. `what` ends the summary.
+    /// Records an anomaly in a single read. The text `what` is appended to the summary.
     pub fn misread(&mut self, anomaly: Anomaly, read: &Mop, others: &[TxnId], what: &str) {
         let history = self.history;
         self.cases.add(anomaly, || {
@@ -364,7 +364,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
     }
 }
 
-/// ", as did 3 others", or nothing.
+/// Returns a suffix such as ", as did 3 others". The suffix is empty if `count` is 0.
 fn others(count: usize) -> String {
     match count {
         0 => String::new(),
@@ -373,8 +373,8 @@ fn others(count: usize) -> String {
     }
 }
 
-/// A transaction committed if it was acknowledged, or if its outcome is unknown and one of its
-/// writes was read.
+/// Marks the committed transactions. A transaction with an unknown outcome counts as committed if
+/// one of its writes was read.
 pub(crate) fn committed<D: Datatype>(history: &History<D>) -> Vec<bool> {
     let writes_of = |txn: TxnId| {
         let mops = history.mops_of(txn).iter();

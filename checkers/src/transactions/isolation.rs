@@ -1,16 +1,16 @@
 //! Checks weak isolation levels on registers with unique values and an unknown version order.
 //!
-//! Each level is an axiom (Biswas & Enea, *On the complexity of checking transactional
+//! Each level is defined by an axiom (Biswas & Enea, *On the complexity of checking transactional
 //! consistency*, OOPSLA 2019). There must be a commit order that extends session order and
-//! reads-from. When `t` reads a key, all other visible writers of that key must commit before the
-//! read's source. The level defines which transactions are visible:
+//! reads-from. When transaction `t` reads a key, the read's source must commit after all other
+//! visible writers of that key. The level defines which transactions are visible:
 //! - *Read committed*: the sources of earlier reads in `t`.
 //! - *Read atomic*: the sources of all reads in `t`, and earlier transactions of its session.
 //! - *Causal*: the causal past of `t`.
 //!
-//! These constraints do not depend on the commit order, so a level holds iff they are acyclic
-//! (Møldrup & Pavlogiannis, *AWDIT*, PLDI 2025). Reading a local write or rereading a value adds
-//! no information.
+//! These constraints are the same for every commit order. A level therefore holds exactly when the
+//! constraints are acyclic (Møldrup & Pavlogiannis, *AWDIT*, PLDI 2025). A transaction adds no
+//! constraints by reading its own write or by reading a value again.
 
 pub mod axioms;
 mod clauses;

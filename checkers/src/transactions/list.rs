@@ -34,7 +34,7 @@ pub(crate) struct List {
     elsewhere: CodeMap,
     /// Transactions that wrote committed elements of the version order, in order.
     chain: Vec<TxnId>,
-    /// For each read length, how many entries of `chain` the read includes.
+    /// Entry `n` is the number of `chain` entries that a read of length `n` has seen.
     included: Vec<u32>,
     uncommitted: Uncommitted,
     /// Transactions that read the whole list or wrote its last element.
@@ -60,8 +60,8 @@ impl Datatype for List {
         value.is_collection()
     }
 
-    /// Every read must end with the transaction's own appends, and the rest must not change between
-    /// reads.
+    /// Every read must end with the transaction's own appends. The elements before those appends
+    /// must be the same in every read.
     fn check_internal(own: &[u32], inference: &mut Inference<List>) {
         let history = inference.history;
         let mut found: Option<&[Code]> = None;
@@ -274,9 +274,9 @@ impl List {
     }
 }
 
-/// A read's result without the reader's own trailing appends. The reader needs a `wr` edge from the
-/// writer of that prefix. The `ww` edge alone is too weak for levels that allow concurrent writers
-/// of a key.
+/// Strips the reader's own trailing appends from a result. The reader needs a `wr` edge from the
+/// writer of the last remaining element. A `ww` edge already exists, but it is too weak for
+/// isolation levels that allow concurrent writers.
 fn without_own<'a>(seen: &'a [Code], txn: TxnId, inference: &Inference<List>) -> &'a [Code] {
     let is_own = |element: &Code| inference.origin(*element) == Origin::Committed(txn);
     let last = seen.iter().rposition(|element| !is_own(element));

@@ -1,8 +1,8 @@
 //! Shrinks a history to a minimal example of an anomaly.
 //!
-//! Restricting a history to some transactions and keys preserves every consistency model, provided
-//! that each read keeps its source. [`shrink`] rechecks such subhistories. It accepts a subhistory
-//! that reproduces the target anomaly without introducing new anomalies.
+//! Removing transactions and keys cannot make a valid history invalid, as long as each read keeps
+//! its source. [`shrink`] checks such sub-histories. It accepts a sub-history that reproduces the
+//! original anomaly without introducing new anomalies.
 
 use rustc_hash::FxHashMap;
 
@@ -74,7 +74,7 @@ impl<D: Datatype> Shrinkable for History<D> {
             for mop in self.mops_on(txn, keys) {
                 if mop.kind == MopKind::Write {
                     writers.insert((mop.key, mop.value), txn);
-                    // A sum does not identify its writers, so keep them all.
+                    // Any writer may have contributed to a sum, so keep all writers.
                     open.extend((D::READS_SHOW == Shown::Sum).then_some(txn));
                 }
                 if mop.kind == MopKind::ReadAll {

@@ -1,8 +1,8 @@
 //! Encodes session order and real-time order in a linear number of edges.
 //!
-//! Real time is a chain of waypoints, one per run of consecutive completions. Each completed
-//! transaction has an edge to its waypoint. Each waypoint has edges to the transactions invoked
-//! before the next waypoint.
+//! Real time is modeled as a chain of waypoints. Consecutive completions share a waypoint, and each
+//! completed transaction has an edge to its waypoint. Each newly invoked transaction gets an edge
+//! from the most recent waypoint.
 
 use rustc_hash::FxHashMap;
 
@@ -12,8 +12,8 @@ use super::inference::Inference;
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::{Node, PROCESS, REALTIME, THROUGH};
 
-/// Adds both orders for all transactions that did not fail. A transaction with an unknown outcome
-/// may take effect any time after its invocation, so it gets no outgoing edges.
+/// Adds session and real-time edges, skipping failed transactions. A transaction with an unknown
+/// outcome may take effect at any time after its invocation, so it gets no outgoing edges.
 pub(crate) fn add<D: Datatype>(
     inference: &mut Inference<D>,
     meter: &mut Meter,
@@ -26,8 +26,8 @@ pub(crate) fn add<D: Datatype>(
     }
 }
 
-/// Each transaction's position in its session, scaled to `0..=NEVER`. This estimates time in
-/// histories without timing information.
+/// Estimates when each transaction ran, for histories without timing information. The estimate is
+/// the transaction's position in its session, scaled to `0..=NEVER`.
 pub(crate) fn turns<D: Datatype>(history: &History<D>) -> Vec<u32> {
     let mut lengths: FxHashMap<i64, u64> = FxHashMap::default();
     for row in &history.txns {

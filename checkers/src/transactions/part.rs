@@ -70,7 +70,7 @@ impl<'v> Part<'v> {
         }
     }
 
-    /// Whether this micro-operation is valid for `D`. Read values are only checked if `results`.
+    /// Whether this micro-operation is valid for `D`. Checks read results only if `results` is set.
     #[inline]
     pub fn fits<D: Datatype>(&self, results: bool) -> bool {
         let is_nil = matches!(self.value, ValueRef::Nil);

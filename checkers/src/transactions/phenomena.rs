@@ -1,20 +1,20 @@
 //! Finds dependency cycles and classifies them as Adya's phenomena (1999).
 //!
-//! The search first uses only data dependencies, then adds session order, then real-time order. At
-//! each level it looks for:
+//! The search has three levels. It starts with data dependencies, then adds session order, and
+//! finally adds real-time order. At each level it looks for these kinds of cycle:
 //! - G0: only write dependencies.
 //! - G1c: write and read dependencies.
 //! - G-single: exactly one anti-dependency.
 //! - G-nonadjacent: several anti-dependencies, no two of them consecutive.
 //! - G2-item: any anti-dependencies.
 //!
-//! Anomalies implied by an earlier result are skipped, since they rule out no further models. A
-//! cycle reported at a later level therefore uses that level's edges.
+//! The search skips anomalies that an earlier result implies, since they rule out no further
+//! models. Each reported cycle therefore includes an edge that its level added.
 //!
-//! Each check covers the whole graph in roughly linear time. G0, G1c and G2-item exist if their
-//! defining edge lies within a strongly connected component. G-nonadjacent applies the same test to
-//! the [`states`] graph. G-single uses reachability queries, 64 per sweep. Each component's witness
-//! is the shortest cycle found within [`WITNESS_STEPS_MAX`].
+//! Each check takes roughly linear time. G0, G1c and G2-item exist if a strongly connected
+//! component contains a `ww`, `wr` or `rw` edge, respectively. G-nonadjacent applies the same test
+//! to the [`states`] graph. G-single uses reachability queries in batches of 64. For each
+//! component, the search reports the shortest cycle found in [`WITNESS_STEPS_MAX`] steps.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::{Anomaly, AnomalySet};
@@ -47,7 +47,7 @@ pub(crate) struct Phenomena {
     pub exhausted: Option<Exhausted>,
 }
 
-/// Each level's extra edges and its variants of G0, G1c, G-single, G-nonadjacent and G2-item.
+/// For each level, the edge kinds that it adds and the five anomalies that it reports.
 const LEVELS: [(Kinds, [Anomaly; 5]); 3] = [
     (
         0,
@@ -189,7 +189,7 @@ impl Levels<'_> {
         nodes.flat_map(out).filter(keep).collect()
     }
 
-    /// Selects the anti-dependencies that close a cycle with no other anti-dependency.
+    /// Selects each edge that is the only anti-dependency on some cycle.
     fn closed_without_rw(
         &mut self,
         edges: &[Edge],
@@ -225,7 +225,7 @@ impl Levels<'_> {
         Ok(closed)
     }
 
-    /// Records a short cycle through one of `edges` in each of up to [`WITNESSES_MAX`] components.
+    /// Records up to [`WITNESSES_MAX`] short cycles through `edges`, at most one per component.
     fn witness(
         &mut self,
         anomaly: Anomaly,

@@ -70,7 +70,7 @@ impl<D: Datatype> History<D> {
                     .map(|forced| forced.why.clone()),
             );
         }
-        // Blame the first cycle with a missed write, because it contains a wrong read.
+        // Blame the first cycle that has a missed write, because that cycle contains a wrong read.
         let alternatives = forced.iter().filter_map(|order| order.cycle.as_ref());
         let has_miss = |cycle: &&Vec<Explained>| cycle.iter().any(|edge| edge.step.kind == RW);
         let blamed = [&cycle].into_iter().chain(alternatives).find(has_miss);
@@ -133,7 +133,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
     }
 
-    /// Maps an edge between events to their transactions. Returns `None` if both are the same.
+    /// Converts an edge between events to a transaction edge. Returns `None` for a self-loop.
     fn edge(&self, edge: &Tagged) -> Option<Edge> {
         let (from, to) = (self.node(edge.from), self.node(edge.to));
         if from == to {

@@ -2,9 +2,9 @@
 //! Adya (1999) for the version order.
 //!
 //! Values are unique per key, so a read identifies its writer. The version order is only partly
-//! known; see [`versions`]. At read committed and above, a transaction's write must follow the
-//! version it read, because the opposite order is a G1c cycle. Using that order as evidence of G0
-//! requires [`Assume::wfr_keys`].
+//! known; see [`versions`]. At read-committed and above, a transaction's write must follow the
+//! version that the transaction read. The opposite order would be a G1c cycle. Weaker levels lack
+//! this rule, so the G0 check uses the rule only if [`Assume::wfr_keys`] is set.
 
 mod axioms;
 mod explain;
@@ -31,10 +31,10 @@ use versions::{INITIAL, Orders, Touch, WFR};
 /// Registers whose values are unique for each key: `[:w k v]` and `[:r k v]`.
 #[derive(Debug, Default)]
 pub(crate) struct Register {
-    /// The value of each version; the first is the initial one.
+    /// The value of each version. Version 0 is the initial value.
     values: Vec<Code>,
     versions: CodeMap,
-    /// For each version, the transaction that committed it as its last write to the key.
+    /// The writer of each version. `None` unless the version is a final, committed write.
     installers: Vec<Option<TxnId>>,
     /// Pairs of version and reader, sorted.
     readers: Vec<(u32, TxnId)>,
@@ -201,7 +201,7 @@ impl Register {
         }
     }
 
-    /// Removes cycles from the version order, and reports the ones that violate an assumption.
+    /// Removes all cycles from the version order. Reports a cycle if it violates an assumption.
     fn drop_cycles(
         &mut self,
         key: u32,
@@ -227,7 +227,7 @@ impl Register {
         Ok(())
     }
 
-    /// Records each transaction's access, with the writer of the version it read.
+    /// Records each transaction's access to `key`, including the source of its read.
     fn record_accesses(&self, key: u32, inference: &mut Inference<Register>) {
         let access = |(txn, found, writes): &(TxnId, Option<u32>, bool)| {
             let source = match found {
@@ -288,7 +288,7 @@ impl Register {
         for (_, to, _) in &self.orders {
             follows[*to as usize] = true;
         }
-        // The initial version directly precedes every version without another predecessor.
+        // If a version has no known predecessor, order it directly after the initial version.
         for (version, follows) in (0..).zip(follows).skip(1) {
             if !follows {
                 self.orders.push((0, version, INITIAL));
@@ -347,7 +347,7 @@ fn origin(read: &Mop, inference: &mut Inference<Register>) {
     }
 }
 
-/// Whether one of these micro-operations of a transaction wrote the value.
+/// Whether any micro-operation in `own` wrote `value`.
 fn wrote(own: &[u32], value: Code, inference: &Inference<Register>) -> bool {
     let mut own = own.iter().map(|number| inference.mop(*number));
     own.any(|mop| mop.kind == MopKind::Write && mop.value == value)

@@ -2,9 +2,9 @@
 //! snapshot isolation need a [search](super::isolation::search). Weaker models are checked against
 //! their [axioms](super::axioms). Proofs that work without a dependency graph are tried first.
 //!
-//! A history can be free of anomalies in its known version order and still have no valid total
-//! order. Models are tried strongest first. A model that holds proves all weaker ones, and a model
-//! that fails rules out all stronger ones.
+//! The known part of the version order may be free of anomalies even though every complete order is
+//! invalid. Models are tried from strongest to weakest. If a model holds, all weaker models hold.
+//! If a model fails, all stronger models fail.
 
 use super::axioms::{Axiom, Units, axiom, violations};
 use super::evidence::{Evidence, Searched};
@@ -19,19 +19,19 @@ use crate::transactions::isolation::Level;
 use crate::transactions::isolation::polygraph::{Access, Accesses, Form, Polygraph};
 use crate::transactions::isolation::search::decide;
 
-/// Up to this many micro-operations, deciding every model takes milliseconds.
+/// For histories of up to this many micro-operations, checking every model takes milliseconds.
 const MOPS_SHORT_MAX: usize = 1 << 12;
 
-/// The step budget for unclaimed models: fixed for short histories, and otherwise a share of the
-/// steps taken so far.
+/// The step budget for unclaimed models. A short history gets a fixed budget. A longer history gets
+/// a fraction of the steps used so far.
 const STEPS_UNCLAIMED_MAX: u64 = 1 << 22;
 const STEPS_UNCLAIMED_SHARE: u64 = 4;
 
-/// Above this many micro-operations, unclaimed models are not searched.
+/// Unclaimed models are skipped if the history has more micro-operations than this.
 const MOPS_UNCLAIMED_MAX: usize = 1 << 19;
 
-/// The search for a model: which events are atomic, which order to respect besides dependencies,
-/// and the anomaly to report on failure.
+/// The search parameters for a model. The search must respect the edges in `order` as well as the
+/// data dependencies. If the search fails, it reports `anomaly`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Method {
     pub form: Form,
@@ -46,9 +46,9 @@ pub(crate) enum How {
     Axiom(Axiom),
 }
 
-/// How to decide a model, or `None` if only dependencies apply. Even when reads reveal the version
-/// order, some writes stay unordered, so snapshot isolation still needs a search. Real-time models
-/// cannot be decided without times.
+/// Returns the extra check that `model` needs, or `None` if no extra check applies. Even lists and
+/// sets leave some writes unordered, so snapshot isolation needs a search for them too. Real-time
+/// models can be checked only if the history has timing information.
 pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<How> {
     if history.sessions_only && model.keeps_real_time() {
         return None;
@@ -109,9 +109,9 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
     })
 }
 
-/// Whether the absence of anomalies proves a model. `is_open` means that some writers are
-/// unordered. Ordering them topologically is safe for two kinds of model: models that forbid every
-/// cycle, and models that forbid only cycles of write and read dependencies.
+/// Whether the absence of anomalies proves `model`. `is_open` means that some writers are
+/// unordered. Such writers can safely be sorted topologically if the model forbids every cycle. The
+/// same is true if the model ignores anti-dependencies.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
         Model::StrictSerializable
@@ -174,8 +174,8 @@ pub(crate) fn prove_by_order<'h, D: Datatype>(
     if history.sessions_only || !claims.iter().all(|claim| proven.contains(*claim)) {
         return None;
     }
-    // If no transaction read another's write, the history may have tested nothing. Only the full
-    // dependency analysis can detect that.
+    // If no transaction read another's write, the history may have tested nothing. Leave that case
+    // to the full dependency analysis.
     let reads = (D::SERIAL_ORDER?)(history, meter).filter(|reads| *reads > 0)?;
     let mut evidence = Evidence::new(history, claims);
     evidence.dependencies = reads;
@@ -211,7 +211,7 @@ pub(crate) fn prove_by_axioms<'h, D: Datatype>(
     Some(evidence)
 }
 
-/// Decides the models that dependencies leave open. `accesses` is sorted by key.
+/// Checks the models that the dependency graph left undecided. `accesses` must be sorted by key.
 pub(crate) fn search<D: Datatype>(
     evidence: &Evidence<D>,
     graph: &Graph,
@@ -229,7 +229,8 @@ pub(crate) fn search<D: Datatype>(
     };
     let is_long = history.mops.len() > MOPS_UNCLAIMED_MAX;
     let asked = |model: &Model| !is_long && !claimed(model) && is_cheap(model);
-    // Strongest first: a serial order is faster to find than a snapshot order, and implies one.
+    // Try the strongest models first. A serial order is faster to find than a snapshot order, and
+    // it proves snapshot isolation too.
     let order = all().filter(|model| claimed(model) || asked(model));
     let mut decider = Decider {
         evidence,

@@ -1,20 +1,20 @@
 //! Infers dependencies between transactions on sets. Follows Elle (VLDB 2020), section 3, and also
 //! uses the version order revealed by reads.
 //!
-//! Elements are unique per key, and sets only grow. Ignoring each reader's own adds, the read
-//! results must therefore form a [`Chain`]. Any other read is reported as an incompatible order.
-//! Elements are grouped into classes by the first set in the chain that contains them. Committed
-//! elements that were never read form the last class.
+//! Elements are unique per key, and sets only grow. After removing each reader's own adds, the read
+//! results must therefore form a [`Chain`]. A read outside the chain is reported as an incompatible
+//! order. A *class* consists of the elements that first appear in the same set of the chain.
+//! Committed elements that were never read form the last class.
 //!
-//! A reader follows the writers of every class it saw (a path of `ww` and one `wr`), and precedes
-//! the writers of the next class (one `rw`, then `ww`). The writers of a class precede the writers
-//! of the next (`ww`). A derived edge has at least as many anti-dependencies as the path it stands
-//! for, so a cycle is never reported as a worse anomaly than it is. [`fan`] links only neighbouring
-//! classes, so the number of edges is linear in elements and reads.
+//! A reader comes after the writers of every class that it saw (`ww` edges, then one `wr`). It
+//! comes before the writers of the next class (one `rw`, then `ww`). The writers of each class
+//! precede the writers of the next class (`ww`). A derived edge keeps every anti-dependency of the
+//! path it represents, so the checker never overstates an anomaly. [`fan`] links only adjacent
+//! classes, so the number of edges is linear in the number of elements and reads.
 //!
-//! Without a cycle, any topological order is a valid serial order: a writer precedes a reader
-//! exactly if the reader saw its element. Some weaker levels also depend on the unobserved order
-//! within a class, so those writers are recorded as accesses for a search.
+//! If the graph is acyclic, any topological order is a valid serial order, because each reader
+//! follows exactly the writers that it saw. Some weaker levels also depend on the unknown order
+//! within a class. The writers of a class are therefore recorded for a later search.
 
 mod chain;
 mod explain;
@@ -50,7 +50,7 @@ struct Torn {
     txn: TxnId,
     first: Code,
     last: Code,
-    /// The smallest set size that includes all its adds.
+    /// The size of the smallest set that includes all of the transaction's adds.
     whole: u32,
 }
 
@@ -59,10 +59,10 @@ struct Torn {
 pub(crate) struct Set {
     /// Read results without the reader's own adds.
     sets: Branches<Chain>,
-    /// Maps a stored result to its entry in `sets`, for readers without adds of their own.
+    /// Maps a stored result to its entry in `sets`. Used only if the reader added nothing itself.
     known: FxHashMap<BranchRef, BranchRef>,
-    /// The branch that defines the order. If a read from another branch also fits this branch,
-    /// `moved` records its size.
+    /// The branch that defines the version order. `moved` holds the size of each read that was
+    /// stored in another branch but also fits the main branch.
     main: u16,
     moved: FxHashMap<BranchRef, Option<u32>>,
     /// Elements of sets that do not fit the chain.
@@ -184,7 +184,7 @@ impl Set {
         &self.sets.branches[self.main as usize]
     }
 
-    /// Records a transaction's reads without its own adds.
+    /// Records a transaction's reads, after removing the elements that the transaction added.
     fn reads(&mut self, own: &[u32], inference: &Inference<Set>) {
         let writes = own.iter().map(|number| inference.mop(*number));
         let writes = writes.filter(|mop| mop.kind == MopKind::Write);
@@ -312,7 +312,7 @@ impl Set {
         }
     }
 
-    /// Sorts `torn` and turns it into a running maximum by `whole`.
+    /// Sorts `torn`, then replaces each entry with the entry that has the largest `whole` so far.
     fn sort_torn(&mut self) {
         sort_by_number(&mut self.torn, |(from, _)| u64::from(*from));
         for at in 1..self.torn.len() {

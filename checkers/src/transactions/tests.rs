@@ -128,7 +128,7 @@ proptest! {
             let is_right = match report.validity {
                 Validity::Valid => possible,
                 Validity::Invalid => !possible,
-                // Only an untested history may be unknown.
+                // The verdict may be unknown only if the history tested nothing.
                 Validity::Unknown => report.unknown.is_some_and(|why| why.ends_with("was tested")),
             };
             prop_assert!(is_right, "{claim:?} {:?} {recording}", report.validity);
@@ -349,7 +349,7 @@ fn a_rejected_event_changes_nothing() {
     assert!(checker.history.results.iter().all(|lists| lists.len() == 0));
 }
 
-/// The minimized history shows the same anomaly, and needs all its transactions.
+/// The minimized history shows the same anomaly and has no unnecessary transactions.
 #[test]
 fn a_minimal_history_still_shows_the_anomaly() {
     let mut shrunk = 0;

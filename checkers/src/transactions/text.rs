@@ -22,7 +22,7 @@ impl<D: Datatype> History<D> {
         format!("the transaction at op {index} (process {})", row.process)
     }
 
-    /// `process 3`.
+    /// Names the transaction's process, as in `process 3`.
     pub fn who(&self, txn: TxnId) -> String {
         format!("process {}", self.txn(txn).process)
     }

@@ -1,5 +1,4 @@
-//! Turns anomalies into a verdict: which models they rule out, and whether one of those was
-//! claimed.
+//! Turns anomalies into a verdict by checking whether they rule out a claimed model.
 
 use serde_json::{Map, json};
 
@@ -18,7 +17,6 @@ use crate::history::sorting::sort_by_number;
 
 const NO_DEPENDENCY: &str = "no transaction read or replaced another's write: nothing was tested";
 
-/// The models a history of transactions can say something about.
 fn transactional() -> ModelSet {
     MODELS
         .iter()
@@ -91,7 +89,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         self.figures(&mut report, shown, out);
         let is_breach = |anomaly: Anomaly| self.claims.iter().any(|model| breaks(anomaly, *model));
         self.answer(&mut report, out);
-        // List one finding of each anomaly before the second of any.
+        // Interleave the findings, so that every anomaly appears once before any repeats.
         let mut ranked: Vec<(usize, Finding)> = Vec::new();
         let mut allowed = Map::new();
         for (anomaly, finding) in findings {
@@ -160,7 +158,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         }
     }
 
-    /// Why the absence of anomalies proves nothing.
+    /// Returns a reason if the check is inconclusive even without anomalies.
     fn doubt(&self) -> Option<String> {
         // Check the budget first, because running out can cause any of the conditions below.
         if let Some((what, exhausted)) = self.cut_short {
@@ -181,7 +179,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         (!is_tested).then(|| NO_DEPENDENCY.to_owned())
     }
 
-    /// The `unknown` reason for a value with an ambiguous writer.
+    /// Explains that the verdict is `unknown` because a value has more than one source.
     fn ambiguity(&self, ambiguous: &Ambiguous) -> String {
         let mop = |number: u32| &self.history.mops[number as usize];
         let write = mop(ambiguous.write);

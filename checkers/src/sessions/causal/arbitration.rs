@@ -1,10 +1,11 @@
-//! Arbitration: one order of the writes of each key on which all sessions agree (Viotti & Vukolić,
-//! *Consistency in non-transactional distributed storage systems*, ACM CSUR 2016).
+//! Checks that all sessions can agree on the order of the writes to each key. This order is called
+//! arbitration (Viotti & Vukolić, *Consistency in non-transactional distributed storage systems*,
+//! ACM CSUR 2016).
 //!
-//! A guarantee defines which writes are visible to a read. The read returns the newest of them, so
-//! all others must precede the returned write. The arbitration order also respects session order.
-//! Some models further order each write after the writes visible to it, and linearizable writes are
-//! also ordered by real time. The guarantee is violated if these constraints form a cycle.
+//! A guarantee defines which writes are visible to a read. The write that the read returns must be
+//! ordered after all other visible writes. Arbitration also respects session order. In some models,
+//! a write must follow every write that its writer saw. Linearizable writes are also ordered by
+//! real time. The guarantee is violated if these constraints form a cycle.
 
 mod sight;
 
@@ -21,8 +22,8 @@ use crate::graph::{GraphBuilder, Kinds};
 use crate::history::sorting::sort_by_number;
 pub use sight::{Visibility, VisibleWrites};
 
-/// Edge kinds. `KNOWN`: the older write was visible to the newer. `REAL_TIME`: the older took
-/// effect before the newer started. `SEEN`: a read saw both and returned the newer.
+/// Edge kinds for an edge from write A to write B. `KNOWN`: A was visible to B. `REAL_TIME`: A took
+/// effect before B started. `SEEN`: a read saw both writes and returned B.
 const KNOWN: Kinds = 1;
 const REAL_TIME: Kinds = 1 << 1;
 const SEEN: Kinds = 1 << 2;
@@ -54,7 +55,7 @@ impl Times {
         for unit in 0..history.units() as UnitId {
             for (key, source) in history.reads_from(unit) {
                 let taken = &mut taken[history.write_id(key, source) as usize];
-                // Even if it was read earlier, a write cannot take effect before it starts.
+                // A write cannot take effect before it starts, even if a read returned it earlier.
                 let read = history.span(unit).completed.max(history.began(source));
                 *taken = (*taken).min(read);
             }
@@ -67,7 +68,8 @@ impl Times {
         self.taken[history.write_id(key, older) as usize] < history.began(newer)
     }
 
-    /// Returns the transitive reduction of the real-time order of each key's writes, sorted.
+    /// Returns sorted constraints that put each key's writes in real-time order. Omits constraints
+    /// that follow by transitivity.
     pub fn constraints(&self, history: &History) -> Vec<Constraint> {
         let mut constraints = Vec::new();
         for key in 0..history.keys() as u32 {
@@ -103,10 +105,10 @@ pub struct Arbitration<'h> {
     pub counts_initial: bool,
     /// The constraint graph over write ids.
     order: GraphBuilder,
-    /// The read behind each `SEEN` edge.
+    /// The read that caused each `SEEN` edge.
     readers: Vec<Reason>,
-    /// Stale reads. Each returned either the initial value or a write that is older, in real time,
-    /// than a visible write.
+    /// Reads that returned a value older than a visible write. The value is either the initial
+    /// value or older in real time.
     stale: Vec<Overwritten>,
 }
 
@@ -138,7 +140,7 @@ impl<'h> Arbitration<'h> {
         }
     }
 
-    /// Orders each write after the writes to the same key that are visible to it.
+    /// Orders each write after all visible writes to the same key.
     pub fn keep_known(
         &mut self,
         seen: &mut VisibleWrites<'_>,
@@ -239,7 +241,7 @@ impl<'h> Arbitration<'h> {
         Ok(units.map(|unit| self.history.session_of(unit)).collect())
     }
 
-    /// Returns every stale read and one cycle per strongly connected component.
+    /// Returns all stale reads, followed by one cycle from each strongly connected component.
     pub fn violations(mut self, meter: &mut Meter) -> Result<Vec<Violation>, Exhausted> {
         self.readers.sort_unstable();
         let order = std::mem::take(&mut self.order).build();
@@ -250,7 +252,7 @@ impl<'h> Arbitration<'h> {
     }
 
     /// Like [`Self::violations`], but each session may use its own order. Reports at most one cycle
-    /// per session. Only writes on a cycle of the combined graph need to be rechecked.
+    /// per session. Searches only the writes that lie on a cycle when all sessions are combined.
     pub fn violations_of_each(mut self, meter: &mut Meter) -> Result<Vec<Violation>, Exhausted> {
         let order = std::mem::take(&mut self.order).build();
         let parts = components(&order, Kinds::MAX, meter)?;
@@ -293,7 +295,7 @@ impl<'h> Arbitration<'h> {
         Violation::CyclicConflicts(steps.collect())
     }
 
-    /// Explains an edge. Session order needs no steps.
+    /// Returns the steps that explain an edge. The result is empty for a session-order edge.
     fn steps(&self, edge: &Edge, readers: &[Reason]) -> Vec<Step> {
         let (key, source) = self.history.write_of(edge.from);
         let (_, reader) = self.history.write_of(edge.to);

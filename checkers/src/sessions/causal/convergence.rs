@@ -1,7 +1,8 @@
 //! Checks causal consistency (CC) and causal convergence (CCv) by looking for bad patterns.
 //!
 //! The patterns come from Bouajjani, Enea, Guerraoui & Hamza, *On verifying causal consistency*,
-//! POPL 2017. Let `co` be the causal order, and let a read have a write `w` to its key in its past.
+//! POPL 2017. Let `co` be the causal order. Consider a read whose causal past contains a write `w`
+//! to the same key.
 //! - WriteCORead violates CC: the read returns a write `w'` with `w' co w`.
 //! - WriteCOInitRead violates CC: the read returns the initial value.
 //! - CyclicCF violates CCv: each read of `w'` adds a conflict edge `w → w'`, and these edges form a
@@ -10,10 +11,10 @@
 //! For transactions, CCv is the causal consistency of Biswas & Enea, *On the complexity of checking
 //! transactional consistency*, OOPSLA 2019.
 //!
-//! The checker guesses a topological order of `co`. If every read returns the last write of its
-//! past in that order, CCv holds. Otherwise, the offending reads add their conflict edges and the
-//! checker guesses again. Those edges hold in every valid order, so a read offends at most once.
-//! For real stores the first guess is nearly correct, and the check costs about one sweep.
+//! The checker guesses a topological order of `co`. If every read returns the last visible write in
+//! that order, CCv holds. Otherwise, the checker adds the conflict edges of the mismatched reads
+//! and guesses again. Every later guess respects those edges, so each read mismatches at most once.
+//! For real stores the first guess is nearly correct, so the check takes about one pass.
 
 use super::constraint::{Constraint, settle};
 use super::history::{History, INIT, UnitId};
@@ -94,7 +95,7 @@ fn overwritten(
     })
 }
 
-/// Finds all reads that violate CC, in unit order.
+/// Returns all reads that violate CC, sorted by unit.
 pub fn overwritten_reads(
     history: &History,
     causality: &Causality,
@@ -110,8 +111,8 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Finds reads that return an older value than an earlier read in their causal past, in unit order.
-/// Ignores writes that the reader's session made or read, since other guarantees cover them.
+/// Finds reads that miss a write that was already read in their causal past. Sorts them by unit.
+/// Writes that the reader's own session made or read are left to the other guarantees.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,
@@ -148,7 +149,7 @@ fn readers(history: &History) -> Rows<UnitId> {
     Rows::new(history.units(), units.flat_map(pairs))
 }
 
-/// Checks CCv. Returns a valid order, the reads that violate CC, or a conflict cycle.
+/// Returns a valid order if CCv holds. Otherwise returns the CC violations or a conflict cycle.
 pub fn arbitrate(
     history: &History,
     causality: &Causality,
@@ -178,8 +179,8 @@ pub fn arbitrate_within(
     refine_order(history, &causality.sorted, constraints, meter, sweep)
 }
 
-/// Refines the order `causal` until it satisfies all constraints. `sweep` checks a candidate order:
-/// it adds the constraints that the order violates and returns violations that no order can fix.
+/// Refines the order `causal` until it satisfies all constraints. The callback `sweep` checks a
+/// candidate order and records any new constraints. It returns only unfixable violations.
 pub(crate) fn refine_order<S>(
     history: &History,
     causal: &[UnitId],

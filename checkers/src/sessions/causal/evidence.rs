@@ -191,8 +191,8 @@ impl History {
         }
     }
 
-    /// Describes how one reader saw the two writes of a step, with the title to use if no other
-    /// reader is involved.
+    /// Describes how a reader saw the two writes of `step`. Also returns a title for the finding,
+    /// which is used if the cycle involves only this reader.
     fn view(&self, step: &Step) -> Option<(String, &'static str)> {
         let reader = conflicting_reader(step)?;
         let known = path::path(self, &[], step.source, reader);

@@ -1,8 +1,8 @@
 //! A register history as sessions of units and a reads-from relation.
 //!
 //! Values are unique per key, so each read identifies its *source*, the unit that wrote the value.
-//! A read that no order can explain becomes a [`Misread`] and adds no edge. Reads of a value that
-//! was written twice are ambiguous and are only counted.
+//! A read that no order can explain becomes a [`Misread`] and adds no edge. If a value was written
+//! twice, its source is ambiguous. Reads of such values are counted but not checked.
 
 mod part;
 mod resolve;
@@ -95,7 +95,7 @@ pub struct Recorder {
     /// Each unit stores its end offset in `accesses`.
     units: Units<u32>,
     accesses: Vec<Access>,
-    /// Set if spans are only comparable within a session.
+    /// True if timing can be compared only between units of the same session.
     pub timeless: bool,
 }
 
@@ -185,7 +185,7 @@ impl Recorder {
         self.units.push(process, span, outcome, end);
     }
 
-    /// Starts a new session with the process's next unit.
+    /// Ends the process's current session. The process's next unit starts a new session.
     pub fn end_session(&mut self, process: i64) {
         self.units.end_session(process);
     }
@@ -301,7 +301,7 @@ impl History {
         last
     }
 
-    /// The final value that `unit` wrote to `key`, or the initial value if it wrote none.
+    /// The last value that `unit` wrote to `key`. Falls back to the initial value.
     pub(crate) fn value(&self, unit: UnitId, key: u32) -> &Value {
         let written = (unit != INIT)
             .then(|| self.writes(unit).iter().find(|write| write.key == key))

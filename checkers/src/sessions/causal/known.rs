@@ -1,7 +1,7 @@
 //! Finds reads that may be stale with respect to their causal past.
 //!
-//! Fix any topological order of causality. A read that returns the last visible write in that order
-//! cannot have missed a causally newer write. Only the remaining reads need an exact check.
+//! Take any topological sort of the causal order. If a read returns the last visible write in that
+//! sort, the read is up to date. Only the remaining reads need an exact check.
 
 use super::history::{History, INIT, Read, UnitId};
 use super::order::{Clocks, ranks};
@@ -22,8 +22,8 @@ pub fn knows(history: &History, past: &[u32], unit: UnitId) -> bool {
     past[history.session_of(unit) as usize] >= history.position(unit)
 }
 
-/// Merges the sources of `unit` and their clocks into `past`. Calls `learn` with each session that
-/// advanced and the range of its new units.
+/// Merges the sources of `unit` and their clocks into `past`. Whenever a session's entry advances,
+/// calls `learn` with the session and the range of newly visible units.
 #[inline]
 pub fn merge_sources(
     history: &History,
@@ -195,7 +195,8 @@ impl LatestWrites {
         }
     }
 
-    /// Marks the sources of `unit` as visible, and also its writes if it belongs to `session`.
+    /// Marks the writes that `unit` read as visible. If `unit` belongs to `session`, also marks the
+    /// writes that `unit` made.
     #[inline]
     fn reveal(&mut self, history: &History, session: u32, unit: UnitId, rank: &[u32]) {
         if history.session_of(unit) == session {
@@ -211,8 +212,8 @@ impl LatestWrites {
     }
 }
 
-/// Calls `suspect` for every read whose source ranks below a visible write. A write is visible if
-/// the session made it, or if a unit in the causal past read it. Takes O(reads × sessions).
+/// Calls `suspect` for every read whose source ranks below a visible write. The visible writes are
+/// the session's own writes and all writes read in the causal past. Takes O(reads × sessions) time.
 pub fn sweep_reads(
     history: &History,
     clocks: &Clocks,

@@ -23,7 +23,8 @@ pub(crate) fn is_cyclic(relation: &Relation) -> bool {
     (0..relation.len()).any(|at| relation[at][at])
 }
 
-/// The transitive closure of session order and reads-from. `reads_of` selects whose reads count.
+/// The transitive closure of session order and reads-from. Uses only the reads of the sessions that
+/// `reads_of` accepts.
 pub(crate) fn order(history: &History, reads_of: impl Fn(u32) -> bool) -> Relation {
     let n = history.units();
     let mut relation = vec![vec![false; n]; n];
@@ -104,7 +105,7 @@ fn past(history: &History, co: &Relation, unit: UnitId) -> Vec<UnitId> {
     units
 }
 
-/// Causal consistency: some order of each unit's past explains its reads.
+/// Whether each unit's reads are explained by some order of the unit's causal past.
 pub(crate) fn is_causal(history: &History) -> bool {
     let co = causality(history);
     !is_cyclic(&co)
@@ -115,7 +116,7 @@ pub(crate) fn is_causal(history: &History) -> bool {
         })
 }
 
-/// Causal convergence: one total order, restricted to each unit's past, explains its reads.
+/// Whether one total order explains all reads, given that each unit sees only its causal past.
 pub(crate) fn is_convergent(history: &History) -> bool {
     is_convergent_within(history, |_, _| false)
 }
@@ -188,7 +189,7 @@ pub(crate) fn is_fresh(
     })
 }
 
-/// Whether some commit order puts each read's source after all other writers that it `sees`.
+/// Whether some commit order puts each read's source last among the writers visible to the read.
 pub(crate) fn has_commit_order(
     history: &History,
     sees: impl Fn(UnitId, UnitId, usize) -> bool,

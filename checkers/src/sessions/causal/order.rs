@@ -135,8 +135,8 @@ impl Sorting<'_> {
             .find(|step| !self.is_done[step.source as usize])
     }
 
-    /// Finds a short cycle among the blocked units. Follows blockers until they loop, then returns
-    /// the shortest cycle through any step of that loop.
+    /// Finds a short cycle among the blocked units. First follows the chain of blockers to find any
+    /// cycle. Then returns the shortest cycle that shares a step with the first cycle.
     fn cycle(&self) -> Vec<Step> {
         let history = self.history;
         let next_of = |session: u32| {
@@ -245,7 +245,7 @@ impl Clocks {
         }
     }
 
-    /// How many units of each session are in the past of a writing unit.
+    /// The vector clock of `unit`, which must be a writer.
     #[inline]
     pub fn past(&self, unit: UnitId) -> &[u32] {
         let row = self.row_of[unit as usize] as usize;

@@ -1,7 +1,7 @@
-//! Finds the causal path between two units that has the fewest hops between sessions.
+//! Finds a causal path between two units, using as few hops between sessions as possible.
 //!
-//! This is a backward breadth-first search in which session order is free. It tracks the prefix
-//! reached in each session, so it visits every unit at most once.
+//! This is a backward breadth-first search in which session-order edges have zero cost. The search
+//! remembers how much of each session it has covered, so it visits every unit at most once.
 
 use std::collections::VecDeque;
 
@@ -14,8 +14,8 @@ pub struct Step {
     pub source: UnitId,
     pub reader: UnitId,
     pub key: u32,
-    /// `None` if `reader` read `key` from `source`. Otherwise both wrote the key, and this is
-    /// [`Constraint::because`].
+    /// `None` if `reader` read `key` from `source`. Otherwise both units wrote the key, and this
+    /// field holds [`Constraint::because`].
     pub because: Option<UnitId>,
 }
 
@@ -30,7 +30,7 @@ impl From<&Constraint> for Step {
     }
 }
 
-/// The edges into `unit` from its `reads` and the sorted `constraints`.
+/// The incoming edges of `unit`, derived from `reads` and `constraints`, which must be sorted.
 pub fn steps_to<'a>(
     unit: UnitId,
     reads: &'a [Read],

@@ -1,19 +1,20 @@
 //! Checks causal memory (CM) and PRAM, in which each session has its own order of all writes.
 //!
-//! Each session needs a *serialization*: an order of its operations and the writes it may see, in
-//! which each of its reads returns the latest write. For causal memory, this order extends causal
-//! order (Ahamad et al., *Causal memory*, Distributed Computing 1995). For PRAM, it extends session
-//! order and the session's own reads-from edges (Lipton & Sandberg 1988).
+//! Each session needs a *serialization*, which orders the session's operations and the writes
+//! visible to the session. In this order, each read must return the latest write. For causal
+//! memory, the order extends causal order (Ahamad et al., *Causal memory*, Distributed Computing
+//! 1995). For PRAM, it extends session order and the session's own reads-from edges (Lipton &
+//! Sandberg 1988).
 //!
-//! A write that precedes a read of its key must also precede that read's source. Such constraints
-//! are added until a fixed point is reached. A serialization exists iff they are acyclic and no
-//! read of the initial value follows a write to its key. See CyclicHB and WriteHBInitRead in
-//! Bouajjani et al., POPL 2017, and the read-write closure in Wei et al., *Verifying PRAM
-//! consistency over read/write traces*, 2013.
+//! If a write precedes a read of the same key, the write must also precede the read's source. The
+//! checker adds such constraints until it reaches a fixed point. A serialization exists unless the
+//! constraints form a cycle or a read returns the initial value after a write. See CyclicHB and
+//! WriteHBInitRead in Bouajjani et al., POPL 2017, and the read-write closure in Wei et al.,
+//! *Verifying PRAM consistency over read/write traces*, 2013.
 //!
-//! To avoid a transitive closure, each pass places the session's units in order, each after its
-//! predecessors. A read that would return the wrong write adds constraints for the next pass. A
-//! pass that adds none has found a serialization.
+//! The checker works in passes, which avoids computing a transitive closure. Each pass places every
+//! unit of the session after its predecessors. If a read would return the wrong write, the pass
+//! adds constraints for the next pass. A pass without new constraints has found a serialization.
 
 use super::constraint::{Constraint, settle};
 use super::convergence::{Overwritten, Violation};
@@ -143,7 +144,7 @@ impl Pass<'_> {
         });
     }
 
-    /// Returns the `at`-th direct predecessor of `unit` and the edge from it.
+    /// Returns direct predecessor number `at` of `unit`, and the edge that connects the two units.
     fn before(&self, unit: UnitId, at: usize) -> Option<(UnitId, Option<Step>)> {
         let previous = self.history.previous(unit);
         if let (Some(previous), 0) = (previous, at) {

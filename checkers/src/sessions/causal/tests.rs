@@ -153,7 +153,7 @@ for implied in weaker.iter().filter(|weaker| GUARANTEES.contains(weaker)) {
 /// `r` or `w`, the key and the value.
 type MicroOp = (&'static str, i64, i64);
 
-/// A unit for each list of accesses, each in a session of its own.
+/// Builds a history in which every unit has its own session.
 fn recorded(units: &[(Outcome, &[MicroOp])]) -> History {
     let mut recorder = Recorder::new(&Value::Int(0));
     for (at, (outcome, accesses)) in units.iter().enumerate() {

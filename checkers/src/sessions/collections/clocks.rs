@@ -10,7 +10,7 @@ use crate::graph::{GraphBuilder, Kinds, WR, WW};
 /// Defines which units are in a unit's past.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Past {
-    /// Units that the session has read from, and their pasts. Used for writes follow reads.
+    /// Units that the session has read from, and their pasts. Used for writes-follow-reads.
     Read,
     /// The full causal past, which also includes the session's earlier units.
     Causal,
@@ -22,7 +22,7 @@ pub(super) struct Clocks {
     rows: Vec<u32>,
 }
 
-/// The last unit of each session that added an element returned by `read`.
+/// Finds the units whose elements `read` returned, and keeps the last unit of each session.
 pub(super) fn latest(history: &History, read: &Read) -> Vec<u32> {
     let mut units: Vec<u32> = history
         .shown(read)

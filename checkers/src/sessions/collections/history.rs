@@ -1,4 +1,4 @@
-//! Histories of adds to collections and reads of entire collections.
+//! Histories in which clients add elements to collections and read entire collections.
 //!
 //! A unit is an operation or a transaction. Each element is added to a key only once, so a read
 //! shows exactly which units it saw. Units are numbered session by session, in session order. Adds
@@ -64,7 +64,7 @@ impl Recording for Lowering {
         Ok(done)
     }
 
-    /// A log answers an append with an offset, so the element comes from the invocation.
+    /// The result of a log append is an offset, so the element must come from the invocation.
     fn is_known_from_invocation(&self, op: &Op, done: &Done) -> bool {
         op.f != "txn" && !done.adds.is_empty()
     }
@@ -121,7 +121,7 @@ impl Lowering {
     }
 }
 
-/// An add, or an element of a read.
+/// Identifies an add operation. Reads use the same id to refer to the added element.
 pub(super) type AddId = u32;
 
 #[derive(Debug, Clone, Copy)]
@@ -164,7 +164,7 @@ pub(super) struct Collections {
     pub reads: Rows<Read>,
     shown: Vec<AddId>,
     pub misreads: Vec<Misread>,
-    /// The number of elements that several units added to one key. They are ignored.
+    /// The number of elements that are ignored because several units added them to the same key.
     pub ambiguous: u64,
 }
 

@@ -9,7 +9,8 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{GraphBuilder, PROCESS, RW, THROUGH, WR, WW};
 
-/// Finds a cycle in the session's constraints. Its reads of a key must be prefixes of each other.
+/// Finds a cycle in the session's constraints. Assumes that the session's reads of a key are all
+/// prefixes of one list.
 pub(super) fn cycle(
     history: &History,
     session: u32,

@@ -1,5 +1,4 @@
-//! Extracts sub-histories for shrinking. In a sub-history, reads keep only the elements that the
-//! sub-history adds.
+//! Extracts sub-histories for shrinking. Removing an add also removes its element from every read.
 
 use super::clocks;
 use super::history::{AddId, Done, History, Lowering, Read};
@@ -44,8 +43,8 @@ impl History {
         Ok(None)
     }
 
-    /// Finds another read that contains `add` and is no longer than `read`. Returns two units: that
-    /// reader, and the writer of an element that appears only in `read`.
+    /// Finds a second read that contains `add` and has at most as many elements as `read`. Returns
+    /// the unit of the second read, and a unit whose element the second read missed but `read` saw.
     fn apart(&self, read: &Read, add: AddId, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let long = self.shown(read);
         for other in self
@@ -87,7 +86,7 @@ impl Shrinkable for History {
         (!key.is_nil()).then(|| key.to_string())
     }
 
-    /// Reads are filtered to the remaining adds, so no writers need to be included.
+    /// Reads need no extra writers, because removing an add also removes its element from reads.
     fn with_sources(&self, story: &[u32], _keys: &[u32]) -> Option<Vec<u32>> {
         reached(story.to_vec(), |_| [])
     }
@@ -129,8 +128,8 @@ impl Judged for History {
         (!has_reads).then(|| "no read succeeded, so no element was observed".to_owned())
     }
 
-    /// The units on the causal path behind a violation, or the reads and adds that show the
-    /// conflicting order.
+    /// Returns the extra units needed to reproduce a violation. These units either form its causal
+    /// path or show the conflicting order.
     fn between(&self, violation: &Violation, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         match violation {
             Violation::Missing { read, add, why } => match why {
@@ -164,7 +163,7 @@ impl Judged for History {
         let is_kept = |key: &u32| keys.binary_search(key).is_ok();
         for unit in units {
             let mut done = Done::default();
-            // Record reads first, so that the unit's own elements are not filtered out of them.
+            // Record reads before adds. Otherwise, `shown` would drop the unit's own elements.
             for read in self.reads_of(*unit).iter().filter(|r| is_kept(&r.key)) {
                 let is_added = |add: &&AddId| units.binary_search(&self.add(**add).unit).is_ok();
                 let shown = self.shown(read).iter().filter(is_added);

@@ -1,9 +1,9 @@
-//! Consistent prefix: every read returns a prefix of one total order of adds that respects session
-//! order. This is "prefix sequential" in Viotti & Vukolić, *Consistency in non-transactional
-//! distributed storage systems*, ACM CSUR 2016.
+//! Checks consistent prefix. The adds must have a total order that respects session order, and
+//! every read must return a prefix of that order. This is "prefix sequential" in Viotti & Vukolić,
+//! *Consistency in non-transactional distributed storage systems*, ACM CSUR 2016.
 //!
-//! The reads of a key must therefore form a chain under inclusion. For each read, a waypoint orders
-//! the adds it returns before the adds it misses.
+//! Each read of a key must therefore contain all smaller reads of that key. For each read, an extra
+//! graph node (a waypoint) orders the returned elements before the missing elements.
 
 use super::history::{AddId, History, Read};
 use super::own_order;
@@ -12,7 +12,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::shortest_of_any;
 use crate::graph::{GraphBuilder, Node, THROUGH, WW};
 
-/// Finds reads that do not fit their key's chain. If all reads fit, looks for an ordering cycle.
+/// Finds reads that conflict with a smaller read. If there are none, looks for an ordering cycle.
 pub(super) fn violations(
     history: &History,
     is_ordered: bool,

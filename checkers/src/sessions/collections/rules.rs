@@ -1,15 +1,15 @@
 //! Defines which elements a read of a collection must return, and in which order.
 //!
-//! A read reveals all adds to one key on one replica, and nothing about other keys. Each read can
-//! therefore be checked separately. It must include:
+//! A read shows one replica's complete state for one key, and nothing about other keys. Each read
+//! can therefore be checked separately. Depending on the guarantee, a read must include:
 //!
 //! - Read your writes, monotonic reads: the elements that its session added or read earlier.
 //! - Monotonic writes: for each returned add, the earlier adds of the same session.
-//! - Writes follow reads: for each returned add, the elements its session had read, transitively.
-//! - PRAM: its session's adds, and each other session's adds up to the latest one it has seen.
+//! - Writes follow reads: for each returned add, the elements its writer had read, transitively.
+//! - PRAM: the reader's own adds, and each other session's adds up to the latest add seen.
 //! - Causal: all adds in its causal past.
 //!
-//! Lists must also respect these dependencies in their order. Under PRAM and causal memory, a
+//! The order of a list must also respect these dependencies. Under PRAM and causal memory, a
 //! session's view of a list may only grow at the end. Under causal convergence, the union of list
 //! order and causal order must be acyclic.
 
@@ -83,7 +83,7 @@ pub(super) struct Rules<'h> {
     pub found: Vec<Violation>,
 }
 
-/// Finds violations of `guarantee` in unit order, at most one per read.
+/// Returns the violations of `guarantee`, sorted by unit. Reports at most one per read.
 pub(super) fn violations(
     history: &History,
     guarantee: Model,
@@ -93,7 +93,7 @@ pub(super) fn violations(
     judge(history, guarantee, is_ordered, true, meter)
 }
 
-/// Checks jointly claimed guarantees, assuming that each holds individually.
+/// Checks that `guarantees` hold together. Assumes that each guarantee holds on its own.
 pub(super) fn violations_together(
     history: &History,
     guarantees: &[Model],
@@ -178,7 +178,7 @@ fn judge(
     Ok(rules.found)
 }
 
-/// Finds ordering cycles across keys whose lists are individually valid.
+/// Finds ordering cycles that span several keys. Assumes that each list is valid on its own.
 fn together(
     history: &History,
     guarantee: Model,
@@ -201,7 +201,7 @@ fn together(
 }
 
 impl Rules<'_> {
-    /// Finds a required add that the read does not return.
+    /// Finds a required element that is missing from the read.
     fn missing(
         &mut self,
         session: u32,
@@ -244,8 +244,8 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// Returns `(session, n)` pairs. The read must include the elements that the session's first
-    /// `n` units added or read, depending on the guarantee.
+    /// Returns `(session, n)` pairs. The read must include the elements from the first `n` units of
+    /// that session. The guarantee determines whether added or observed elements count.
     fn must(&mut self, session: u32, read: &Read) -> Vec<(u32, u32)> {
         use Model::*;
         let history = self.history;
@@ -356,7 +356,7 @@ impl Rules<'_> {
     ) -> Result<Option<Violation>, Exhausted> {
         let history = self.history;
         let shown = history.shown(read);
-        // The combined causal past of the elements so far. No later element may be in it.
+        // The combined causal past of the elements so far. Later elements must lie outside it.
         let mut past = vec![0; history.sessions()];
         for (at, add) in shown.iter().enumerate() {
             meter.step(0)?;
@@ -384,7 +384,7 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// Finds two elements whose list order contradicts writes follow reads.
+    /// Finds two elements whose list order violates writes-follow-reads.
     fn read_before(
         &self,
         read: &Read,

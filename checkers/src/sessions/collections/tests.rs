@@ -14,8 +14,8 @@ use crate::sessions::simulated::{self, Object, Shows, Store};
 use crate::testing::recording::{Recording, anomalies, ints};
 use Model::*;
 
-/// A generated operation: session, key, and `None` for an add. A read has a bit mask over the key's
-/// adds and a rotation.
+/// A generated operation, as `(session, key, read)`. `read` is `None` for an add. Otherwise it
+/// holds a bit mask that selects the elements to return, and the distance to rotate them by.
 type Shape = (i64, i64, Option<(u8, usize)>);
 
 const KEYS: i64 = 2;
@@ -144,7 +144,7 @@ impl Oracle<'_> {
         })
     }
 
-    /// Whether a read shows exactly the adds of its key among `earlier`, in their order.
+    /// Whether `read` returns exactly the elements that `earlier` added to the key, in order.
     fn explains(&self, earlier: &[usize], read: usize) -> bool {
         let mut adds: Vec<usize> = earlier
             .iter()
@@ -181,7 +181,7 @@ impl Oracle<'_> {
             .filter(|at| self.is_add(*at))
             .collect();
         self.reads().into_iter().all(|read| {
-            // Look for a closed, ordered set of adds that matches the read.
+            // Look for a set of adds that includes all its dependencies and matches the read.
             (0u32..1 << adds.len()).any(|set| {
                 let held: Vec<usize> = (0..adds.len())
                     .filter(|bit| set >> bit & 1 == 1)
@@ -235,7 +235,7 @@ impl Oracle<'_> {
             })
     }
 
-    /// Whether each read is closed under several guarantees together.
+    /// Whether each read includes every element that the combined `claims` require.
     fn hold_together(&self, claims: &[Model]) -> bool {
         let session = self.sessions();
         let n = self.shapes.len();

@@ -1,8 +1,8 @@
 //! Checks that each counter read is the sum of its required adds and a subset of the other adds.
 //!
-//! Subset sum is NP-complete (Karp 1972), so the search is exhaustive only for a few adds. With
-//! more adds, independent reads use dynamic programming if the range of sums is small. Monotonic
-//! reads use a greedy choice, which may be inconclusive.
+//! Subset sum is NP-complete (Karp 1972), so the search is exhaustive only if there are few adds.
+//! Otherwise, the checker uses dynamic programming on each read, provided the range of sums is
+//! small. If reads must be monotonic, it chooses adds greedily, which may be inconclusive.
 
 use std::collections::BTreeMap;
 
@@ -99,7 +99,7 @@ pub(super) fn decide(
 /// All subsets of a few adds, indexed by bit mask.
 struct Choices<'a> {
     adds: &'a [Add],
-    /// Each subset's sum, and whether it consists of a prefix of every session.
+    /// Each subset's sum, and whether the subset satisfies `Rule::earlier`.
     sums: Vec<(i128, bool)>,
 }
 
@@ -164,7 +164,7 @@ impl Choices<'_> {
     }
 }
 
-/// The number of optional adds of each amount, and the sum of the required adds.
+/// The available adds. `left` counts the optional adds by amount. `sum` totals the required adds.
 #[derive(Default)]
 struct Pool {
     left: BTreeMap<i128, i128>,
@@ -178,8 +178,8 @@ impl Pool {
         }
     }
 
-    /// Greedily consumes adds to reach `sum`, largest first, which saves small amounts for later
-    /// reads. Returns whether it succeeded.
+    /// Consumes adds greedily and returns whether their total reached `sum`. Takes the largest
+    /// amounts first, to save the small amounts for later reads.
     fn take(&mut self, sum: i128) -> bool {
         let goes_up = sum >= self.sum;
         let fitting = self
@@ -198,7 +198,7 @@ impl Pool {
 
     /// Whether some subset reaches `sum`, or `None` if the range is too large to decide.
     fn has(&self, sum: i128, meter: &mut Meter) -> Result<Option<bool>, Exhausted> {
-        // Start from the minimum sum. Omitting a negative add then acts as a positive add.
+        // Start with all negative amounts included. Leaving out -n is then the same as adding n.
         let mut amounts: BTreeMap<i128, i128> = BTreeMap::new();
         let mut wanted = sum - self.sum;
         for (amount, count) in &self.left {
@@ -209,7 +209,7 @@ impl Pool {
         if !(0..=range).contains(&wanted) {
             return Ok(Some(false));
         }
-        // Every sum is reachable if each amount is at most 1 plus the total of all smaller adds.
+        // Every sum is reachable if each amount is <= 1 + the total of all smaller amounts.
         let mut below = 0;
         let is_dense = amounts.iter().all(|(amount, count)| {
             let is_next = *amount <= below + 1;

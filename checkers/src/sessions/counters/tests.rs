@@ -106,7 +106,7 @@ fn calls() -> impl Strategy<Value = Recording> {
     prop::collection::vec(call, 1..=9).prop_map(|calls| {
         let mut recording = Recording::default();
         for (at, (process, added, read, luck)) in (0..).zip(calls) {
-            // A process ends with a call whose result is unknown.
+            // An unknown outcome ends a process, so such a call gets its own process.
             let (f, value) = added.map_or(("read", read), |added| ("add", added));
             if luck > 0 {
                 recording.call(process, f, value);
@@ -120,8 +120,8 @@ fn calls() -> impl Strategy<Value = Recording> {
 }
 
 proptest! {
-    /// The minimized history must reproduce the wrong read without tightening its bound or adding a
-    /// violation. Every remaining operation must be necessary.
+    /// The minimized history must reproduce the wrong read. Minimization must not tighten the bound
+    /// or introduce a violation. Every remaining operation must be necessary.
     #[test]
     fn the_minimized_history_breaks_the_same_bound(recording in calls()) {
         for guarantee in GUARANTEES {
@@ -190,7 +190,7 @@ fn counters_that_keep_their_promises_are_never_flagged() {
     }
 }
 
-/// Bounds do not show which adds a sum includes.
+/// Only these two guarantees are tested, because a sum hides which adds it includes.
 #[test]
 fn own_adds_and_earlier_reads_that_are_missed_are_caught() {
     counters(
@@ -266,7 +266,6 @@ proptest! {
         }
     }
 
-    /// With many adds, the range of possible sums decides most reads.
     #[test]
     fn single_sums_of_many_adds_are_decided(
         amounts in prop::collection::vec(2..9i64, 13..20),

@@ -98,7 +98,7 @@ fn an_indefinite_write_is_as_old_as_its_first_read() {
     }
 }
 
-/// A completion without an invocation has no known start.
+/// If the invocation is missing, the write's start time is unknown.
 #[test]
 fn a_completion_alone_does_not_say_when_its_write_began() {
     let mut recording = Recording::default();
@@ -168,7 +168,7 @@ fn sessions_that_disagree_break_the_guarantee_they_rest_on() {
     }
 }
 
-/// Simulated stores order writes as they were issued, one after another.
+/// The simulated stores order writes by issue time, so their writes are linearizable.
 #[test]
 fn correct_stores_pass_under_their_assumptions() {
     let registers = Object {

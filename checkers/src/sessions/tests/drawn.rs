@@ -1,5 +1,5 @@
-//! Compares the checker with literal definitions on random histories, including failed, indefinite
-//! and overlapping calls, nil reads and assumptions.
+//! Compares the checker with naive implementations of the definitions, under each assumption. The
+//! random histories include failed calls, unknown outcomes, overlapping calls and reads of nil.
 
 mod transactions;
 
@@ -30,7 +30,7 @@ pub(super) struct Drawn {
     does: Does,
     /// `Invoke` means that the call never completes.
     end: OpType,
-    /// The duration, measured in other calls.
+    /// The duration, as the number of later calls that this call overlaps.
     length: u64,
 }
 
@@ -74,7 +74,7 @@ pub(super) struct Call {
     finish: u64,
 }
 
-/// Schedules the calls so that each process runs one at a time.
+/// Schedules the calls so that each process runs one call at a time.
 pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
     let mut values = vec![Vec::new(); KEYS as usize];
     for (at, call) in drawn.iter().enumerate() {
@@ -82,7 +82,7 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             values[call.key as usize].push(at as i64 + 1);
         }
     }
-    // For each process: when it is free, its session count, and how often it was replaced.
+    // Each entry is (time when the process is free, session count, replacement count).
     let mut lanes = [(0, 0, 0); PROCESSES as usize];
     let mut calls = Vec::new();
     for (at, call) in (0..).zip(drawn) {
@@ -97,7 +97,7 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             let others: Vec<i64> = values[call.key as usize]
                 .iter()
                 .copied()
-                // Allow the next write too: it may overlap the read, or lie in its future.
+                // A read may also return the next write, which is concurrent or in the future.
                 .filter(|v| *v != own && *v <= own + 1)
                 .collect();
             others.get(choice % (others.len() + 1)).copied()
@@ -151,10 +151,10 @@ pub(super) fn events(calls: &[Call], initial: &Value) -> Recording {
     recording
 }
 
-/// The calls that took effect, and when.
+/// The calls that took effect, with their timing.
 pub(super) struct Meant {
     pub history: History,
-    /// For each unit: its start, and when its write had certainly taken effect.
+    /// For each unit, its start time and the time by which its write must have taken effect.
     pub times: Vec<(u64, u64)>,
     /// Some read returned a value that only failed calls wrote.
     is_impossible: bool,
@@ -323,7 +323,7 @@ impl Meant {
 
     /// The sessions whose writes and reads contradict the known order.
     pub fn contradicted(&self, naive: &Naive<'_>, real_time: bool) -> Vec<u32> {
-        // Only the writes that were actually read count as seen, not their whole transaction.
+        // Reading a write makes only that write visible, not the rest of its transaction.
         let is_old = |unit: UnitId, read: &Read| {
             let own = &naive.own[self.history.session_of(unit) as usize];
             self.units().any(|other| {
@@ -376,7 +376,7 @@ impl Meant {
         found
     }
 
-    /// Whether some order of each key's writes, the same for all sessions, fits every read.
+    /// Whether all sessions can share one write order per key that explains every read.
     fn has_one_order(&self, guarantee: Model, real_time: bool) -> bool {
         let naive = Naive::new(&self.history);
         let except = match guarantee {

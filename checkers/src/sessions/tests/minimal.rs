@@ -1,4 +1,4 @@
-//! A minimized history shows the same anomaly, and needs all its operations.
+//! Tests that a minimized history shows the same anomaly and has no unnecessary operations.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use super::*;
 use crate::sessions::judge::Judged;
 use crate::testing::recording::minimal as left_of;
 
-/// Whether each finding's minimized history reproduces it, and also fails the oracle.
+/// Asserts that each minimized history reproduces its finding and is rejected by the oracle.
 fn are_shown(
     history: &History,
     report: &Report,

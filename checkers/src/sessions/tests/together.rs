@@ -11,7 +11,7 @@ fn judged_together(recording: &Recording, claims: &[Model], params: &Params) -> 
     checker.finish(&Budget::unlimited())
 }
 
-/// The definitions of Terry et al. 1994, in terms of the writes that a read's server must have.
+/// Implements the definitions of Terry et al. (1994), which specify the writes a read must see.
 struct Together<'a> {
     meant: &'a Meant,
     naive: Naive<'a>,
@@ -31,8 +31,8 @@ impl Together<'_> {
             session.take_while(move |other| *other < of)
         };
         let sources = |of: UnitId| history.reads_from(of).map(|(_, source)| source);
-        // Assume that sessions never forget a write. Otherwise the other two guarantees would not
-        // constrain single reads.
+        // Assume that sessions never forget a write. Without this assumption, monotonic writes and
+        // writes-follow-reads would allow any result for a single read.
         let mut open: Vec<UnitId> = earlier(unit).flat_map(sources).collect();
         open.extend(earlier(unit).filter(|own| !history.writes(*own).is_empty()));
         open.extend(sources(unit));
@@ -174,8 +174,8 @@ fn no_order_is_monotonic_and_has_the_own_write() {
     );
 }
 
-/// The four guarantees imply causality: the writer of 2 had read 1, so 2 is newer for every
-/// session.
+/// Together, the four guarantees imply causal consistency. The session that wrote 2 had read 1, so
+/// every session must treat 2 as the newer value.
 #[test]
 fn all_four_together_keep_causality() {
     let recording = calls(&[

@@ -11,7 +11,7 @@ pub(super) fn reason(
     from: &str,
     to: &str,
 ) -> Option<Reason> {
-    // Finds a read by `reader` of a counter that `adder` changed, and the amount added.
+    // Finds a counter that `adder` changed and `reader` read. Returns the read and the amount.
     let read_beside = |reader: TxnId, adder: TxnId| {
         history
             .reads(reader)
@@ -36,7 +36,7 @@ pub(super) fn reason(
     })
 }
 
-/// Explains the edge by two reads of a monotonic counter, of which the second is newer.
+/// Explains the edge by showing that `to` read a newer value of a monotonic counter than `from`.
 fn grown(history: &History<Counter>, step: &Step, from: &str, to: &str) -> Option<Reason> {
     let directions = history.directions();
     history.reads(step.from).find_map(|read| {

@@ -1,12 +1,12 @@
-//! Searches for a serial order of counter transactions that produces every sum that was read.
-//! Dependencies alone cannot prove that one exists.
+//! Searches for a serial order of counter transactions that explains every read. Dependencies alone
+//! cannot prove that such an order exists.
 //!
-//! A transaction can be placed once all its predecessors in the graph are placed and its reads
-//! match the current values. Read-only transactions are placed immediately. The others are tried in
-//! completion order, with backtracking. A branch is abandoned if a monotonic counter passes a value
-//! that still has to be read. The values depend only on the set of placed transactions, so no set
-//! is tried twice. Transactions that may not have committed are tried last. If the search ends
-//! within its step limit without an order, none exists.
+//! A transaction can be placed when its predecessors are placed and its reads match the current
+//! values. Read-only transactions are placed immediately. Writers are tried in completion order,
+//! with backtracking. Transactions that may not have committed are tried last. The search abandons
+//! a branch if a monotonic counter overshoots a value that an unplaced read needs. Counter values
+//! depend only on the set of placed transactions, so each set is tried once. The search is
+//! exhaustive unless it hits the step limit.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ use crate::transactions::isolation::polygraph::Access;
 /// The step limit of one search. A much higher limit would rarely help.
 const STEPS_MAX: u64 = 1 << 22;
 
-/// Each model with the order it respects, its anomaly and its wording, strongest first.
+/// Rows of `(model, required order, anomaly, message fragment)`, strongest model first.
 const ORDERS: [(Model, Kinds, Anomaly, &str); 3] = [
     (
         Model::StrictSerializable,
@@ -133,15 +133,15 @@ struct Placing<'a, 'h> {
     placed: Vec<TxnId>,
     /// The number of committed transactions still to place.
     left: usize,
-    /// For each key: its value, its direction (1 or -1 if monotonic), and the values still to be
-    /// read, multiplied by the direction.
+    /// These three fields are indexed by key. `signs` is 1 or -1 for a monotonic counter. `awaited`
+    /// counts the results of unplaced reads, with each result multiplied by the sign.
     values: Vec<i128>,
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,
-    /// A hash of the placed set. A collision with `dead` can only make the search miss an order.
+    /// A hash of the set of placed transactions. At worst, a collision hides a valid order.
     print: u128,
     dead: FxHashSet<u128>,
-    /// The length of the longest order so far, and a transaction that could not extend it.
+    /// The length of the longest order so far, and the transaction at which that order got stuck.
     furthest: (usize, TxnId),
 }
 
@@ -194,7 +194,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         &self.effects[txn as usize]
     }
 
-    /// Adds a transaction's reads to `awaited`, or removes them.
+    /// Adds a transaction's reads to `awaited` if `comes` is true. Otherwise removes them.
     fn await_reads(&mut self, txn: TxnId, comes: bool) {
         for (key, value) in &self.effect(txn).needs {
             let awaited = &mut self.awaited[*key];
@@ -217,8 +217,8 @@ impl<'a, 'h> Placing<'a, 'h> {
         needs.all(|(key, value)| self.values[*key] == *value)
     }
 
-    /// Handles a node without unplaced predecessors: a transaction becomes ready, and a waypoint
-    /// releases its successors.
+    /// Called once all predecessors of `node` are placed. A transaction becomes ready, while a
+    /// waypoint releases its successors.
     fn reach(&mut self, node: Node) {
         let mut reached = vec![node];
         while let Some(node) = reached.pop() {
@@ -238,7 +238,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// The opposite of [`Placing::reach`].
+    /// Undoes [`Placing::reach`].
     fn leave(&mut self, node: Node) {
         let mut left = vec![node];
         while let Some(node) = left.pop() {
@@ -298,7 +298,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// Whether a counter has passed a value that still has to be read.
+    /// Whether `txn` moved a monotonic counter beyond a value that an unplaced read needs.
     fn is_past(&self, txn: TxnId) -> bool {
         self.effect(txn).adds.iter().any(|(key, _)| {
             let next = self.awaited[*key].keys().next();
@@ -307,13 +307,13 @@ impl<'a, 'h> Placing<'a, 'h> {
         })
     }
 
-    /// Places ready read-only transactions, then returns the other candidates, best last.
+    /// Places all read-only transactions that are ready. Returns the other candidates, best last.
     fn candidates(&mut self, meter: &mut Meter) -> Result<Vec<Candidate>, Exhausted> {
         loop {
             let mut idle = Vec::new();
             let mut others = Vec::new();
-            // The earliest end of a required writer. Candidates that start after it are tried
-            // later.
+            // The earliest end time of a committed writer. Candidates that start after this time
+            // get a lower priority.
             let mut first_end = None;
             for candidate in &self.ready {
                 meter.step(0)?;

@@ -56,7 +56,7 @@ pub(super) enum RequiredOrder {
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     pub all: Sums,
-    /// Acknowledged increments by completion. `begun` has all increments by invocation.
+    /// Acknowledged increments in completion order. `begun` has all increments in invocation order.
     ended: PrefixSums<u32>,
     begun: PrefixSums<u32>,
     /// Acknowledged increments in session order. `session` has all increments.
@@ -88,8 +88,8 @@ impl Totals {
         }
     }
 
-    /// The minimum and maximum sum that `txn` can observe, excluding its `own` increments. Earlier
-    /// increments must be included, later ones must not, and the rest are optional.
+    /// The minimum and maximum sum that `txn` can observe, excluding its `own` increments. A sum
+    /// includes all earlier increments and no later increments. Concurrent increments are optional.
     pub fn range(
         &self,
         history: &History<Counter>,

@@ -4,10 +4,10 @@ use super::{Explained, sentence};
 use crate::check::words;
 use crate::graph::{Kinds, PROCESS, REALTIME, RW, WR, WW};
 
-/// The longest cycle that a summary spells out. The proof has every edge.
+/// The maximum number of edges that a summary describes. The proof always lists every edge.
 const EDGES_MAX: usize = 4;
 
-/// Whether two transactions updated one key, and at least one missed the other's update.
+/// Whether two transactions updated the same key and either one missed the other's update.
 pub(super) fn is_lost_update(cycle: &[Explained]) -> bool {
     let [a, b] = cycle else { return false };
     matches!([a.step.kind, b.step.kind], [RW, RW | WW] | [WW, RW])
@@ -66,7 +66,7 @@ pub(crate) fn headline(
     (title, summary)
 }
 
-/// `kinds` starts with `RW` if the cycle has such an edge, or else with `WW` if it has one.
+/// Names a cycle. `kinds` must start with `RW` if possible, and otherwise with `WW` if possible.
 fn title(kinds: &[Kinds]) -> &'static str {
     let only = |kinds: &[Kinds], mask: Kinds| kinds.iter().all(|kind| kind & mask != 0);
     match kinds {

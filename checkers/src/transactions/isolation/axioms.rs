@@ -1,4 +1,4 @@
-//! The constraints of read committed and read atomic on the commit order.
+//! Computes the commit-order constraints for the read-committed and read-atomic levels.
 //!
 //! Both levels intersect a transaction's read set with the write set of each visible transaction.
 //! Iterating over the smaller set gives O(n^1.5) for n operations (AWDIT, §4).
@@ -15,7 +15,7 @@ use crate::sessions::causal::history::{History, INIT, Read, UnitId};
 pub struct Demands {
     /// Sorted.
     pub constraints: Vec<Constraint>,
-    /// Reads of the initial value despite a visible write. No order can explain them.
+    /// Reads that returned the initial value although a write was visible. No order explains them.
     pub impossible: Vec<Overwritten>,
 }
 
@@ -69,7 +69,7 @@ impl Demands {
     }
 }
 
-/// Collects the constraints of read committed or read atomic, as defined in the parent module.
+/// Collects the constraints for read-committed or read-atomic, as defined in the parent module.
 pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Demands, Exhausted> {
     let is_committed = level == Level::ReadCommitted;
     let unread = Reading {
@@ -80,7 +80,7 @@ pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Dem
     let mut reading = vec![unread; history.keys()];
     let mut found = Demands::default();
     let mut sources: Vec<(UnitId, u32)> = Vec::new();
-    // Time order improves locality: a unit's sources were visited recently.
+    // Visiting units in time order keeps their sources in the CPU cache.
     let mut units: Vec<UnitId> = (0..history.units() as UnitId).collect();
     sort_by_number(&mut units, |unit| history.turn(*unit));
     for unit in units {
@@ -107,7 +107,7 @@ pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Dem
     Ok(found.sorted())
 }
 
-/// Orders the session's last write to a key before the source of each later read of that key.
+/// Requires each read to be at least as recent as its session's last write to the key.
 fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Result<(), Exhausted> {
     let mut own: Vec<(u32, UnitId)> = vec![(INIT, INIT); history.keys()];
     for unit in 0..history.units() as UnitId {
@@ -126,7 +126,7 @@ fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Res
     Ok(())
 }
 
-/// Adds a constraint for each read by `unit` of a key that `writer` wrote. Starts at read `since`.
+/// Adds a constraint whenever `unit` reads a key that `writer` wrote. Starts at `reads[since]`.
 fn overlap(
     history: &History,
     reading: &[Reading],

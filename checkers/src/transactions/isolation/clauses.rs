@@ -1,6 +1,6 @@
 //! Learned clauses with two watched literals (Moskewicz et al., *Chaff*, DAC 2001).
 
-/// One side of a choice, encoded as `2 * choice + one_first`. Also the tag of that side's edges.
+/// One side of a choice, encoded as `2 * choice + one_first`. Edges are tagged with their literal.
 pub(crate) type Literal = u32;
 
 pub(crate) fn literal(choice: u32, one_first: bool) -> Literal {
@@ -31,7 +31,6 @@ impl Clauses {
         self.watched.extend([Vec::new(), Vec::new()]);
     }
 
-    /// Approximate memory use.
     pub fn bytes(&self) -> u64 {
         let per_clause = size_of::<[u32; 2]>() + 2 * size_of::<u32>();
         let watched = self.watched.len() * size_of::<Vec<u32>>();

@@ -1,10 +1,10 @@
 //! Guesses an initial order of events by greedy simulation.
 //!
-//! An event is runnable once its known predecessors have run, the versions it overwrites have no
-//! readers left, and all earlier versions are written. The runnable event with the earliest
-//! deadline goes first. If no event is runnable, a blocked event runs anyway, and the search
-//! repairs the order later. For a correct store, this approximates the real order at the cost of a
-//! sort.
+//! An event is runnable when three conditions hold. Its known predecessors have run, every version
+//! that it overwrites has been fully read, and all earlier versions are written. The runnable event
+//! with the earliest deadline goes first. If every event is blocked, one runs anyway, and the
+//! search repairs the order later. The simulation is about as cheap as a sort. For a correct store,
+//! its result is close to the real order.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -18,7 +18,6 @@ use crate::graph::topology::Choose;
 /// Maximum number of events woken per key at once. Events with later deadlines rarely go first.
 const WOKEN_MAX: usize = 8;
 
-/// Runs events as they become ready.
 #[derive(Debug)]
 pub(super) struct Guess<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
@@ -27,8 +26,8 @@ pub(super) struct Guess<'p, 'g> {
     versions: &'p Versions,
     /// The number of remaining readers of each version.
     left: Vec<u32>,
-    /// For each key, `top` is the current version, and `holder` is the running transaction that
-    /// will overwrite it. `written` is the length of the committed prefix of `Versions::finishing`.
+    /// Indexed by key. `top` is the current version, and `holder` is the running transaction that
+    /// will overwrite `top`. `written` is the length of the committed prefix of `finishing(key)`.
     top: Vec<Version>,
     holder: Vec<u32>,
     written: Vec<u32>,
@@ -83,7 +82,7 @@ impl<'p, 'g> Guess<'p, 'g> {
         Some((txn, reads, commits))
     }
 
-    /// Finds a key that this event may not overwrite yet.
+    /// Returns the key that blocks this event, if any.
     fn blocked(&self, event: Node) -> Option<u32> {
         let (txn, reads, commits) = self.parts(event)?;
         let polygraph = self.polygraph;
@@ -107,7 +106,7 @@ impl<'p, 'g> Guess<'p, 'g> {
         None
     }
 
-    /// Whether a version that must precede version `number` is still unwritten.
+    /// Whether version `number` must wait for an earlier version to be written.
     fn is_early(&self, key: u32, number: u32) -> bool {
         let first = self
             .versions

@@ -1,15 +1,15 @@
 //! Checks weak isolation levels when the version order is known, as it is for lists.
 //!
-//! The observed versions of a key are totally ordered, and unobserved writes follow them in any
-//! order. A read is *stale* if the level makes a newer version of its key visible. A level holds
-//! iff no read is stale and the union of session order, reads-from and version order is acyclic.
+//! The observed versions of a key are totally ordered. Unobserved writes come last, in any order. A
+//! read is *stale* if the level requires it to see a newer version. A level holds exactly when no
+//! read is stale and the graph of session order, reads-from and version order is acyclic.
 //!
-//! - Necessary: for a stale read, the axiom orders the newer writer before the source, which
-//!   contradicts the version order. No writer can precede the initial value either.
-//! - Sufficient: take any order that extends all three relations. A read's source is observed, so
-//!   it is comparable with every visible writer. None is newer, so all precede the source.
+//! The condition is necessary. For a stale read, the axiom would put the newer write before the
+//! value that was read. That contradicts the version order, which starts with the initial value.
 //!
-//! Any topological order can therefore be used to compare versions, and no search is needed.
+//! The condition is also sufficient. Take any topological order of the graph. A read's source is an
+//! observed version, so every other visible write is either older or newer. The read is not stale,
+//! so all those writes are older, as the axiom requires. The checker therefore needs no search.
 
 use super::{Level, axioms, sessionless};
 use crate::check::budget::{Exhausted, Meter};
@@ -61,7 +61,7 @@ fn stale_read(asked: &Constraint) -> Violation {
     })
 }
 
-/// Finds reads that are older than a write in their causal past.
+/// Finds reads that missed a newer write in their causal past.
 fn in_sessions(
     history: &History,
     sorted: &[UnitId],

@@ -5,11 +5,11 @@
 //! writer and all its readers precede the second writer. A level holds iff some assignment of the
 //! choices leaves the graph acyclic.
 //!
-//! For serializability, each transaction is one event. For snapshot isolation, it is a snapshot and
-//! a commit (Zhang et al., *Viper*, EuroSys 2023). Dependencies go from commit to snapshot, and
-//! anti-dependencies from snapshot to commit. A cycle of events is then a cycle of transactions
-//! without two consecutive anti-dependencies. Consistent prefix also lets writers of a key overlap,
-//! ordering only their commits (Cerone, Bernardi & Gotsman, CONCUR 2015).
+//! For serializability, each transaction is one event. For snapshot isolation, a transaction has a
+//! snapshot event and a commit event (Zhang et al., *Viper*, EuroSys 2023). Dependencies lead from
+//! a commit to a snapshot, and anti-dependencies lead the other way. A cycle of events therefore
+//! never has two anti-dependencies in a row. Consistent prefix uses the same events, but it orders
+//! only the commits of conflicting writers (Cerone, Bernardi & Gotsman, CONCUR 2015).
 
 use crate::graph::rows::Rows;
 use crate::graph::topology::Tagged;
@@ -21,7 +21,7 @@ use crate::history::sorting::sort_by_number;
 pub(crate) enum Form {
     /// Serializability: a single event.
     Serial,
-    /// Snapshot isolation: no conflicting write commits between the snapshot and the commit.
+    /// Snapshot isolation: transactions that write the same key must not overlap.
     Snapshot,
     /// Consistent prefix: conflicting writers may overlap.
     Prefix,
@@ -36,23 +36,23 @@ pub(crate) const NOTHING: u32 = u32::MAX - 1;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Access {
     pub key: u32,
-    /// The transaction read from, [`INIT`] or [`NOTHING`].
+    /// The transaction that wrote the value that was read. May also be [`INIT`] or [`NOTHING`].
     pub source: u32,
     pub txn: u32,
     pub writes: bool,
 }
 
-/// The order of two writers of a key. The side `true` puts `one` first.
+/// A choice between the two orders (sides) of a pair of writers. Side `true` puts `one` first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct WriterPair {
     pub key: u32,
-    /// The writer with the smaller id, or [`INIT`], which always comes first.
+    /// The writer with the smaller id. [`INIT`] counts as the smallest id.
     pub one: u32,
     pub other: u32,
 }
 
 impl WriterPair {
-    /// The choice between two writers, and the side on which `first` comes first.
+    /// Returns the choice for two writers, and the side that puts `first` before `second`.
     pub fn between(key: u32, first: u32, second: u32) -> (WriterPair, bool) {
         let first_is_one = first == INIT || second != INIT && first < second;
         let (one, other) = if first_is_one { (first, second) } else { (second, first) };
@@ -103,7 +103,6 @@ impl Accesses {
         self.by_key.all()
     }
 
-    /// The ids of the transaction's accesses.
     #[inline]
     pub fn of_txn(&self, txn: u32) -> &[u32] {
         self.by_txn.of(txn)
@@ -160,7 +159,7 @@ impl Polygraph<'_> {
         }
     }
 
-    /// Returns the event's transaction and whether it is the commit, or `None` for a waypoint.
+    /// Returns `(transaction, is_commit)` for an event, or `None` for a waypoint.
     #[inline]
     pub fn txn_of(&self, event: Node) -> Option<(u32, bool)> {
         let (node, commits) = match self.form {
@@ -214,7 +213,7 @@ impl Polygraph<'_> {
         edges
     }
 
-    /// Fills `edges` with edges from the first writer and its readers to the second writer.
+    /// Fills `edges` for one side of a choice. The first writer and its readers precede the second.
     pub fn edges(&self, choice: WriterPair, one_first: bool, tag: u32, edges: &mut Vec<Tagged>) {
         edges.clear();
         let (first, second) = choice.side(one_first);

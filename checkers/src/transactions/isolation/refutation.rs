@@ -35,7 +35,7 @@ impl Refutation {
                 continue;
             }
             if let Some(Why::Cycle(cycle)) = why.get(&(tag / 2)) {
-                // The refuted side's own edge is not a premise.
+                // Skip the edge of the rejected side, which was assumed only to derive the cycle.
                 let others = cycle.iter().map(|edge| edge.tag);
                 needed.extend(others.filter(|other| *other / 2 != tag / 2));
             }
@@ -72,7 +72,7 @@ pub(crate) struct Forced {
 pub(crate) enum Why {
     /// The initial value precedes every write.
     Initial,
-    /// The other side closes this cycle.
+    /// Choosing the other side would create this cycle.
     Cycle(Vec<Tagged>),
     /// The other side conflicts with every assignment of the remaining choices.
     Cases,

@@ -1,6 +1,6 @@
-//! Replays transactions in a candidate order to find the reads and writes that contradict it.
+//! Replays transactions in a candidate order to find the accesses that contradict that order.
 //!
-//! Keys are replayed independently. A valid key is only replayed again if one of its events moves.
+//! Keys are replayed independently. Once a key passes, it is skipped until one of its events moves.
 
 use super::polygraph::{Form, INIT, NOTHING, Polygraph, WriterPair};
 use crate::check::budget::{Exhausted, Meter};
@@ -48,7 +48,7 @@ impl<'p, 'g> Replay<'p, 'g> {
         self.is_stale.fill(true);
     }
 
-    /// Marks the keys of a moved event for replay.
+    /// Schedules a replay of every key that the moved event accesses.
     pub fn moved(&mut self, event: Node) {
         if let Some((txn, _)) = self.polygraph.txn_of(event) {
             for number in self.polygraph.accesses.of_txn(txn) {

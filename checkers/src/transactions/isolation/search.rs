@@ -4,8 +4,8 @@
 //! them and pass the rest to a solver. This search generates choices lazily instead:
 //!
 //! 1. Sort the events topologically ([`Topology`]), breaking ties by time.
-//! 2. [`Replay`] that order. Each read or write that contradicts it yields a choice.
-//! 3. Assign the choices that known edges force. Solve the rest by conflict-driven clause learning
+//! 2. [`Replay`] that order. Generate a choice for each access that contradicts the order.
+//! 3. Assign all choices forced by known edges. Solve the rest by conflict-driven clause learning
 //!    (Marques-Silva & Sakallah 1999), where each cycle is a conflict.
 //! 4. Repeat from step 2 with the updated order until the replay succeeds.
 //!
@@ -29,7 +29,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::{GIVEN, Tagged, Topology};
 
-/// Maximum number of guesses. Each uses the choices that earlier rounds forced.
+/// Maximum number of guesses. Each guess builds on the choices forced in earlier rounds.
 const GUESSES_MAX: u32 = 16;
 
 /// Guess again if more than `1 / FORCED_SHARE` of the violated choices were forced.
@@ -62,14 +62,14 @@ pub(crate) struct Search<'p, 'g> {
     known: Vec<Option<Known>>,
     /// The side to try first.
     phase: Vec<bool>,
-    /// Whether the solver must assign each choice. The order satisfies inactive choices so far.
+    /// Whether the solver must assign each choice. An inactive choice is already satisfied.
     is_active: Vec<bool>,
-    /// Each choice's position in the event order, which is its priority in `open`. Conflicts
-    /// involve nearby choices, so this keeps backjumps short.
+    /// Each choice's position in the event order, used as its priority in `open`. Conflicts involve
+    /// nearby choices, so deciding choices in this order keeps backjumps short.
     place: Vec<u32>,
     open: BinaryHeap<Reverse<(u32, u32)>>,
     clauses: Clauses,
-    /// The assigned literals in order, each with the number of edges inserted before it.
+    /// The assignments in order, as `(literal, number of edges before the assignment)`.
     trail: Vec<(Literal, u32)>,
     /// The trail offset of each decision level above 0.
     levels: Vec<u32>,
@@ -181,7 +181,7 @@ impl<'p, 'g> Search<'p, 'g> {
         self.levels.len() as u32
     }
 
-    /// Registers new choices and assigns the forced ones. Returns false if unsatisfiable.
+    /// Registers new choices and assigns any that are forced. Returns false if no solution exists.
     fn add(&mut self, open: &[(WriterPair, bool)], meter: &mut Meter) -> Result<bool, Exhausted> {
         for (choice, side) in open {
             let number = self.choices.len() as u32;
@@ -222,7 +222,7 @@ impl<'p, 'g> Search<'p, 'g> {
         }
     }
 
-    /// Picks the side of the choice that moves the second writer the shorter distance.
+    /// Picks the side of the choice that requires the smaller change to the current order.
     fn nearer(&self, choice: WriterPair, side: bool) -> bool {
         let (first, second) = choice.side(side);
         if first == INIT {

@@ -10,7 +10,6 @@ use crate::sessions::causal::convergence::{Overwritten, Violation, refine_order}
 use crate::sessions::causal::history::{History, INIT, UnitId};
 use crate::sessions::causal::order::{self, ranks};
 
-/// Writers per batch.
 const BATCH_SIZE: usize = u64::BITS as usize;
 
 /// Finds causality violations in a history in which every unit has its own session.
@@ -26,7 +25,7 @@ pub fn violations(history: &History, meter: &mut Meter) -> Result<Vec<Violation>
     Ok(refined.err().unwrap_or_default())
 }
 
-/// Checks the candidate order `rank`. Adds the constraints it violates to `constraints` and returns
+/// Checks the candidate order `rank` and appends any violated constraints to `constraints`. Returns
 /// the reads that no order can explain.
 pub(super) fn sweep(
     history: &History,
@@ -50,7 +49,7 @@ struct Sweep<'h> {
     causal: &'h [UnitId],
     /// Each unit's position in the candidate order.
     rank: &'h [u32],
-    /// For each unit, the writers of this batch in its past, including itself.
+    /// For each unit, a bit set of this batch's writers that causally precede or equal the unit.
     known: Vec<u64>,
     /// For each key, its writers in this batch.
     writing: Vec<u64>,

@@ -1,16 +1,16 @@
 //! The versions of each key, with their readers and zones.
 //!
-//! A version's writer and readers all precede the writer of any later version. If some access to
-//! version `a` must finish before some access to version `b` can start, `a` is therefore older. A
-//! version's *zone* records these bounds (Gibbons & Korach, *Testing Shared Memories*, SIAM J.
-//! Computing 1997).
+//! All accesses to a version precede the write of any later version. So version `a` is older than
+//! version `b` if some access to `a` finishes before some access to `b` starts. A version's *zone*
+//! stores the two times needed for this comparison (Gibbons & Korach, *Testing Shared Memories*,
+//! SIAM J. Computing 1997).
 
 use super::polygraph::{INIT, NOTHING, Polygraph};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_ids;
 
-/// The id of the writing access. A key's initial version is the number of accesses plus the key.
+/// The id of the access that wrote the version. Initial versions use `number of accesses + key`.
 pub(super) type Version = u32;
 
 pub(super) const NOBODY: u32 = u32::MAX;

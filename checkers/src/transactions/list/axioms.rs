@@ -1,13 +1,13 @@
-//! Presents lists to the [axioms](crate::transactions::axioms) of weak models, along with their
-//! version order ([`ordered`](crate::transactions::isolation::ordered)).
+//! Adapts list transactions for the weak isolation [axioms](crate::transactions::axioms). Also
+//! supplies the version order that [`ordered`](crate::transactions::isolation::ordered) needs.
 //!
 //! The source of a read is the writer of its last element, ignoring the reader's own trailing
 //! appends. An empty list is the initial value. A transaction's write to a key is its last append.
 //! The longest list gives the order of writers. Committed appends that were never read come last.
 //!
-//! This view is complete if the history has no G1 anomaly: every read is then a prefix of the
-//! longest list and shows only committed state. As for registers, reads that miss their own
-//! transaction's appends (`internal`) are ignored.
+//! If the history is free of G1 anomalies, this view loses no information. Every read is then a
+//! prefix of the longest list and shows only committed state. Like the view for registers, it
+//! ignores reads that miss their own transaction's writes (the `internal` anomaly).
 
 use rustc_hash::FxHashMap;
 
@@ -41,7 +41,7 @@ pub(super) const VIEW: View<List> = View {
 /// Marks an element that is already in the order.
 const PLACED: TxnId = TxnId::MAX - 1;
 
-/// The committed transactions, with transactions, keys and elements identified by number.
+/// Converts the committed transactions to units. Keys and elements are replaced by numeric ids.
 fn units(evidence: &Evidence<List>) -> causal::History {
     let history = evidence.history;
     let is_unique_elements = unique_elements(evidence);
@@ -90,7 +90,7 @@ fn units(evidence: &Evidence<List>) -> causal::History {
     recorder.finish()
 }
 
-/// By key, whether every element was appended once.
+/// For each key, whether all appended elements are unique.
 fn unique_elements(evidence: &Evidence<List>) -> Vec<bool> {
     let mut is_unique_elements = vec![true; evidence.history.keys.codes.len()];
     for ambiguous in &evidence.ambiguous {

@@ -61,7 +61,7 @@ pub(super) struct Next {
 }
 
 impl Next {
-    /// The first append of `txn` beyond the first `length` elements of the key.
+    /// Finds the first element that `txn` appended to `key` at position `length` or later.
     pub fn after(history: &History<List>, txn: TxnId, key: u32, length: usize) -> Option<Next> {
         let appends = history.writes(txn).filter(|mop| mop.key == key);
         appends
@@ -73,7 +73,7 @@ impl Next {
             .min_by_key(|next| next.place.unwrap_or(usize::MAX))
     }
 
-    /// Explains why this append by `to` must follow `mop` by `from`.
+    /// Explains why this append must follow `mop`. `from` ran `mop`, and `to` ran the append.
     pub fn reason(self, history: &History<List>, mop: &Mop, from: &str, to: &str) -> Reason {
         let (key, next) = (history.key_text(mop.key), history.codes.text(self.element));
         let seen = history.seen_text(mop);

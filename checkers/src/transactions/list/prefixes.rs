@@ -132,7 +132,7 @@ mod tests {
     use crate::Value;
     use crate::transactions::Results;
 
-    /// Generates lists that are often prefixes of each other, some only as text (1 and 12).
+    /// Generates lists that often share a prefix. Includes textual near misses such as 1 and 12.
     fn lists() -> impl Strategy<Value = Vec<(bool, Vec<Value>)>> {
         let element = prop_oneof![
             30 => proptest::sample::select(vec![1, 12, 123, 2, 20]).prop_map(Value::Int),

@@ -1,9 +1,9 @@
 //! Looks for a strictly serializable order by simulating the transactions.
 //!
-//! A transaction can run if the versions it read are current and the versions it overwrites have no
-//! other readers left. It is safe to run immediately unless it has a blind write that is read
-//! later. Such transactions wait until a completion forces a decision. The search then picks one
-//! and backtracks if that fails.
+//! A transaction can run if its reads match the current versions. It must also wait for all other
+//! readers of the versions that it overwrites. Most transactions run as soon as they can. The
+//! exception is a transaction whose blind write is read later. Such transactions wait until some
+//! completion forces a decision. The search then runs one of them and backtracks at a dead end.
 //!
 //! Finding an order proves strict serializability far more cheaply than building the dependency
 //! graph. The search gives up early, so failure is inconclusive.
@@ -49,13 +49,12 @@ struct Run<'h> {
     ended: usize,
     choices: Vec<Decision>,
     candidates: Vec<TxnId>,
-    /// How often each transaction was blamed for a dead end. Higher counts are tried first.
+    /// How often each transaction was blamed for a dead end. The most blamed is tried first.
     missed: Vec<u32>,
     runs: usize,
 }
 
-/// Returns the number of reads-from dependencies if an order explains all reads, or `None` if no
-/// such order is found.
+/// Looks for an order that explains all reads. On success, returns the number of reads-from edges.
 pub(super) fn explained_reads(history: &History<Register>, meter: &mut Meter) -> Option<usize> {
     let mut run = Run::new(history)?;
     let held = run.store.bytes();
@@ -140,8 +139,8 @@ impl<'h> Run<'h> {
         self.runs += 1;
     }
 
-    /// Picks the next transaction when `txn` completes without having run. Returns `None` if all
-    /// candidates are exhausted.
+    /// Picks the next transaction to run. Called when the simulation reaches the completion of
+    /// `txn` and `txn` has not run yet. Returns `None` if no candidates remain.
     fn choose(&mut self, txn: TxnId) -> Option<()> {
         let first = self.candidates.len();
         for &other in &self.open {
@@ -177,7 +176,6 @@ impl<'h> Run<'h> {
         None
     }
 
-    /// Undoes everything after `choice`.
     fn go_back_to(&mut self, choice: Decision) {
         while self.order.len() > choice.ran
             && let Some(txn) = self.order.pop()
@@ -192,8 +190,8 @@ impl<'h> Run<'h> {
         (self.begun, self.ended) = (choice.begun, choice.ended);
     }
 
-    /// Whether running `txn` now would be premature: another writer would have to overwrite one of
-    /// its blind writes before all readers of that write can run.
+    /// Whether it is too early to run `txn`. That is the case if a blind write by `txn` would be
+    /// overwritten before all readers of that write can run.
     fn has_to_wait(&self, txn: TxnId) -> bool {
         let touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         let mut open = touches.filter(|touch| self.store.is_open(touch));
@@ -231,15 +229,14 @@ impl<'h> Run<'h> {
         })
     }
 
-    /// The readers of `version` that have not run, latest invocation first.
+    /// The pending readers of `version`, most recently invoked first.
     fn waiting_readers(&self, version: u32) -> impl Iterator<Item = TxnId> {
         let readers = self.store.readers.of(version).iter().rev();
         let waits = |reader: &TxnId| !self.has_run[*reader as usize];
         readers.take(SCAN_MAX).copied().filter(waits)
     }
 
-    /// Raises the priority of `txn`, which missed its deadline, and of the transactions blocking
-    /// it.
+    /// Raises the priority of `txn` and its blockers after `txn` has missed its deadline.
     fn blame(&mut self, txn: TxnId) {
         self.missed[txn as usize] += 1;
         for at in self.store.touches.range(txn).take(SCAN_MAX) {

@@ -1,8 +1,8 @@
 //! Infers a partial version order for one register.
 //!
-//! The initial version, 0, precedes all others. A version that a transaction read precedes the
-//! version it then wrote. With [`Assume`](crate::check::Assume), each key also follows session
-//! order or real-time order.
+//! Version 0 is the initial value and precedes all other versions. If a transaction reads one
+//! version and writes another, the version it read comes first. Depending on
+//! [`Assume`](crate::check::Assume), versions also follow session order or real-time order.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::components::{Components, components};

@@ -1,7 +1,7 @@
-//! Stores the sets read from one key as chains under inclusion.
+//! Stores the sets read from one key as chains of nested sets.
 //!
-//! A chain orders its elements so that every stored set is a prefix. Elements between two stored
-//! sizes can be permuted freely, which makes room for a new set of an intermediate size.
+//! A chain orders its elements so that every stored set is a prefix. The elements between the ends
+//! of two prefixes can be reordered freely. Reordering them lets a new set become a prefix too.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ impl Branch for Chain {
         &self.row
     }
 
-    /// A set fits if it is a subset or superset of every stored set. It must have no duplicates.
+    /// `set` fits if it is a subset or superset of each stored set. Its elements must be unique.
     fn fit(&mut self, set: &[Code]) -> bool {
         let size = set.len() as u32;
         let mut places: Vec<u32> = set.iter().filter_map(|e| self.place(*e)).collect();
@@ -67,8 +67,7 @@ impl Chain {
         self.places.get(&element).copied()
     }
 
-    /// Moves the elements at `places` to the front. Returns false if that would change a stored
-    /// set.
+    /// Moves the elements at `places` to the front. Returns false if a stored set would change.
     fn put_in_front(&mut self, places: &mut Vec<u32>) -> bool {
         let size = places.len() as u32;
         let smaller = self

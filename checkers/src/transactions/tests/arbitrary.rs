@@ -172,7 +172,7 @@ fn choose(values: &[i64], random: &mut Random) -> Value {
     values.get(choice).map_or(Value::Nil, |v| Value::Int(*v))
 }
 
-/// Values for sets and counters. Each read sees a few other transactions, usually in full.
+/// Generates set and counter values. Each read sees most writes of a few other transactions.
 fn collections(
     vocabulary: Vocabulary,
     txns: &[Mops],
@@ -205,8 +205,8 @@ fn collections(
     reads
 }
 
-/// Values for lists. Each read returns a prefix of one global order, usually ending at a
-/// transaction boundary, followed by the reader's own appends.
+/// Generates list values. Each read returns a prefix of one global order, followed by the reader's
+/// own appends. The prefix usually ends at a transaction boundary.
 fn lists(txns: &[Mops], order: &[usize], txn: usize, random: &mut Random) -> Vec<Value> {
     let mut own: Vec<i64> = Vec::new();
     let mut seen: Vec<(i64, usize)> = Vec::new();

@@ -1,4 +1,4 @@
-//! Replaying transactions finds a strict serial order exactly when the dependency search does.
+//! Tests that the replay shortcut and the dependency search agree on strict serializability.
 
 use super::*;
 

@@ -70,7 +70,7 @@ impl Oracle {
         (0..at).filter(is_before).collect()
     }
 
-    /// Commits a transaction next. Returns false if its reads are impossible there.
+    /// Appends a transaction to `order`. Returns false if that order cannot explain its reads.
     fn place(&self, at: usize, order: &mut Order) -> bool {
         let before = self.before(at);
         if !before.iter().all(|other| order.placed.contains(other)) {
@@ -155,7 +155,7 @@ impl Oracle {
                 let shown = writers[..*count].iter().flat_map(|(_, elements)| elements);
                 shown.eq(found)
             };
-            // The reader's own appends come last, so it must have seen all earlier ones.
+            // The reader's own appends come last, so the reader must see all earlier appends.
             let least = if own.is_empty() { 0 } else { writers.len() };
             let count = (least..=writers.len()).find(shows)?;
             let last = writers[..count].last();
@@ -276,7 +276,7 @@ fn stale_reads_name_the_write_that_was_seen() {
     assert_eq!(atomic, [("fractured-reads", why.to_owned())]);
 }
 
-/// A transaction's own appends do not hide the prefix that it read.
+/// A read that ends with the transaction's own appends still depends on the earlier elements.
 #[test]
 fn own_appends_follow_the_prefix_that_was_read() {
     let list = |items: &[i64]| crate::testing::recording::ints(items);
@@ -307,7 +307,7 @@ fn own_appends_follow_the_prefix_that_was_read() {
     }
 }
 
-/// Long forks are causally consistent. Committing one key at a time is not.
+/// Causal consistency allows long forks, but forbids seeing only part of a transaction.
 #[test]
 fn planted_levels_of_lists_keep_and_break_causality() {
     for (level, expected) in [

@@ -1,9 +1,8 @@
-//! Verdicts on several models agree with each other, whichever models were claimed.
+//! Tests that the verdicts for different models are consistent, regardless of the claims.
 
 use super::*;
 use crate::consistency::{MODELS, weaker_or_equal};
 
-/// Every model of transactions.
 pub(super) fn all() -> Vec<Model> {
     let models = MODELS.iter().map(|kind| kind.model);
     models.filter(|model| model.is_transactional()).collect()

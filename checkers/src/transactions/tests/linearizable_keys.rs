@@ -7,7 +7,7 @@ use super::*;
 use crate::check::Assume;
 use crate::testing::recording::ints;
 
-/// A process completes its pending call, or starts an append or a read of the given length.
+/// `(process, read length)`, where `None` means an append. A busy process completes its call.
 type Step = (i64, Option<u8>);
 
 /// Transactions of one micro-operation on one list.
@@ -58,7 +58,7 @@ fn judged(recording: &Recording, claim: Model, linearizable_keys: bool) -> Valid
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, ..ProptestConfig::default() })]
 
-    /// For single operations on one list, this equals strict serializability.
+    /// With one list and one operation per transaction, the check equals strict serializability.
     #[test]
     fn one_list_is_strictly_serializable(
         steps in vec((0i64..3, prop::option::of(0u8..5)), 2..16)

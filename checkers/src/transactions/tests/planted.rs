@@ -241,7 +241,7 @@ fn edges_of_sets_and_counters_are_reported_with_their_reasons() {
     assert!(summary.contains("the counter only grows"), "{summary}");
 }
 
-/// The error for an unsupported micro-operation lists the expected ones.
+/// The error for an unsupported micro-operation lists the supported micro-operations.
 #[test]
 fn other_micro_operations_are_rejected() {
     for (model, mops) in [

@@ -31,8 +31,8 @@ pub(super) fn planted(level: Level, vocabulary: Vocabulary, seed: u64) -> Record
     })
 }
 
-/// Each level with the strongest model it satisfies and the weakest listed model it violates.
-/// Parallel snapshot isolation gets the strongest model that anomalies alone decide.
+/// Rows of `(level, strongest model satisfied, weakest listed model violated)`. Parallel snapshot
+/// isolation uses `ConsistentView` instead, because that model can be checked from anomalies alone.
 pub(super) const PLANTED: [(Level, Model, Option<Model>); 8] = [
     (Level::StrictSerializable, StrictSerializable, None),
     (
@@ -66,7 +66,7 @@ pub(super) const PLANTED: [(Level, Model, Option<Model>); 8] = [
 
 fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
     for (level, keeps, _) in PLANTED.into_iter().filter(|(l, ..)| *l != Level::Nothing) {
-        // Without a version order, use a model that an axiom decides.
+        // Registers hide the version order, so use a model that is checked by its axiom.
         let keeps = match (vocabulary, keeps) {
             (Vocabulary::Registers, ConsistentView) => TransactionalCausal,
             (_, keeps) => keeps,
@@ -86,8 +86,8 @@ fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
 
 fn what_levels_break_is_always_caught(vocabulary: Vocabulary) {
     for (level, _, broken) in PLANTED {
-        // Registers hide the version order, and with it dirty writes. The missing locks still show
-        // up in reads.
+        // Registers hide the version order, so dirty writes are undetectable. The lack of locking
+        // still causes dirty reads.
         let broken = match (vocabulary, broken) {
             (Vocabulary::Registers, Some(ReadUncommitted)) => ReadCommitted,
             (_, Some(broken)) => broken,
@@ -185,7 +185,7 @@ fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     }
 }
 
-/// Without times, every model includes session order, and real-time models are undecided.
+/// Without timing information, all models include session order and real-time models are unknown.
 #[test]
 fn real_time_models_are_unknown_without_times() {
     for vocabulary in VOCABULARIES {

@@ -16,7 +16,7 @@ pub(super) enum Keeps {
 }
 
 impl Keeps {
-    /// Whether the first must come before the second.
+    /// Whether `first` must precede `second`.
     pub fn orders(self, first: &Txn, second: &Txn) -> bool {
         match self {
             Keeps::Nothing => false,
@@ -32,7 +32,7 @@ pub(super) struct Txn {
     end: usize,
     /// Whether the transaction certainly committed.
     pub is_sure: bool,
-    /// Each key with the element written (`Ok`) or the result read (`Err`, `None` if unknown).
+    /// Pairs of key and access. `Ok` holds a written element. `Err` holds a read result, if known.
     pub mops: Vec<(i64, Result<i64, Option<Value>>)>,
 }
 

@@ -39,7 +39,7 @@ pub(super) struct Shape {
     pub seed: u64,
 }
 
-/// The elements of each key in order; registers hold the last.
+/// The values written to each key, in order. A register holds only the last value.
 type Store = HashMap<i64, Vec<i64>>;
 
 struct Running {
@@ -60,7 +60,7 @@ struct Run {
     recording: Recording,
     /// The last state that each process read or wrote.
     floors: HashMap<i64, usize>,
-    /// Each site's current state, followed by its queue of commits from the other site.
+    /// Each site's current state. `queues` holds the remote commits that the site has yet to apply.
     heads: [usize; SITES],
     queues: [Vec<Vec<(i64, i64)>>; SITES],
     /// The commits of all sites.
@@ -90,7 +90,7 @@ impl Run {
             .collect()
     }
 
-    /// The next value to write: unique, or one of a few amounts for counters.
+    /// The next value to write. Values are unique, except that counters reuse a few amounts.
     fn written(&mut self) -> i64 {
         match (self.shape.vocabulary, self.shape.seed % 3) {
             (Vocabulary::Counters, 0) => 1,
@@ -173,7 +173,7 @@ impl Run {
         self.heads[site]
     }
 
-    /// Does the next micro-operation of a transaction.
+    /// Runs the next micro-operation of a transaction.
     fn step(&mut self, txn: &mut Running) {
         let (key, write) = txn.mops[txn.done.len()];
         let mut read = Value::Nil;

@@ -42,7 +42,7 @@ fn a_dirty_read_after_an_own_write_is_found() {
     assert_eq!(anomalies(&report), ["G1a"]);
 }
 
-/// Each transaction reads the other's write, one of them after its own write.
+/// Each transaction reads the other's write. The first transaction writes before it reads.
 #[test]
 fn cycles_through_reads_after_own_writes_break_read_committed() {
     let lists = at_once(&[
@@ -119,7 +119,7 @@ fn a_session_misses_its_own_write_whoever_else_failed() {
     }
 }
 
-/// Two checkers check the claims; the second refuses a transaction without micro-operations.
+/// The claims need two checkers. The second checker rejects a transaction whose value is nil.
 #[test]
 fn an_event_rejected_by_another_checker_is_forgotten() {
     let mut recording = Recording::default();

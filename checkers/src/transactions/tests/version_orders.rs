@@ -36,7 +36,7 @@ const LEVELS: [(Model, Keeps, Cycle); 8] = [
 
 type Element = i64;
 
-/// The elements that a read returned. A register has one.
+/// The elements that a read returned. A register read returns at most one element.
 struct Seen {
     txn: usize,
     elements: Vec<Element>,
@@ -123,8 +123,7 @@ impl Oracle {
         reads
     }
 
-    /// A transaction with an unknown outcome counts as committed only if one of its writes was
-    /// read.
+    /// A transaction with an unknown outcome counts as committed if one of its writes was read.
     fn is_committed(&self, txn: usize) -> bool {
         let is_seen = |key: &i64| {
             let own = self.writes(txn, *key);
@@ -152,7 +151,7 @@ impl Oracle {
         keys.all(|key| self.reads(*key).iter().all(|read| is_clean(*key, read)))
     }
 
-    /// The longest list of a key, or `None` if another read is not a prefix of it.
+    /// The longest list read from `key`. Returns `None` unless every read is a prefix of that list.
     fn shown(&self, key: i64) -> Option<Vec<Element>> {
         if self.vocabulary != Vocabulary::Lists {
             return Some(Vec::new());
@@ -167,8 +166,7 @@ impl Oracle {
             .then_some(longest)
     }
 
-    /// Whether some version order avoids such a cycle. Returns `None` if the lists contradict each
-    /// other.
+    /// Whether some version order avoids `cycle`. Returns `None` if the lists are incompatible.
     fn is_possible(&self, keeps: Keeps, cycle: Cycle) -> Option<bool> {
         let shown: Option<Vec<_>> = self.keys.iter().map(|key| self.shown(*key)).collect();
         let shown = shown?;
@@ -252,7 +250,7 @@ impl Oracle {
     }
 }
 
-/// Whether `accepts` holds for some way of appending the blocks to the order.
+/// Appends each permutation of `left` to `order`. Returns whether `accepts` holds for any result.
 fn orders(
     order: Vec<Element>,
     left: &[Vec<Element>],

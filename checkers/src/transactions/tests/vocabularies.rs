@@ -28,8 +28,7 @@ fn registers(recording: &Recording) -> Recording {
     registers
 }
 
-/// Whether every append directly follows its transaction's read, so that reads reveal the version
-/// order.
+/// Whether every append directly follows the list that its transaction read.
 fn reads_reveal_order(recording: &Recording) -> bool {
     let all = txns(recording);
     let mut longest: HashMap<i64, Vec<i64>> = HashMap::new();
@@ -62,8 +61,8 @@ fn reads_reveal_order(recording: &Recording) -> bool {
 }
 
 /// Registers hide the version order, so they satisfy every model that the lists satisfy. If reads
-/// reveal the order, the verdicts are equal, except for internal anomalies and for levels below
-/// read committed.
+/// reveal the order, both verdicts must match. The exceptions are internal anomalies and levels
+/// weaker than read-committed.
 fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
     let registers = registers(recording);
     let is_revealed = reads_reveal_order(recording);

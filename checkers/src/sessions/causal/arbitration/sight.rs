@@ -14,7 +14,7 @@ pub enum Visibility<'c> {
     OwnReads,
     /// Writes that the session has made or read.
     Own,
-    /// The session's own writes. Reading a write also reveals the earlier writes of its session.
+    /// The session's own writes, and each other session's writes up to the latest write read.
     Sessions,
     /// The session's own writes, and writes that were read in the causal past.
     ReadBefore(&'c Clocks),
@@ -107,7 +107,7 @@ impl<'a> VisibleWrites<'a> {
         self.keys.seen[key as usize].latest
     }
 
-    /// Records that `newer`, which `unit` read or wrote, supersedes the visible writes to `key`.
+    /// Records that `newer` supersedes the visible writes to `key`. `unit` read or wrote `newer`.
     pub fn settle(&mut self, key: u32, newer: UnitId, unit: UnitId) {
         if matches!(self.sight, Visibility::OwnWrites) {
             return;
@@ -138,7 +138,7 @@ struct SeenOfKey {
 }
 
 impl Keys {
-    /// Marks the writes that `unit` made or read as visible, as `sight` requires.
+    /// Makes the writes of `unit` visible, or the writes it read, or both, depending on `sight`.
     fn reveal(&mut self, history: &History, sight: Visibility<'_>, unit: UnitId, is_own: bool) {
         let (shows_writes, shows_reads) = match sight {
             Visibility::OwnWrites | Visibility::Sessions | Visibility::Past(_) => (true, false),
@@ -158,7 +158,7 @@ impl Keys {
         }
     }
 
-    /// Marks a write as visible. Keeps only the latest of consecutive writes from one session.
+    /// Marks a write as visible. Consecutive writes from one session collapse to the latest write.
     fn see(&mut self, history: &History, key: u32, unit: UnitId) {
         let seen = &mut self.seen[key as usize];
         let began = |unit: UnitId| history.began(unit);

@@ -14,7 +14,7 @@ const NOBODY: u32 = u32::MAX;
 struct Writer {
     unit: u32,
     outcome: Outcome,
-    /// Whether the unit writes no other value to the key afterwards.
+    /// Whether this is the unit's last write to the key.
     is_final: bool,
     /// Whether the version is written more than once.
     is_shared: bool,
@@ -118,7 +118,7 @@ impl Recorder {
         writers
     }
 
-    /// Marks the units that took effect: committed units, and indefinite units that were read from.
+    /// Marks the units that took effect. A unit with an unknown outcome counts if a read saw it.
     fn counted(&self, writers: &[Writer]) -> Vec<bool> {
         let committed = |unit: &Recorded<u32>| unit.outcome == Outcome::Committed;
         let mut counts: Vec<bool> = self.units.all.iter().map(committed).collect();

@@ -1,10 +1,10 @@
-//! A minimized history shows the same anomaly, and needs all its operations.
+//! Tests that a minimized history shows the same anomaly and has no unnecessary operations.
 
 use super::*;
 use crate::check::report::Finding;
 use crate::testing::recording::minimal;
 
-/// A sub-history whose reads contain only its own adds.
+/// A sub-history. Elements added outside the sub-history are removed from its reads.
 struct Part {
     shapes: Vec<Shape>,
     recording: Recording,
@@ -43,7 +43,7 @@ impl Part {
         part
     }
 
-    /// Whether the sub-history shows the same anomaly, at the same read if the finding has one.
+    /// Whether the sub-history reproduces `whole`. If `whole` blames a read, that read must match.
     fn shows(&self, guarantee: Model, is_ordered: bool, whole: &Finding) -> bool {
         let is_of_a_read = whole.anomaly != "cyclic-causality" && guarantee != Prefix;
         let report = report(&self.recording, guarantee, is_ordered);
@@ -101,7 +101,6 @@ fn a_dirty_read_keeps_its_failed_add() {
     assert_eq!(minimal(&report.findings[0]), Some((vec![2, 3, 4, 5], true)));
 }
 
-/// Unrelated elements are removed.
 #[test]
 fn a_long_history_shrinks_to_a_few_operations() {
     for is_ordered in [false, true] {

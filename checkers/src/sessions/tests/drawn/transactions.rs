@@ -3,7 +3,7 @@
 use super::*;
 
 proptest! {
-    /// A transaction reads several keys at once, which constrains its session more.
+    /// A transaction reads several keys at once, so it adds more constraints than a single read.
     #[test]
     fn transactions_are_checked_as_defined(shapes in shapes(7, 3)) {
         let history = history(&shapes);

@@ -1,8 +1,8 @@
 //! Conflict-driven clause learning (Marques-Silva & Sakallah 1999).
 //!
-//! Instead of a long backjump, the solver undoes one level and assigns the learned literal at its
-//! lower level (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018). Choices are decided in
-//! time order, so a long jump would mostly discard unrelated decisions.
+//! Choices are decided in time order, so a long backjump would mostly discard unrelated decisions.
+//! The solver instead undoes a single level, but still records the learned literal at the level the
+//! jump would have reached (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018).
 
 use rustc_hash::FxHashSet;
 
@@ -35,7 +35,7 @@ impl Search<'_, '_> {
             while let Some(found) = conflict {
                 meter.step(held.max(self.bytes()))?;
                 let level = self.level_of_all(&found.literals);
-                // The conflict is still present at its own level, so the result can be ignored.
+                // Ignore the result: `found` is still a conflict at this level and is handled next.
                 self.back_to(level, meter)?;
                 if level == 0 {
                     return Ok(false);
@@ -57,8 +57,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Backtracks to `level`. Literals that belong to a remaining level are reassigned, and any
-    /// conflict among them is returned.
+    /// Backtracks to `level`, then reassigns the undone literals that belong to `level` or below.
+    /// Returns a conflict if the reassignment causes one.
     pub(super) fn back_to(
         &mut self,
         level: u32,
@@ -196,8 +196,9 @@ impl Search<'_, '_> {
         levels.max().unwrap_or(0)
     }
 
-    /// Derives the first-UIP clause. The asserting literal comes first, followed by the remaining
-    /// literal with the highest level. Also returns whether any resolution step was needed.
+    /// Derives the clause at the first unique implication point. Index 0 holds the asserting
+    /// literal, and index 1 holds the highest-level other literal. The flag is set if resolution
+    /// was needed.
     fn resolve(&mut self, literals: &[Literal]) -> (Vec<Literal>, bool) {
         let mut seen: FxHashSet<u32> = FxHashSet::default();
         let mut clause: Vec<Literal> = vec![0];

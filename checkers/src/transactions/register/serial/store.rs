@@ -21,20 +21,20 @@ pub const NOBODY: TxnId = TxnId::MAX;
 pub struct Store {
     pub touches: Rows<Touch>,
     pub none: u32,
-    /// Indexed by version, like the next three fields. `unread` counts the readers that have not
-    /// run, and `last_read` is the latest invocation of a reader.
+    /// This field and the next three are indexed by version. `unread` counts the pending readers.
+    /// `last_read` is the invocation time of the version's last reader.
     pub writers: Vec<TxnId>,
     pub readers: Rows,
     pub unread: Vec<u32>,
     pub last_read: Vec<u32>,
     /// The current version of each key.
     pub current: Vec<u32>,
-    /// The version that each touch overwrote, for undoing it.
+    /// The version that each access overwrote, so that `take_back` can restore the version.
     before: Vec<u32>,
 }
 
 impl Store {
-    /// Creates the initial state. Returns `None` if a read has no valid source or an ambiguous one.
+    /// Creates the initial state. Returns `None` unless every read has exactly one valid source.
     pub fn new(history: &History<Register>) -> Option<Store> {
         let (values, version_of) = versions_of(history);
         let mut recorder = Recorder {
@@ -72,8 +72,8 @@ impl Store {
         })
     }
 
-    /// Whether `touch` is a blind write with remaining readers. Its place in the version order is
-    /// then a choice.
+    /// Whether `touch` is a blind write that still has pending readers. The search must choose
+    /// where such a write goes in the version order.
     pub fn is_open(&self, touch: &Touch) -> bool {
         touch.found == self.none && self.unread[touch.left as usize] > 0
     }
@@ -110,7 +110,7 @@ struct Recorder {
     initial: Code,
     writers: Vec<TxnId>,
     touches: Rows<Touch>,
-    /// For each key, the last transaction that accessed it and the index of that touch.
+    /// For each key, the last transaction that accessed the key, and the index of its `Touch`.
     last: Vec<(TxnId, usize)>,
     /// Intermediate and aborted versions, which other transactions must not read.
     unreadable: Vec<u32>,
