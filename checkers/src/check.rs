@@ -1,5 +1,5 @@
-//! Types shared by all checkers, and the pipeline that feeds a history to a checker: it splits keys
-//! from values, pairs invocations with completions, and collects warnings.
+//! Types shared by all checkers, and the pipeline that feeds a history to a checker. The pipeline
+//! splits keys from values, pairs invocations with completions, and collects warnings.
 
 mod assume;
 pub(crate) mod attempts;
@@ -68,8 +68,8 @@ impl Check {
 
     /// Adds the next event and returns the operation it belongs to.
     ///
-    /// Fails if the event is malformed or out of sequence. The caller may skip it and continue, but
-    /// the verdict will be `unknown`.
+    /// Fails if the event is malformed or out of sequence. The caller may skip the event and
+    /// continue, but the verdict will be `unknown`.
     pub fn push(&mut self, op: &Op) -> Result<Paired, OpError> {
         let taken = self.take(op);
         self.left_out += u64::from(taken.is_err());
@@ -115,7 +115,7 @@ impl Check {
             self.pairing.take(op, paired);
             return Ok(paired);
         };
-        // A completion's function was already checked with its invocation.
+        // For a completion, the function name was already validated at the invocation.
         if !matches!(paired, Paired::Completed(_)) && !self.functions.contains(&op.f.as_ref()) {
             return Err(OpError::unknown_function(op, self.functions));
         }
@@ -151,8 +151,8 @@ impl Check {
         self.checker.takes_packed()
     }
 
-    /// Computes the verdict within the budget. The verdict is `unknown` if any part of the history
-    /// was skipped, because that part may hold the operation that explains an apparent anomaly.
+    /// Computes the verdict within the budget. If any part of the history was skipped, the verdict
+    /// is `unknown`, because a skipped operation could explain an apparent anomaly.
     pub fn finish(self, budget: &Budget) -> Report {
         let mut report = self.checker.finish(budget);
         report.warn(self.pairing.warnings());

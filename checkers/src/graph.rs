@@ -5,9 +5,9 @@
 //! stored; the caller can recompute it from the endpoints and the kind.
 //!
 //! Besides transactions, the graph has auxiliary nodes called *waypoints*, which represent many
-//! edges at once. An edge into a waypoint has a kind, and the outgoing [`THROUGH`] edges continue
-//! that edge. With waypoints, real-time order needs only one edge per event, and n readers
-//! overwritten by m writers need n + m edges instead of n × m.
+//! edges at once. A path through waypoints stands for one dependency. Its first edge gives the
+//! kind, and the rest are [`THROUGH`] edges. With waypoints, real-time order needs only one edge
+//! per event. Connecting n readers to m writers takes n + m edges instead of n × m.
 
 pub(crate) mod components;
 pub(crate) mod cycles;
@@ -146,8 +146,8 @@ impl Graph {
             .map(|(to, kind)| (*to, *kind))
     }
 
-    /// Returns the subgraph induced by the nodes that satisfy `keep`, and their original ids. The
-    /// nodes are renumbered in order.
+    /// Returns the subgraph induced by the nodes that satisfy `keep`. The nodes are renumbered in
+    /// order, and the returned vector holds their original ids.
     pub fn induced(&self, keep: impl Fn(Node) -> bool) -> (Graph, Vec<Node>) {
         let kept: Vec<Node> = (0..self.len() as u32).filter(|node| keep(*node)).collect();
         let mut renumbered = vec![Node::MAX; self.len()];

@@ -2,9 +2,9 @@
 //! objects*, TOPLAS 1990): every operation seems to take effect at one instant between its
 //! invocation and its completion.
 //!
-//! The property is local (their theorem 1), so each key is checked separately: by a [direct
-//! method](vocabulary::Vocabulary::decide) if one applies, and otherwise by the [`search`]. Keys
-//! are spread over the budget's threads.
+//! Linearizability is local (theorem 1 of the paper), so each key is checked separately. The
+//! checker prefers a [direct method](vocabulary::Vocabulary::decide) and falls back to the
+//! [`search`]. Keys are spread over the budget's threads.
 //!
 //! [Sequential consistency](sequential) instead requires a single order of all operations that
 //! respects each process's order.
@@ -45,7 +45,7 @@ use calls::Calls;
 use judge::Judge;
 use vocabulary::Vocabulary;
 
-/// Checks objects of one kind, one for each key.
+/// Checks one object per key. All objects have the same type.
 pub struct Linearizable<V: Vocabulary> {
     calls: Calls<V>,
     witness: bool,
@@ -53,12 +53,13 @@ pub struct Linearizable<V: Vocabulary> {
     sequential: bool,
     /// Assume that the writes to each key are linearizable.
     writes_in_time: bool,
-    /// A cheaper checker for a weaker model. It is discarded if it rejects an event.
+    /// A cheaper checker for a weaker model. Set to `None` if that checker rejects an event.
     follows: Option<Box<dyn Checker>>,
 }
 
 impl<V: Vocabulary> Linearizable<V> {
-    /// Checks sequential consistency if that is the only model in [`Params::consistency`].
+    /// Creates a linearizability checker. If [`Params::consistency`] lists only sequential
+    /// consistency, that model is checked instead.
     pub fn new(vocabulary: V, params: &Params) -> Linearizable<V> {
         let sequential = params.consistency == [Consistency::Sequential];
         let follows = sequential.then(|| vocabulary.before_sequential(params));

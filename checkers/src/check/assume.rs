@@ -1,5 +1,5 @@
-//! Per-key guarantees that the user knows the store provides. Checkers use them to infer which of
-//! two written values is newer.
+//! Per-key guarantees of the store, as declared by the user. Checkers use these guarantees to infer
+//! which of two written values is newer.
 
 /// Guarantees assumed for every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -8,8 +8,8 @@ pub struct Assume {
     pub sequential_keys: bool,
     /// Each key is linearizable: versions follow real time.
     pub linearizable_keys: bool,
-    /// Writes follow reads: a transaction's write is newer than the version it read earlier from
-    /// the same key, even if the store does not promise read committed.
+    /// Writes follow reads: if a transaction reads a key and then writes it, the written version is
+    /// the newer one. This applies even if the store does not promise read committed.
     pub wfr_keys: bool,
     /// Writes to a key are linearizable, even if reads are not: an acknowledged write is older than
     /// any write invoked afterwards. This holds if a single leader orders all writes.
@@ -19,7 +19,7 @@ pub struct Assume {
 }
 
 impl Assume {
-    /// The names `--assume` takes.
+    /// The names accepted by `--assume`.
     pub const NAMES: [&str; 5] = [
         "sequential-keys",
         "linearizable-keys",

@@ -1,5 +1,5 @@
-//! Tracks attempted writes by value. A client may retry a failed write. An observed value is
-//! therefore attributed to a failed write only if no other write of that value had started.
+//! Tracks attempted writes by value. A client may retry a failed write, so a value can have several
+//! writes. An observed value is attributed to a failed write only if no other write can explain it.
 
 use std::hash::Hash;
 

@@ -1,7 +1,8 @@
 //! Time, step and memory limits for searches.
 //!
-//! This crate never reads a clock, so the caller supplies one. A search that reaches a limit
-//! returns [`Exhausted`], and its checker reports `unknown` along with any findings so far.
+//! This crate never reads the system clock; the caller supplies a clock function. A search that
+//! reaches a limit returns [`Exhausted`]. The checker then reports `unknown` along with any
+//! findings so far.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -16,7 +17,7 @@ pub struct Budget<'a> {
     pub wall: Duration,
     /// The step limit for each search. A step visits one state or follows one edge.
     pub steps: u64,
-    /// The memory that all searches may use together, excluding their input.
+    /// The combined memory limit for all searches. Their input does not count toward the limit.
     pub bytes: u64,
     /// Returns the time spent so far.
     pub clock: &'a (dyn Fn() -> Duration + Sync),
@@ -29,11 +30,11 @@ pub trait Workers: Sync {
     /// The number of threads, at least 1.
     fn count(&self) -> usize;
 
-    /// Runs `job` on every thread and waits for all of them. The job divides the work itself.
+    /// Runs `job` on every thread and waits for all threads. `job` must divide up the work.
     fn run(&self, job: &(dyn Fn() + Sync));
 
-    /// Whether there is time left to shrink counterexamples. Called before each attempt, and never
-    /// before a violation is found.
+    /// Whether there is time left to shrink counterexamples. Once a checker has found a violation,
+    /// it calls this method before each attempt to shrink.
     fn may_shrink(&self) -> bool {
         true
     }

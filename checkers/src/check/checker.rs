@@ -12,11 +12,11 @@ use crate::history::{CallId, Value};
 pub trait Checker: Send {
     /// Accepts an invocation or completion of one of the model's functions.
     ///
-    /// Fails on a malformed event without changing the checker, so the caller may continue.
+    /// Fails if the event is malformed. The checker is left unchanged, so the caller may continue.
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError>;
 
-    /// Whether the checker accepts a completion without an invocation. False if it needs the start
-    /// time or the arguments of each operation.
+    /// Whether the checker accepts a completion without an invocation. Checkers that need the start
+    /// time or the arguments of each operation return false.
     fn takes_ends_alone(&self) -> bool {
         false
     }
@@ -38,7 +38,7 @@ pub trait Checker: Send {
 pub struct Params {
     /// The initial value of every register. Defaults to nil.
     pub init: Option<Value>,
-    /// The bank's total balance. By default, an `open` operation or the first read supplies it.
+    /// The bank's total balance. Defaults to the total of the `open` operation or the first read.
     pub total: Option<i64>,
     /// Whether an account may be overdrawn.
     pub negative_balances: bool,
@@ -57,10 +57,10 @@ pub struct Params {
     /// Whether values are `[key value]` pairs for independent objects. `None` is treated as false.
     /// [`keys`](super::keys) can infer this from some operations.
     pub independent: Option<bool>,
-    /// Whether to accept a completion without an invocation, as an operation with an unknown start.
+    /// Whether to accept a completion without an invocation. Its start time is treated as unknown.
     pub lenient: bool,
-    /// Whether the history records session order but no times. If so, every transactional model
-    /// also requires session order, to match the tools that write such histories.
+    /// Whether the history records session order but no times. If true, every transactional model
+    /// also requires session order. The tools that write such histories define the models that way.
     pub sessions_only: bool,
     /// Whether a valid verdict includes an order of the operations that satisfies the model.
     pub witness: bool,

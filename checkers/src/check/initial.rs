@@ -6,13 +6,13 @@ use super::{Params, keys};
 use crate::history::Value;
 use crate::{Op, OpType};
 
-/// The initial value, as far as it is known before reading the history.
+/// The initial value of a register, as configured before the history is read.
 #[derive(Debug, Clone, PartialEq)]
 pub struct InitialValue {
     /// The value given by the user.
     stated: Option<Value>,
-    /// The default, used unless the history writes this value. Tools that record only session order
-    /// initialize registers to zero.
+    /// The default initial value, which applies only if the history never writes it. Tools that
+    /// record only session order initialize registers to zero.
     usual: Value,
 }
 
@@ -28,8 +28,8 @@ impl InitialValue {
     /// actual initial value.
     ///
     /// Nil is included because clients return it for missing keys. Zero is included if the user
-    /// gave no initial value. Each of the two is added only if the history never writes it,
-    /// according to `is_written`.
+    /// gave no initial value. Either extra value is omitted if `is_written` says that the history
+    /// writes it.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {
@@ -44,8 +44,8 @@ impl InitialValue {
     }
 }
 
-/// Infers each register's initial value: the first value observed before any client started to
-/// write it. Returns `(key, value)` pairs. The key is nil if there is only one register.
+/// Infers each register's initial value by finding the first observed value that no client had
+/// started to write. Returns `(key, value)` pairs. The key is nil if there is only one register.
 pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
     let mut written: HashSet<String> = HashSet::new();
     let mut known: HashSet<String> = HashSet::new();

@@ -1,10 +1,9 @@
 //! Detects independent keys: does `[1 2]` mean key 1 with value 2, or is the pair itself the value?
 //!
 //! In some formats, Jepsen prints its key-value tuples as plain vectors. Operations without
-//! arguments settle the question: a read, dequeue or acquire is invoked with `[k nil]` if the
-//! history has keys and with nil otherwise. A compare-and-set with a key is `[k [old new]]` or `[k
-//! old new]`, and a transaction with a key is `[k [micro-operations]]`. Writes and adds are
-//! ambiguous.
+//! arguments resolve the ambiguity. If the history has keys, a read, dequeue or acquire is invoked
+//! with `[k nil]` instead of nil. With a key, a compare-and-set is `[k [old new]]` or `[k old
+//! new]`, and a transaction is `[k [micro-operations]]`. Writes and adds are ambiguous.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -16,7 +15,7 @@ pub(crate) fn of(op: &Op) -> &Value {
     op.key.as_ref().unwrap_or(&Value::Nil)
 }
 
-/// Combines the operation's key, if any, with `value`, so that values of different keys differ.
+/// Pairs `value` with the operation's key, if any, to distinguish equal values in different keys.
 pub(crate) fn with<'o>(op: &'o Op, value: &'o Value) -> std::borrow::Cow<'o, Value> {
     match &op.key {
         None => std::borrow::Cow::Borrowed(value),

@@ -11,7 +11,7 @@ use crate::{Op, Value};
 
 type Make = Box<dyn Fn() -> Box<dyn Checker> + Send>;
 
-/// A checker for each key, or one for a history without keys.
+/// One checker per key, or a single checker if the history has no keys.
 pub(crate) struct PerKey {
     make: Make,
     keyless: Box<dyn Checker>,
@@ -119,7 +119,7 @@ fn of_key(key: &Value, mut report: Report) -> Report {
     report
 }
 
-/// Whether the key was not tested. Such a key does not affect the overall verdict.
+/// Whether `reason` says that a key was untested. Untested keys do not affect the overall verdict.
 fn is_untested(reason: &str) -> bool {
     reason.ends_with("nothing was tested")
 }

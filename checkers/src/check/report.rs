@@ -14,7 +14,7 @@ pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tes
 /// The `unknown` reason if operations succeeded, but none could have revealed a violation.
 pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's contents were never \
                                         observed: nothing was tested";
-/// The note on a valid history without reads.
+/// The warning for a valid history that has no reads.
 pub(crate) const NO_READS: &str =
     "the history has no reads, so nothing could contradict the writes";
 
@@ -49,8 +49,7 @@ impl Validity {
 /// An anomaly with its evidence.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// The anomaly's name in the field's terms, kebab-case: `lost`, `wrong-total`,
-    /// `nonlinearizable`.
+    /// The anomaly's conventional name in kebab-case, such as `lost` or `wrong-total`.
     pub anomaly: &'static str,
     /// One to three plain sentences, without an initial capital or a final period.
     pub summary: String,
@@ -63,7 +62,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// A finding about `events`. It takes its time from the last event.
+    /// Creates a finding about `events`, using the time of the last event.
     pub(crate) fn new(
         anomaly: &'static str,
         summary: String,
@@ -113,17 +112,17 @@ impl Finding {
         self
     }
 
-    /// The everyday name of this case, such as "Stale read", if the checker gave one.
+    /// A plain-language name for the finding, such as "Stale read", if the checker set a title.
     pub fn title(&self) -> Option<&str> {
         self.details["title"].as_str()
     }
 
-    /// The full argument, if the summary leaves steps out.
+    /// The full proof, for findings whose summary omits steps.
     pub fn proof(&self) -> Option<&str> {
         self.details["proof"].as_str()
     }
 
-    /// The indices of the operations with a wrong answer; by default the last of `ops`.
+    /// The indices of the operations with wrong results. Defaults to the last index in `ops`.
     pub fn wrong(&self) -> Vec<u64> {
         match self.details["wrong"].as_array() {
             Some(wrong) => wrong.iter().filter_map(serde_json::Value::as_u64).collect(),
@@ -171,17 +170,17 @@ pub struct Report {
     pub assumed: Vec<&'static str>,
     /// The reason for an `unknown` verdict.
     pub unknown: Option<String>,
-    /// The history could not have revealed a violation, whatever the store did.
+    /// True if the history could not have revealed a violation, even in a broken store.
     #[serde(skip)]
     pub shows_nothing: bool,
-    /// Most important first, and at most [`Report::FINDINGS_MAX`]. `figures` has the full counts.
+    /// Up to [`Report::FINDINGS_MAX`] findings, most important first. `figures` has the totals.
     pub findings: Vec<Finding>,
-    /// Counts and measures by name.
+    /// Counts and measurements, keyed by name.
     pub figures: serde_json::Map<String, serde_json::Value>,
     /// Problems in the history that did not prevent the check.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// Orders that explain a valid history, if they were requested.
+    /// Operation orders that prove the history valid. Empty unless a witness was requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub witness: Vec<Witness>,
 }
@@ -216,7 +215,7 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// The limit on listed states, each of which may be as large as the object.
+    /// The maximum number of states listed. Each state may be as large as the whole object.
     pub const STATES_MAX: usize = 1000;
 }
 
@@ -268,8 +267,8 @@ impl Report {
         }
     }
 
-    /// Sets the verdict from the findings. Returns false if the check was inconclusive, because no
-    /// operation succeeded or the budget ran out.
+    /// Sets the verdict from the findings. Returns false if no operation succeeded or the budget
+    /// ran out.
     pub(crate) fn conclude(&mut self, succeeded: u64, exhausted: Option<Exhausted>) -> bool {
         self.add_violations([]);
         if succeeded == 0 {
@@ -304,8 +303,8 @@ impl Report {
     }
 }
 
-/// Merges two reports, preferring the figures of the first. If both checked a claim, the second
-/// verdict applies unless the first found a violation.
+/// Merges two reports. If both have the same figure, the value from `one` is kept. If both checked
+/// the same claim, the verdict from `other` is used, unless `one` found a violation.
 fn join(mut one: Report, other: Report) -> Report {
     let doubted = one.unknown.take();
     let mut claims = one.claims.iter();

@@ -1,16 +1,16 @@
 //! Minimizes counterexamples by delta debugging (Zeller & Hildebrandt, *Simplifying and isolating
 //! failure-inducing input*, IEEE TSE 2002).
 //!
-//! A unit is an operation or a transaction. A valid history stays valid if a unit is removed
-//! together with every read of its writes. It also stays valid if whole keys are removed.
+//! A unit is an operation or a transaction. Two kinds of removal keep a valid history valid:
+//! removing a whole key, and removing a unit together with all reads of the values it wrote.
 //!
 //! Shrinking starts with a finding's units and the units they read from. It removes units as long
 //! as the anomaly remains. If the starting set lacks the anomaly, shrinking tries all units on the
 //! same keys, and then the whole history. If shrinking reaches one of its limits, the
 //! counterexample may not be minimal.
 //!
-//! Linearizability has [its own method](crate::linearizable): removing an operation could remove
-//! the only explanation of another, so that method removes deadlines instead.
+//! Linearizability has [its own method](crate::linearizable), which removes deadlines instead of
+//! operations. Removing an operation could leave the result of another operation unexplained.
 
 use std::collections::BTreeSet;
 
@@ -23,9 +23,9 @@ use crate::history::Value;
 
 /// How many findings of a report are minimized.
 pub(crate) const FINDINGS_SHRUNK_MAX: usize = 4;
-/// The largest starting set. Larger ones take too long to shrink.
+/// The maximum number of units in a starting set. Larger sets take too long to shrink.
 pub(crate) const UNITS_MAX: usize = 600;
-/// How many sub-histories are checked for one finding.
+/// The maximum number of sub-histories checked for one finding.
 const TRIES_MAX: usize = 300;
 /// The step limit for checking one sub-history.
 pub(crate) const STEPS_MAX: u64 = 1 << 18;
@@ -43,14 +43,14 @@ pub(crate) trait Shrinkable {
     fn key_name(&self, key: u32) -> Option<String>;
 
     /// Returns the units in `story` and all units that they transitively read from, in ascending
-    /// order. Only reads of `keys` count. Returns `None` if there are too many units.
+    /// order. Reads of keys outside `keys` are ignored. Returns `None` if there are too many units.
     fn with_sources(&self, story: &[u32], keys: &[u32]) -> Option<Vec<u32>>;
 }
 
-/// The units and keys to start from, ascending.
+/// The units and keys that shrinking starts from. Both lists are sorted.
 type Start = (Vec<u32>, Vec<u32>);
 
-/// The units reachable from `open`, ascending, or `None` if there are too many to shrink.
+/// Returns the sorted units reachable from `open`, or `None` if there are too many to shrink.
 pub fn reached<S: IntoIterator<Item = u32>>(
     mut open: Vec<u32>,
     from: impl Fn(u32) -> S,
@@ -121,15 +121,15 @@ pub(crate) fn minimal<H: Shrinkable>(
 /// A sub-history that still shows the anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Minimal {
-    /// Numbers of operations or transactions.
+    /// The IDs of the remaining operations or transactions.
     pub kept: Vec<u32>,
     /// Whether every unit is known to be necessary. False if shrinking reached a limit first.
     pub is_least: bool,
 }
 
 impl Minimal {
-    /// Shrinks `kept`. Returns `None` if it is too large or does not show the anomaly. `shows`
-    /// returns `None` when its budget runs out.
+    /// Shrinks `kept`. Returns `None` if `kept` is too large or does not show the anomaly. The
+    /// `shows` callback returns `None` when its budget runs out.
     pub fn of(
         mut kept: Vec<u32>,
         whole: &Budget,
@@ -182,7 +182,7 @@ fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: b
     json
 }
 
-/// The keys that at least two units touch, ascending. For a single unit, all its keys.
+/// Returns the sorted keys that at least two units access. A single unit keeps all its keys.
 fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
     let enough = units.len().min(2);
     let mut touches: Vec<u32> = Vec::new();
@@ -199,8 +199,8 @@ fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
         .collect()
 }
 
-/// Removes smaller and smaller chunks from `kept`, as long as `suffices` accepts the remainder. If
-/// `suffices` returns `None`, this returns `None` and leaves the last accepted set in `kept`.
+/// Removes smaller and smaller chunks from `kept`, as long as `suffices` accepts the remainder.
+/// Stops and returns `None` if `suffices` returns `None`. `kept` holds the last accepted set.
 pub fn least<T: Clone>(
     kept: &mut Vec<T>,
     suffices: &mut dyn FnMut(&[T]) -> Option<bool>,

@@ -22,7 +22,7 @@ impl Sums {
         self.plus + self.minus
     }
 
-    /// Returns 1 if no amount is negative, -1 if amounts only decrease the total, and 0 if mixed.
+    /// Returns 1 if there are no decrements, -1 if there are only decrements, and 0 otherwise.
     pub fn direction(self) -> i128 {
         match (self.plus, self.minus) {
             (_, 0) => 1,

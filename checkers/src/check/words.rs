@@ -24,7 +24,7 @@ impl Moment {
     }
 }
 
-/// When a call completed.
+/// Uses the completion of the call.
 impl From<Span> for Moment {
     fn from(span: Span) -> Moment {
         Moment {
@@ -43,7 +43,7 @@ impl fmt::Display for Moment {
     }
 }
 
-/// ` of key 3`, or nothing if the history has a single object.
+/// Returns text like ` of key 3`, or an empty string if the history has a single object.
 pub(crate) fn of_key(key: &Value) -> String {
     match key {
         Value::Nil => String::new(),
@@ -51,7 +51,7 @@ pub(crate) fn of_key(key: &Value) -> String {
     }
 }
 
-/// ` from key 3`, or nothing if the history has a single object.
+/// Returns text like ` from key 3`, or an empty string if the history has a single object.
 pub(crate) fn from_key(key: &Value) -> String {
     match key {
         Value::Nil => String::new(),
@@ -59,7 +59,7 @@ pub(crate) fn from_key(key: &Value) -> String {
     }
 }
 
-/// A duration in a unit that suits its size, rounded down.
+/// Formats a duration in a suitable unit, rounding down.
 pub(crate) fn duration(nanoseconds: i64) -> String {
     match nanoseconds {
         ..1_000 => format!("{nanoseconds} ns"),
@@ -69,7 +69,7 @@ pub(crate) fn duration(nanoseconds: i64) -> String {
     }
 }
 
-/// `3 ms before`, or just `before` if the gap is unknown or under a microsecond.
+/// Returns text like `3 ms before`, or just `before` if the gap is unknown or under a microsecond.
 pub(crate) fn before(earlier: Option<i64>, later: Option<i64>) -> String {
     match earlier
         .zip(later)
@@ -80,7 +80,7 @@ pub(crate) fn before(earlier: Option<i64>, later: Option<i64>) -> String {
     }
 }
 
-/// Joins sentences, adding their capitals and periods.
+/// Joins sentences, capitalizing each sentence and ending it with a period.
 pub(crate) fn paragraph(sentences: &[String]) -> String {
     let complete = |sentence: &String| {
         let mut sentence = format!("{sentence}.");
@@ -101,23 +101,23 @@ pub(crate) fn abbreviated(text: &str) -> String {
     }
     let head = String::from_iter(&chars[..END_CHARS]);
     let tail = String::from_iter(&chars[chars.len() - END_CHARS..]);
-    // Cut between words: part of a number would look like another value.
+    // Cut between words, because a truncated number would look like a different value.
     let head = head.rsplit_once(' ').map_or(&*head, |(whole, _)| whole);
     let tail = tail.split_once(' ').map_or(&*tail, |(_, whole)| whole);
     format!("{head} … {tail}")
 }
 
-/// `1`, `1 and 2`, `1, 2 and 3`, `1, 2, 3, 4 and 7 more`.
+/// Formats a list with "and", such as `1, 2 and 3` or `1, 2, 3, 4 and 7 more`.
 pub(crate) fn list(items: &[String]) -> String {
     joined(items, "and")
 }
 
-/// Nanoseconds as seconds with milliseconds.
+/// Formats nanoseconds as seconds with three decimal places.
 pub(crate) fn seconds(nanoseconds: i64) -> String {
     format!("{:.3} s", nanoseconds as f64 / 1e9).replace("-0.000", "0.000")
 }
 
-/// `nothing`, `1`, `1 or 2`, `1, 2 or 3`, `1, 2, 3, 4 or 7 more`.
+/// Formats a list with "or", such as `1, 2 or 3`. An empty list becomes `nothing`.
 pub(crate) fn either(items: &[String]) -> String {
     joined(items, "or")
 }
@@ -147,8 +147,8 @@ pub(crate) fn json(value: &Value) -> Json {
     }
 }
 
-/// The completion of a failed operation whose effect was nevertheless observed. It is displayed as
-/// the rest of a sentence that starts "the write of 3".
+/// The completion of a failed operation whose effect was nevertheless observed. The `Display` text
+/// is meant to follow a subject such as "the write of 3".
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Refusal {
     pub end: Moment,
@@ -156,7 +156,7 @@ pub(crate) struct Refusal {
 }
 
 impl Refusal {
-    /// Errors are cut to this length, because one may hold a whole traceback.
+    /// Errors are truncated to this length, because an error may contain a whole traceback.
     const ERROR_CHARS_MAX: usize = 120;
 
     pub fn of(op: &Op) -> Refusal {

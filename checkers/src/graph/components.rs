@@ -16,7 +16,7 @@ pub(crate) struct Components {
 const UNSEEN: u32 = u32::MAX;
 
 impl Components {
-    /// Whether both nodes are in the same component, so that an edge between them is on a cycle.
+    /// Whether both nodes are in the same component. An edge between such nodes is on a cycle.
     #[inline]
     pub fn joins(&self, from: Node, to: Node) -> bool {
         self.of[from as usize] == self.of[to as usize]

@@ -1,8 +1,9 @@
 //! Shortest cycles through a given edge, by breadth-first search.
 //!
-//! Snapshot isolation forbids cycles without two consecutive anti-dependencies. To find them, the
-//! search runs on states: a node plus a bit that says whether an anti-dependency led to it. The
-//! last and first edges of a cycle also count as consecutive.
+//! Snapshot isolation allows a cycle only if it has two consecutive anti-dependencies. To find the
+//! forbidden cycles, the search runs on states. A state is a node plus a bit that is set if the
+//! node was reached by an anti-dependency. The last and first edges of a cycle count as
+//! consecutive.
 
 use super::components::components;
 use super::{Graph, Kinds, Node, RW, THROUGH};
@@ -64,7 +65,7 @@ pub(crate) struct CycleSearch<'g> {
     graph: &'g Graph,
     /// The id of the last search that visited each state.
     seen: Vec<u32>,
-    /// Each state's predecessor and the kind of the edge from it.
+    /// For each state, the previous state and the kind of the edge between the two.
     parents: Vec<(u32, Kinds)>,
     searches: u32,
     queue: Vec<u32>,
@@ -159,7 +160,7 @@ impl<'g> CycleSearch<'g> {
     }
 }
 
-/// Finds a short cycle through the lowest node in `0..nodes` that is on any cycle.
+/// Finds the lowest node in `0..nodes` that lies on a cycle, and returns a short cycle through it.
 pub(crate) fn shortest_of_any(
     graph: &Graph,
     nodes: u32,

@@ -12,7 +12,7 @@ pub(crate) fn precedence(intervals: &[Interval], mut before: impl FnMut(usize, u
         .collect();
     ended.sort_unstable();
     let mut ended = ended.into_iter().peekable();
-    // The latest completed intervals: no other completed interval started after they ended.
+    // The completed intervals that do not precede any other completed interval.
     let mut frontier: Vec<(u64, usize)> = Vec::new();
     for (number, (begin, _)) in intervals.iter().enumerate() {
         while let Some(next) = ended.next_if(|(end, _)| end < begin) {

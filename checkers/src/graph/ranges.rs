@@ -1,4 +1,4 @@
-//! Connects each source to all targets below its bound, in O(n log n) space.
+//! Connects each source to all targets that have a smaller number, in O(n log n) space.
 //!
 //! The sorted targets are the leaves of a segment tree of waypoints. A source that is also a target
 //! skips its own leaves.

@@ -15,7 +15,8 @@ pub(crate) struct Reach<'g> {
     order: Vec<Node>,
     /// The offset of each component in `order`.
     begins: Vec<u32>,
-    /// For each component, a bit set of the queries whose source reaches it.
+    /// For each component, one bit per query. A bit is set if the query's source reaches the
+    /// component.
     reached: Vec<u64>,
     /// Memory use in bytes, including the graph.
     held: u64,
@@ -41,8 +42,8 @@ impl<'g> Reach<'g> {
         }
     }
 
-    /// Returns one bit per `(from, to)` pair, set if `from` reaches `to`. Accepts at most
-    /// [`PAIRS_MAX`] pairs, and is fastest if they are close together in topological order.
+    /// Returns one bit per `(from, to)` pair. The bit is set if `from` reaches `to`. Accepts at
+    /// most [`PAIRS_MAX`] pairs. The sweep is fastest if the nodes are close in topological order.
     pub fn decide(&mut self, pairs: &[(Node, Node)], meter: &mut Meter) -> Result<u64, Exhausted> {
         let component = |node: Node| self.components.of[node as usize];
         let (mut highest, mut lowest) = (0, u32::MAX);

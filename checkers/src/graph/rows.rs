@@ -21,8 +21,7 @@ impl<T> Default for Rows<T> {
 impl<T: Copy + Default> Rows<T> {
     /// Groups `(row, item)` pairs by row, preserving their order. Each row must be in `0..rows`.
     pub fn new(rows: usize, items: impl Iterator<Item = (u32, T)> + Clone) -> Rows<T> {
-        // Offsets start out shifted by one slot. Filling the rows advances them to their final
-        // values.
+        // The offsets start out shifted by one slot, and reach their final values as the rows fill.
         let mut begins = vec![0u32; rows + 2];
         for (row, _) in items.clone() {
             begins[row as usize + 2] += 1;

@@ -166,7 +166,7 @@ impl Topology {
         Ok(Ok(()))
     }
 
-    /// Lowers each node's value to the minimum of its descendants. Requires a sorted graph.
+    /// Sets each node's value to the minimum over the node and its descendants. Call `sort` first.
     pub fn least(&self, of_node: &mut [u32]) {
         for node in self.order.iter().rev() {
             let came = self.out.came(*node).map(|edge| self.came[edge as usize].to);
@@ -177,7 +177,7 @@ impl Topology {
         }
     }
 
-    /// Raises each node's value to the maximum of its ancestors. Requires a sorted graph.
+    /// Sets each node's value to the maximum over the node and its ancestors. Call `sort` first.
     pub fn greatest(&self, of_node: &mut [u32]) {
         for node in &self.order {
             let came = self
@@ -230,7 +230,7 @@ impl Topology {
         self.place[node as usize]
     }
 
-    /// Calls `take` for each node that insertions have moved since the last call.
+    /// Calls `take` for each node that was moved by an insertion since the last call.
     pub fn drain_moved(&mut self, mut take: impl FnMut(Node)) {
         for node in self.moved.drain(..) {
             self.is_moved[node as usize] = false;

@@ -1,8 +1,8 @@
 //! The bank: accounts whose balances always add up to the same total.
 //!
-//! Based on Jepsen's `bank` test. Transfers and reads of all accounts are each one transaction, so
-//! under snapshot isolation or stronger, every read sees the opening total. The check takes one
-//! pass and constant memory per call.
+//! Based on Jepsen's `bank` test. Each transfer is one transaction, as is each read of all
+//! accounts. Under snapshot isolation or a stronger model, every read therefore sees the initial
+//! total. The check takes one pass and constant memory per call.
 
 mod balances;
 pub mod order;
@@ -25,9 +25,9 @@ pub const FUNCTIONS: &[&str] = &["read", "transfer", "open"];
 
 /// Checks a bank.
 ///
-/// `open` takes `{:accounts n :balance b}` and opens accounts `0..n`; `transfer` takes
-/// `{:from a :to b :amount n}`; an ok `read` carries a map from account to balance. Accounts are
-/// integers, written as numbers or as text.
+/// `open` takes `{:accounts n :balance b}` and opens accounts `0..n`. `transfer` takes the map
+/// `{:from a :to b :amount n}`. A successful `read` returns a map from account to balance. Accounts
+/// are integers, written as numbers or as text.
 pub struct Bank {
     total: Option<(i64, TotalFrom)>,
     accounts: Option<BTreeSet<i64>>,
@@ -353,10 +353,10 @@ fn receiver(op: &Op) -> Result<i64, OpError> {
     ))
 }
 
-/// The most accounts that an `open` may create.
+/// The maximum number of accounts that an `open` may create.
 const ACCOUNTS_MAX: i64 = 1 << 20;
 
-/// How many accounts are opened, and the balance of each.
+/// Parses an `open` operation into the number of accounts and the balance per account.
 fn opening(op: &Op) -> Result<(i64, i64), OpError> {
     let field = |name| op.value.get(name).and_then(Value::as_int);
     match (field("accounts"), field("balance")) {

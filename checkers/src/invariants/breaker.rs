@@ -1,10 +1,10 @@
-//! Circuit breakers, one per node (Nygard, *Release It!*, 2007, section 5.2). A breaker goes from
-//! closed to open, then to half-open, and then to closed or open. While it is open, calls fail
-//! immediately. After a cool-down (its rest), it lets one call through.
+//! Checks one circuit breaker per node (Nygard, *Release It!*, 2007, section 5.2). A breaker goes
+//! from closed to open, then to half-open, and then to closed or open. While the breaker is open,
+//! calls fail immediately. After a cool-down (`rest_ms`), the breaker lets one call through.
 //!
-//! A `write` needs the service behind the breaker. A `breaker` query returns the recent states with
-//! their start times. If two answers end with the same state and start time, the breaker was in
-//! that state for every write between them.
+//! A `write` calls the service behind the breaker. A `breaker` query returns the recent states with
+//! their start times. If two answers end with the same state and start time, the breaker stayed in
+//! that state between the two queries.
 
 mod answer;
 
@@ -34,11 +34,11 @@ const STUCK: &str = "stuck-breaker";
 /// How long a breaker may keep rejecting calls after its cool-down ends. The margin allows for
 /// breakers that only read the clock periodically.
 const MARGIN_NS: i64 = 200_000_000;
-/// How long a fast failure may take after the node has answered a later call.
+/// How long a write through an open breaker may stay pending after the node answers a later query.
 const AT_ONCE_NS: i64 = 500_000_000;
 
-/// Checks breakers. An ok `breaker` carries `{:rest_ms n :states [[state since] …]}`, with the
-/// current state last. `since` may use any clock that distinguishes the states.
+/// A successful `breaker` query returns `{:rest_ms n :states [[state since] …]}`, with the current
+/// state last. `since` may come from any clock that gives each state a distinct start time.
 #[derive(Default)]
 pub struct Breaker {
     names: Names,
@@ -54,7 +54,7 @@ pub struct Breaker {
 #[derive(Default)]
 struct Node {
     seen: Option<KnownState>,
-    /// For each pending write, when the node first answered a later query.
+    /// For each pending write, the time of the node's first answer to a query sent after the write.
     waiting: BTreeMap<usize, Option<Moment>>,
     /// For each anomaly, the first write that contradicts the state in `seen`.
     suspects: BTreeMap<&'static str, Suspect>,
@@ -169,7 +169,8 @@ fn skipped(name: &str, from: State, to: State, at: Moment) -> Finding {
     Finding::new(SKIPPED_STATE, summary, &[at], details).with_title("Skipped breaker state")
 }
 
-/// The finding for a write between two answers with the same state. `last` is the second answer.
+/// Creates the finding for a write that ran while the breaker's state was unchanged. `last` is the
+/// answer that confirmed the state after the write.
 fn write_finding(
     anomaly: &'static str,
     name: &str,

@@ -1,10 +1,10 @@
 //! A counter whose reads stay within bounds.
 //!
-//! Based on Jepsen's `counter` checker. A read must be at least the sum of the adds acknowledged
-//! before it began, and at most the sum of the adds attempted before it ended. The two bounds are
-//! swapped for decrements, and failed adds are ignored. The check is O(n). It is weaker than
-//! linearizability because each read is checked separately. If some reads are marked final, only
-//! those reads are checked, so the counter only has to converge.
+//! Based on Jepsen's `counter` checker. The lower bound is the sum of the adds acknowledged before
+//! the read began. The upper bound is the sum of the adds attempted before the read ended. The
+//! bounds are swapped for decrements, and failed adds are ignored. The check is O(n). It is weaker
+//! than linearizability because each read is checked separately. If some reads are marked final,
+//! only those reads are checked, so the counter only has to converge.
 
 use serde_json::{Value as Json, json};
 

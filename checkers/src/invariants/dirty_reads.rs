@@ -2,8 +2,8 @@
 //!
 //! Based on Jepsen's `dirty-reads` tests. Each `write` sets all rows to one unique value in a
 //! transaction, and a `read` returns all rows. No read may contain a value whose write failed (Adya
-//! 1999, G1a). If the rows of a read differ, the read saw only part of a transaction. Read
-//! committed allows such reads, so they are counted but are not violations.
+//! 1999, G1a). If a read returns rows with different values, it saw only part of a transaction. The
+//! read committed model allows such reads, so the checker only counts them.
 
 use serde_json::json;
 
@@ -18,7 +18,7 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["write", "read"];
 
-/// Checks rows that are written together. An ok `read` carries the list of all rows.
+/// Checks rows that are written together. A successful `read` returns the list of all rows.
 #[derive(Default)]
 pub struct DirtyReads {
     values: Interner,

@@ -15,7 +15,7 @@ pub const FUNCTIONS: &[&str] = &["echo"];
 
 const ALTERED: &str = "altered-echo";
 
-/// An ok `echo` carries the value sent, or a message with that value in its `echo` field.
+/// A successful `echo` returns the sent value, either bare or in the `echo` field of a message.
 #[derive(Default)]
 pub struct Echo {
     /// The value and start of each pending call, by number.

@@ -6,10 +6,10 @@
 //!
 //! - every answer matches the answer of a single server at that revision;
 //! - every watched change comes from a request with that revision, or from an unanswered request;
-//! - no request gets an older revision than one that was known before it began.
+//! - every answer has at least the newest revision that was known when the request began.
 //!
-//! The check takes O(n log n) for n requests and changes. Reads of a past revision are checked only
-//! by content, because any server may answer them locally.
+//! The check takes O(n log n) for n requests and changes. For a read of a past revision, only the
+//! content is checked, because any server may answer such a read locally.
 
 mod replay;
 mod request;
@@ -55,13 +55,13 @@ pub struct Etcd {
     events: u32,
 }
 
-/// A request with its answer, if it got one.
+/// A request and its answer, if any.
 #[derive(Debug)]
 struct Call {
     process: i64,
     request: Request,
     answer: Option<Answer>,
-    /// The start and end as moments. `began` and `ended` are the event positions.
+    /// `begin` and `end` appear in findings. `began` and `ended` are positions in the event order.
     begin: Moment,
     end: Moment,
     began: u32,
@@ -158,7 +158,7 @@ impl Etcd {
         });
     }
 
-    /// Finds requests whose revision was already outdated when they began.
+    /// Finds answers whose revision was already outdated when the request began.
     fn find_old_revisions(&mut self) {
         let mut ends: Vec<&Call> = self
             .calls

@@ -1,9 +1,10 @@
 //! Checks predicate reads and inserts for Adya's G2 anomaly.
 //!
 //! Based on Jepsen's `adya` test. For each key, two transactions search two tables for rows that
-//! match a predicate, and insert a row if they find none. Under serializability at most one can
-//! insert. Otherwise each would miss the other's row, a cycle of two anti-dependencies (Adya 1999,
-//! G2) that snapshot isolation allows. The reads need not be recorded.
+//! match a predicate. Each transaction inserts a row if it finds no match. Under serializability,
+//! at most one transaction can insert. If both insert, each missed the other's row. The result is a
+//! cycle of two anti-dependencies (Adya 1999, G2), which snapshot isolation allows. The reads need
+//! not be recorded.
 
 use rustc_hash::FxHashMap;
 use serde_json::json;

@@ -1,12 +1,12 @@
 //! Kafka-style logs: messages are sent to a key, get an offset, and are polled in order.
 //!
-//! Based on Jepsen's `kafka` workload. Values are unique per key. Offsets, taken from acknowledged
-//! sends and from polls, order each key's messages. Positions are offsets without the gaps that
-//! transactions leave.
+//! Based on Jepsen's `kafka` workload. Values are unique per key. The offsets in acknowledged sends
+//! and in polls give the order of each key's messages. Transactions leave gaps between offsets, so
+//! the checker renumbers the offsets as consecutive *positions*.
 //!
 //! The anomalies are:
 //! - an offset with two values (`inconsistent-offsets`), or a value at two offsets (`duplicate`);
-//! - an acknowledged message that was never polled, though a later one was (`lost-write`);
+//! - an acknowledged message that no poll returned, though a later one was polled (`lost-write`);
 //! - a poll of a message that was never sent (`thin-air-read`), whose send failed (`G1a`), or that
 //!   its own transaction has not committed (`precommitted-read`);
 //! - a consumer that goes back (`nonmonotonic-poll`) or skips a message (`poll-skip`), with the
@@ -14,10 +14,10 @@
 //! - a producer whose messages are reordered (`nonmonotonic-send`);
 //! - transactions that read each other's messages (`G1c`).
 //!
-//! Three things are counted but allowed: other producers' messages between the sends of one
-//! operation (`int-send-skip`), messages not yet polled (`unseen`), and jumps between two polls of
-//! a subscribed consumer. As in Jepsen's `allowed-error-types`, a group rebalance can explain such
-//! a jump. Consumers with assigned keys must not jump.
+//! Three things are counted but allowed: gaps between the sends of one operation (`int-send-skip`),
+//! messages not yet polled (`unseen`), and jumps between two polls of a subscribed consumer. A
+//! group rebalance can cause such a jump, so Jepsen's `allowed-error-types` allows it too.
+//! Consumers with assigned keys must not jump.
 
 mod consumers;
 mod cycles;
@@ -43,9 +43,9 @@ pub const FUNCTIONS: &[&str] = &[
     "debug-topic-partitions",
 ];
 
-/// Checks logs. `send`, `poll` and `txn` carry micro-operations. `[:send k v]` completes as `[:send
-/// k [offset v]]`, and `[:poll]` as `[:poll {k [[offset v] …]}]`. `subscribe` and `assign` carry
-/// the keys to consume.
+/// Checks logs. `send`, `poll` and `txn` take micro-operations. The completion of `[:send k v]` is
+/// `[:send k [offset v]]`. The completion of `[:poll]` is `[:poll {k [[offset v] …]}]`. `subscribe`
+/// and `assign` take the keys to consume.
 #[derive(Default)]
 pub struct Kafka {
     history: History,

@@ -18,8 +18,8 @@ pub const FUNCTIONS: &[&str] = &["inspect"];
 
 const TWO_LEADERS: &str = "two-leaders";
 
-/// Checks the elections of one group per key. An ok `inspect` carries `[leader term]` or `{:leader
-/// n :term t}`. A nil leader is ignored.
+/// Checks elections, treating each key as a separate group. A successful `inspect` returns either
+/// `[leader term]` or `{:leader n :term t}`. A nil leader is ignored.
 #[derive(Default)]
 pub struct LeaderPerTerm {
     groups: Interner,

@@ -1,14 +1,14 @@
-//! Locks that one process holds at a time.
+//! Checks that a lock is held by at most one process at a time.
 //!
-//! A process holds a lock for certain from the acknowledgement of its `acquire` to the invocation
-//! of its `release`, or to the end of the history. Two certain holds of a key must not overlap. An
-//! acquire of unknown outcome is no certain hold.
+//! A *hold* starts when an `acquire` is acknowledged. The hold ends when the process invokes
+//! `release`, or when the history ends. Two holds of the same lock must not overlap. An acquire
+//! with an unknown outcome does not start a hold.
 //!
-//! A lock with a lease cannot guarantee that, because a paused holder does not know that its lease
-//! has expired. Such locks issue *fencing tokens* for the resource to check (Kleppmann, *How to do
-//! distributed locking*, 2016). If acquires return tokens, holds may overlap. Each token must then
-//! be unique, and larger than every token issued before its acquire began. Only a holder that
-//! re-enters its lock may get the same token again.
+//! A lock with a lease cannot prevent overlaps, because a paused holder does not know that its
+//! lease has expired. Such locks issue *fencing tokens* for the resource to check (Kleppmann, *How
+//! to do distributed locking*, 2016). If acquires return tokens, holds may overlap. Each acquire
+//! must then return a unique token that exceeds all tokens issued before the acquire began. As an
+//! exception, a holder that re-enters its lock may get the same token again.
 
 use std::collections::BTreeMap;
 
@@ -26,10 +26,10 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["acquire", "release"];
 
-/// Checks locks, one for each key. An ok `acquire` may carry a fencing token, an integer.
+/// Checks one lock per key. A successful `acquire` may return an integer fencing token.
 #[derive(Default)]
 pub struct LockSafety {
-    /// For each pending acquire, the largest token issued before it began.
+    /// For each pending acquire, the largest token issued before the acquire began.
     before: FxHashMap<usize, Token>,
     keys: Interner,
     locks: FxHashMap<u32, Lock>,
@@ -41,10 +41,9 @@ pub struct LockSafety {
 const TWO_HOLDERS: &str = "two-holders";
 const NOT_LARGER: &str = "token-not-larger";
 
-/// The definite state of a lock.
 #[derive(Debug, Default)]
 struct Lock {
-    /// By process.
+    /// The current holds, keyed by process.
     holders: BTreeMap<i64, Hold>,
     largest: Option<Token>,
     /// The last recipient of each token.

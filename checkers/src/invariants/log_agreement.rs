@@ -1,7 +1,7 @@
-//! Checks that replicated logs agree: every committed log must be a prefix of any longer one. These
-//! are Raft's log matching and state machine safety properties (Ongaro & Ousterhout 2014, fig. 3).
+//! Checks that replicated logs agree: each committed log must be a prefix of every longer log. This
+//! covers Raft's log matching and state machine safety (Ongaro & Ousterhout 2014, fig. 3).
 //!
-//! Each entry is compared with the first one seen at its position, in O(entries read).
+//! Each entry is compared with the first entry seen at its position, so the check is linear.
 
 use serde_json::json;
 
@@ -18,8 +18,8 @@ pub const FUNCTIONS: &[&str] = &["read"];
 
 const DIVERGING: &str = "diverging-log";
 
-/// Checks one log per key. An ok `read` carries all committed entries of one replica, or `{:from
-/// position :entries […]}` for a part of them.
+/// Checks one log per key. A successful `read` returns all committed entries of one replica. A
+/// partial read returns `{:from position :entries […]}`.
 #[derive(Default)]
 pub struct LogAgreement {
     keys: Interner,
@@ -37,7 +37,6 @@ struct Entry {
     at: Moment,
 }
 
-/// The maximum length of a log.
 const ENTRIES_MAX: usize = 1 << 28;
 
 /// Marks a position that no read has covered.

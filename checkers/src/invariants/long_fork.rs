@@ -5,7 +5,7 @@
 //! a group contains every write in an earlier snapshot. Parallel snapshot isolation allows forks
 //! (Sovran et al., *Transactional storage for geo-replicated systems*, SOSP 2011).
 //!
-//! The check sorts the reads by size and verifies that each includes the previous read: O(n log n).
+//! The O(n log n) check sorts reads by size. Each read must be a superset of the previous read.
 
 use std::collections::BTreeMap;
 
@@ -24,8 +24,8 @@ pub const FUNCTIONS: &[&str] = &["read", "write", "txn"];
 
 const MICRO_OPS: &str = "one [w key value], or a group of [r key value]";
 
-/// Checks groups of registers that are written once. A transaction is `[[w key value]]` or
-/// `[[r key value] …]`; reads of the same keys make a group.
+/// Checks groups of write-once registers. A transaction is either a write, `[[w key value]]`, or a
+/// read, `[[r key value] …]`. Reads are grouped by the set of keys they cover.
 #[derive(Default)]
 pub struct LongFork {
     keys: Interner,
@@ -39,7 +39,7 @@ pub struct LongFork {
 #[derive(Debug, Clone)]
 struct GroupRead {
     at: Moment,
-    /// Keys that were written, ascending.
+    /// The sorted keys for which the read returned a value.
     keys: Vec<ValueId>,
 }
 

@@ -20,15 +20,15 @@ pub const FUNCTIONS: &[&str] = &["inc", "read"];
 
 const NON_MONOTONIC: &str = "non-monotonic-read";
 
-/// Checks growing registers, one for each key. An ok `read` carries an integer, or nil before the
-/// first `inc`.
+/// Checks one increment-only register per key. A successful `read` returns an integer, or nil
+/// before the first `inc`.
 #[derive(Default)]
 pub struct Monotonic {
     keys: Interner,
-    /// The largest read of each process and key.
+    /// The read with the largest value, for each `(process, key)` pair.
     largest: FxHashMap<(i64, u32), Read>,
     reads: u64,
-    /// The number of reads that had an earlier read to compare with.
+    /// The number of reads that were compared with an earlier read.
     compared: u64,
     found: Kept<&'static str, Finding>,
 }

@@ -18,8 +18,9 @@ pub const FUNCTIONS: &[&str] = &["read", "write"];
 
 const OUT_OF_ORDER: &str = "out-of-order";
 
-/// Checks sequences of subkeys. `write` carries the key. An ok `read` carries `[key subkeys]`, or
-/// only the subkeys in a keyed history. They are listed newest first, with nil for a missing one.
+/// Checks sequences of subkeys. `write` takes the key. A successful `read` returns `[key subkeys]`,
+/// or just the subkeys if the history has independent keys. Subkeys are listed newest first, and a
+/// missing subkey is nil.
 #[derive(Default)]
 pub struct SequentialKeys {
     all: u64,

@@ -33,7 +33,7 @@ const BROADCAST: &str = "broadcast";
 /// The maximum number of elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
-/// The position of a missing invocation, which may have happened at any time.
+/// The position assigned to a missing invocation. Such a call may have started at any time.
 const BEFORE_ALL: u32 = 0;
 
 /// Checks one set per key. `add` and `broadcast` take an element, and `read` returns all elements.
@@ -46,7 +46,7 @@ pub struct Set {
     timeline: Timeline,
     /// The number of client events so far. Event positions start at 1.
     events: u32,
-    /// Some invocations are missing, so calls that never completed may be missing entirely.
+    /// Whether any invocation is missing. If so, the history may omit calls that never completed.
     begins_missing: bool,
     adds_ok: u64,
     reads_ok: u64,

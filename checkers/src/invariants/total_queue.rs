@@ -1,8 +1,8 @@
 //! Checks that everything enqueued is dequeued, in any order.
 //!
-//! Based on Jepsen's `total-queue` checker. Every acknowledged enqueue must be dequeued by the end,
-//! and every dequeued element needs an enqueue that did not fail. Duplicates are counted but
-//! allowed, because at-least-once queues produce them.
+//! Based on Jepsen's `total-queue` checker. Every successfully enqueued element must be dequeued by
+//! the end. Every dequeued element must come from an enqueue that may have succeeded. Duplicates
+//! are counted but allowed, because at-least-once queues produce them.
 //!
 //! The verdict is `unknown` if dequeues with unknown outcomes could account for all missing
 //! elements, or if every drain failed.
@@ -28,7 +28,7 @@ const ELEMENTS_LISTED_MAX: usize = 20;
 pub struct TotalQueue {
     elements: Interner,
     counts: Vec<Counts>,
-    /// Dequeues and drains without an answer, which may have removed elements.
+    /// The number of unanswered dequeues. These, like unanswered drains, may have removed elements.
     unseen_dequeues: u64,
     unseen_drains: u64,
     /// The number of drains invoked.
@@ -43,12 +43,12 @@ struct Counts {
     refused: u64,
     acknowledged: u64,
     dequeued: u64,
-    /// The element's last dequeue, or its last acknowledged enqueue if it was never dequeued.
+    /// The time of the element's last dequeue. Falls back to the last acknowledged enqueue.
     at: Moment,
 }
 
 impl Counts {
-    /// Whether no enqueue of the element can have succeeded.
+    /// True if every enqueue of the element failed, or if no client tried to enqueue it.
     fn is_unexpected(&self) -> bool {
         self.attempts == self.refused
     }

@@ -15,7 +15,7 @@ pub const FUNCTIONS: &[&str] = &["generate"];
 
 const IDS_LISTED_MAX: usize = 20;
 
-/// Checks a generator. An ok `generate` carries the identifier.
+/// Checks an identifier generator. A successful `generate` returns the identifier.
 #[derive(Default)]
 pub struct UniqueIds {
     ids: Interner,

@@ -23,8 +23,8 @@ pub const FUNCTIONS: &[&str] = &["write", "watch"];
 
 const EVENTS: &str = "a list of events [revision value]";
 
-/// Checks the event streams of one register per key. An ok `write` carries its value or `[value
-/// revision]`. A `watch` carries the events it saw, even if it ended in an error.
+/// Checks the event streams of one register per key. A successful `write` returns its value or the
+/// pair `[value revision]`. A `watch` returns the events it saw, even if it ended in an error.
 #[derive(Default)]
 pub struct Watch {
     keys: Interner,
@@ -32,14 +32,14 @@ pub struct Watch {
     /// The known events, by key and revision.
     known: BTreeMap<(ValueId, i64), Event>,
     streams: BTreeMap<(ValueId, i64), Vec<Event>>,
-    /// By key and value.
+    /// The attempted writes, indexed by key and value.
     attempts: Attempts<(ValueId, ValueId)>,
     writes: u64,
 }
 
 type Found = Kept<&'static str, Finding>;
 
-/// An event as one operation reported it.
+/// An event reported by a write or a watch.
 #[derive(Debug, Clone, Copy)]
 struct Event {
     revision: i64,
@@ -105,7 +105,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Checks a stream's order, and compares it with the known events.
+    /// Checks that a stream is in order and agrees with the known events.
     fn judge(
         &self,
         (key, process): (ValueId, i64),
@@ -177,8 +177,8 @@ impl Watch {
         }
     }
 
-    /// Builds a finding. The last entry of `events` is the stream's offending event. The previous
-    /// entry, if any, is the event that it contradicts.
+    /// Builds a finding. The last entry of `events` is the stream's offending event. If there are
+    /// two entries, the offending event contradicts the first entry.
     fn finding(
         &self,
         anomaly: &'static str,

@@ -1,12 +1,11 @@
 //! Beam search for a linearization (Lowerre, *The Harpy speech recognition system*, 1976).
 //!
-//! Under high concurrency, the depth-first [search](super::search) only notices a bad choice after
-//! exploring its whole subtree. Beam search instead advances many candidate orders in lockstep, one
-//! completion at a time. Each candidate linearizes enough operations for the completing one to take
-//! effect. The beam keeps the candidates with the fewest urgent operations and the most spare
-//! writes.
+//! Under high concurrency, the depth-first [search](super::search) notices a bad choice only after
+//! exploring the whole subtree. Beam search instead advances many candidate orders in lockstep.
+//! When an operation completes, each candidate is extended until it includes that operation. The
+//! beam keeps the candidates with the fewest urgent operations and the most spare writes.
 //!
-//! The search is incomplete: an order it finds can be replayed, but finding none proves nothing.
+//! Beam search can miss a valid order, so it can never prove a violation.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -17,10 +16,10 @@ use crate::linearizable::search::{Placed, in_order};
 /// Maximum number of pending operations. Each occupies a *slot*, one bit of a `u128`.
 const PENDING_MAX: usize = u128::BITS as usize;
 
-/// Candidates extended per completion, as a multiple of the beam width.
+/// The maximum number of candidates extended per completion, as a multiple of the beam width.
 const EXTENDED_SHARE: usize = 8;
 
-/// How many of the next operations to complete count as urgent.
+/// The number of pending operations that count as urgent. The earliest to complete are chosen.
 const URGENT: usize = 8;
 
 const NONE: u32 = u32::MAX;
@@ -42,7 +41,7 @@ struct Beam<'a, M: Model> {
     /// The operation in each slot.
     slots: Vec<u32>,
     free: u128,
-    /// For each slot, the equal operations that complete earlier.
+    /// For each slot, a mask of the slots whose operation is identical but completes earlier.
     sooner: Vec<u128>,
     reads: u128,
     writes: u128,
@@ -52,8 +51,8 @@ struct Beam<'a, M: Model> {
     candidates: Vec<Candidate<M::State>>,
 }
 
-/// Looks for a linearization using `width` candidates. `ops` must be sorted by start. `None` is
-/// inconclusive.
+/// Looks for a linearization using `width` candidates. `ops` must be sorted by start. A
+/// linearization may exist even if the result is `None`.
 pub(crate) fn linearization<M: Model>(
     model: &M,
     ops: &[Interval<M::Op>],
@@ -117,7 +116,7 @@ impl<'a, M: Model> Beam<'a, M> {
         &self.ops[self.slots[slot] as usize]
     }
 
-    /// Makes `op` pending in all candidates. Returns false if it needs a slot and none is left.
+    /// Makes `op` pending in all candidates. Returns false if no slot is left for a definite `op`.
     fn begin(&mut self, op: u32) -> bool {
         let begun = &self.ops[op as usize];
         if self.free == 0 {
@@ -206,7 +205,7 @@ impl<'a, M: Model> Beam<'a, M> {
         Some(next)
     }
 
-    /// Handles the completion of `op`: every surviving candidate must have linearized it.
+    /// Handles the completion of `op`. Only candidates that can linearize `op` survive.
     fn complete(&mut self, op: u32, width: usize, meter: &mut Meter<'_>) -> Result<(), Exhausted> {
         let taken = !self.free;
         let slot = each(taken).find(|slot| self.slots[*slot] == op);
@@ -273,7 +272,7 @@ impl<'a, M: Model> Beam<'a, M> {
         soonest.sort_unstable_by_key(|slot| self.op(*slot).finish);
         let urgent = soonest.iter().take(URGENT);
         let urgent = urgent.fold(0, |set: u128, slot| set | 1 << slot);
-        // Absorbable writes help: they can be skipped, or used when their value is needed.
+        // Prefer candidates with absorbable writes, which can be either used or skipped later.
         candidates.sort_by_cached_key(|one| {
             let pending = |set: u128| i64::from((one.pending & set).count_ones());
             pending(urgent) - pending(one.absorbable)

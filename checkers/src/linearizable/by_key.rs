@@ -36,10 +36,10 @@ pub(crate) trait Objects: Sync {
 
     fn operations(&self, keys: &[u32]) -> Operations<'_>;
 
-    /// Maps each operation's start to the position by which it must have taken effect.
+    /// Returns each operation's deadline for taking effect, keyed by its start position.
     fn taken(&self, keys: &[u32]) -> FxHashMap<u32, u32>;
 
-    /// Describes the states that `order` passes through. Returns `None` if it is not a
+    /// Describes the states that `order` passes through. Returns `None` if `order` is not a
     /// linearization.
     fn states(&self, key: u32, order: &[u32]) -> Option<Vec<String>>;
 }
@@ -48,7 +48,7 @@ pub(crate) trait Objects: Sync {
 pub(crate) struct Operations<'a> {
     pub object: Numbered<'a>,
     pub ops: Vec<Interval<OpId>>,
-    /// Each call that was reported as failed, with the effect it would have had.
+    /// The calls that were reported as failed, each with the effect it would have had on success.
     pub refused: Vec<(u32, Interval<OpId>)>,
     history: &'a dyn CallLog,
     key: u32,

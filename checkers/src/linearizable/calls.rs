@@ -10,10 +10,9 @@ use crate::linearizable::moments::Moments;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::{Op, OpType, Value};
 
-/// The limit on client events, because positions are 32 bits wide.
+/// The maximum number of client events. Positions must fit in 32 bits.
 const EVENTS_MAX: usize = u32::MAX as usize - 3;
 
-/// How a call ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
     Ok,
@@ -65,7 +64,7 @@ impl<V: Vocabulary> Calls<V> {
             return Err(OpError::new(op, "the history is too long", expected));
         }
         if op.kind == OpType::Invoke {
-            // Drop a leftover call with this number: another checker may have rejected its event.
+            // A call with this number may already exist if another checker rejected it. Drop it.
             self.calls.truncate(call.number);
             return self.begin(call, op);
         }
@@ -123,8 +122,8 @@ impl<V: Vocabulary> Calls<V> {
         self.events.len() as u32
     }
 
-    /// The call as an operation on its object. Returns `None` for calls that constrain nothing:
-    /// failed calls, and reads without a result.
+    /// Converts the call to an operation on its object. Returns `None` for failed calls and for
+    /// reads without a result, because neither constrains the order.
     pub fn interval(&self, call: u32) -> Option<Interval<V::Op>> {
         let call = &self.calls[call as usize];
         let (op, finish) = match call.end {
@@ -142,7 +141,7 @@ impl<V: Vocabulary> Calls<V> {
         })
     }
 
-    /// The effect that a failed call would have had, or `None` for other calls.
+    /// Returns the effect that a failed call would have had on success. Other calls give `None`.
     pub fn refused(&self, call: u32) -> Option<Interval<V::Op>> {
         let call = &self.calls[call as usize];
         let is_refused = call.end == End::Refused;
@@ -163,13 +162,13 @@ impl<V: Vocabulary> Calls<V> {
 
 /// A view of the calls that is independent of the object's type.
 pub(crate) trait CallLog {
-    /// The kind of object: "register".
+    /// The kind of object, such as "register".
     fn object(&self) -> &'static str;
 
-    /// The call without its operation.
+    /// Returns the call's metadata, leaving `op` empty.
     fn call(&self, call: u32) -> Call<()>;
 
-    /// Describes the operation: "read of 3".
+    /// Describes the operation, for example as "read of 3".
     fn describe(&self, call: u32) -> String;
 
     fn key(&self, key: ValueId) -> &Value;

@@ -27,7 +27,7 @@ const NONSEQUENTIAL: &str = "nonsequential";
 /// The evidence that a key is not linearizable.
 pub(crate) struct Evidence<'a> {
     pub cause: &'a Cause,
-    /// Where the search got stuck, if one ran.
+    /// Where the search got stuck, or `None` if no search result is available.
     pub stuck: Option<&'a Stuck>,
     pub core: Option<Core>,
     /// Failed calls that would explain the result if they had taken effect.
@@ -36,7 +36,7 @@ pub(crate) struct Evidence<'a> {
     pub is_read: bool,
     /// Whether the wrong result matches an earlier state of the object.
     pub was_once_correct: bool,
-    /// The last write that the search placed before the wrong operation.
+    /// The last write that the search placed before the offending operation.
     pub last_write: Option<u32>,
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    /// `key 3: `, or nothing if the history has a single object.
+    /// Returns a prefix like `key 3: `, or an empty string if the history has a single object.
     fn subject(&self) -> String {
         match self.history.key(self.key) {
             Value::Nil => String::new(),
@@ -77,13 +77,13 @@ impl Explainer<'_> {
         }
     }
 
-    /// The operation without its time: `read of 3`.
+    /// Describes the operation briefly, as in `read of 3`.
     fn name(&self, op: u32) -> String {
         self.history.describe(self.calls[op as usize])
     }
 
-    /// The operation with its process and completion time (or invocation time if it never
-    /// completed).
+    /// Describes the operation with its process and completion time. Uses the invocation time if
+    /// the operation never completed.
     pub fn described(&self, op: u32) -> String {
         let call = self.call(op);
         let moment = self.history.moment(call.finish);
@@ -104,7 +104,6 @@ impl Explainer<'_> {
         moment.map_or(0, |m| m.index)
     }
 
-    /// An order of operations and the states it goes through.
     pub fn witness(&self, order: &[u32], states: Vec<String>) -> Witness {
         Witness {
             key: self.key(),
@@ -135,16 +134,16 @@ impl Explainer<'_> {
 
     /// Builds the finding. Its `details` hold:
     ///
-    /// - `key`: the object; `method`: the algorithm that decided;
-    /// - `operation`: the operation that fits no order (`op`, `key`, `process`, the indices
+    /// - `key`: the object; `method`: the algorithm that found the violation;
+    /// - `operation`: the operation that cannot be linearized (`op`, `key`, `process`, the indices
     ///   `invoke` and `complete`, `begin_ns`, `end_ns`, `indefinite`);
-    /// - `possible_states`: up to 16 states that the object could have had just before it;
-    /// - `concurrent`: up to 40 of the `concurrent_count` operations that overlap it;
+    /// - `possible_states`: up to 16 states that the object could have had just before `operation`;
+    /// - `concurrent`: up to 40 of the `concurrent_count` operations that overlap `operation`;
     /// - `linearized`: the length of the longest valid order; `last_linearized`: its last
     ///   operation; `prefix`: the indices of its last 200 operations;
-    /// - `minimal`: operations that fit no order whatever the others did; `minimal_is_least`:
-    ///   whether all of them are needed;
-    /// - `contradiction`: the conflicting operations, if a direct method decided.
+    /// - `minimal`: a set of operations that is enough to show the violation; `minimal_is_least`:
+    ///   whether every operation in that set is needed;
+    /// - `contradiction`: the conflicting operations, if a direct method found the violation.
     pub fn finding(&self, evidence: &Evidence<'_>) -> Finding {
         let cause = evidence.cause;
         let mut headline = self.headline(evidence);
@@ -286,9 +285,9 @@ impl Explainer<'_> {
             .collect()
     }
 
-    /// Reports how far an undecided search got. The details hold `key`, `operations`,
-    /// `configurations` visited, `longest_linearized_prefix`, the `operation` that blocked the
-    /// search, and the `reason` in words.
+    /// Reports how far an unfinished search got. The details include `key`, `operations` and
+    /// `longest_linearized_prefix`. `configurations` counts the visited configurations, `operation`
+    /// is where the search stalled, and `reason` is a human-readable summary.
     pub fn unfinished(
         &self,
         exhausted: Exhausted,

@@ -1,5 +1,5 @@
-//! Gathers the evidence that a key is not linearizable. The verdict is already final, so evidence
-//! that exceeds the budget is left out.
+//! Gathers the evidence that a key is not linearizable. The verdict is already final, so running
+//! out of budget only makes the evidence less complete.
 
 use crate::check::budget::Meter;
 use crate::check::report::Finding;
@@ -13,13 +13,13 @@ use crate::linearizable::refused;
 use crate::linearizable::search::Search;
 use crate::linearizable::trial::has_order;
 
-/// The step limit for finding the possible states after a direct method has decided.
+/// The step limit for finding the possible states after a direct method has found a violation.
 const STEPS_MAX: u64 = 1 << 20;
-/// The memory limit for that search, which keeps every state it visits.
+/// The memory limit for finding the possible states. The search stores every state it visits.
 const BYTES_MAX: u64 = 32 << 20;
 /// The step limit per operation for one shrink attempt. Slower attempts are abandoned.
 const TRY_STEPS_PER_OP: u64 = 20;
-/// Base steps for one shrink attempt.
+/// The fixed part of the step limit for one shrink attempt.
 const TRY_STEPS: u64 = 1000;
 
 /// The step limit for a shrink attempt on `ops` operations.
@@ -27,7 +27,7 @@ pub(crate) fn try_steps(ops: usize) -> u64 {
     TRY_STEPS + TRY_STEPS_PER_OP * ops as u64
 }
 
-/// Builds the finding for one of `count` keys, which share the budget for explanations.
+/// Builds the finding for one key. The budget for explanations is split among `count` keys.
 pub(crate) fn explain(
     found: &Operations<'_>,
     cause: &Cause,
@@ -96,8 +96,8 @@ fn search(object: &Numbered, ops: &[Interval<OpId>], meter: &mut Meter<'_>) -> O
     }
 }
 
-/// A minimal set of operations that shows the violation, starting from `story` if given.
-/// `try_steps` maps the size of a shrink attempt to its step limit.
+/// Finds a minimal set of operations that shows the violation. `story` is an optional first guess.
+/// `try_steps` computes the step limit for a shrink attempt from the number of operations.
 pub(crate) fn core(
     object: &Numbered,
     ops: &[Interval<OpId>],

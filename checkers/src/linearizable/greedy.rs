@@ -1,16 +1,16 @@
-//! A greedy linearization without backtracking. It usually succeeds on valid histories with low
-//! concurrency, which avoids the search.
+//! Greedy linearization without backtracking. This fast path usually succeeds on valid histories
+//! with low concurrency, so they need no search.
 //!
 //! Reads are linearized as soon as they are legal. Other operations are normally linearized when
-//! they complete. A pending operation is linearized early in two cases: a completing operation
-//! needs its effect, or a completing operation would make it illegal.
+//! they complete. When an operation A completes, a pending operation B is linearized first if A
+//! needs the effect of B, or if A would make B illegal.
 
 use crate::linearizable::model::{Interval, Model, NEVER};
 
-/// With more pending operations than this, the search is faster.
+/// The maximum number of pending operations. Above this limit, the search is faster.
 const PENDING_MAX: usize = 64;
 
-/// Looks for a linearization. `ops` must be sorted by start. `None` is inconclusive.
+/// Looks for a linearization, but may miss a valid order. `ops` must be sorted by start.
 pub(crate) fn linearization<M: Model>(model: &M, ops: &[Interval<M::Op>]) -> Option<Vec<u32>> {
     let mut attempt = Attempt {
         model,

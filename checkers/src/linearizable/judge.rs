@@ -1,7 +1,7 @@
 //! Checks the keys in parallel, then explains the results.
 //!
-//! Evidence is gathered only after every key is decided, so that shrinking and witness searches
-//! cannot use up the time that a verdict needs.
+//! Evidence is gathered only after every key has a verdict. Otherwise, shrinking and witness
+//! searches could use up the time budget before all keys are checked.
 
 use std::sync::OnceLock;
 
@@ -20,17 +20,17 @@ use crate::linearizable::summary;
 const SEARCH: &str = "search";
 const BEAM: &str = "beam";
 
-/// Configurations per operation that a search may visit before it yields to other keys. Most
-/// searches need at most one.
+/// A search yields to other keys after visiting this many configurations per operation. Most
+/// searches need at most one configuration per operation.
 const STEPS_BEFORE_OTHERS: u64 = 4;
 
-/// Configurations per operation that a search may visit before beam search takes over.
+/// Beam search takes over after a search has visited this many configurations per operation.
 const STEPS_BEFORE_BEAM: u64 = 64;
 
 /// Beam widths to try. A narrow beam is faster; a wide one finds more orders.
 const WIDTHS: [usize; 2] = [32, 128];
 
-/// Steps per operation and unit of beam width.
+/// Beam search may take `BEAM_STEPS * width` steps per operation.
 const BEAM_STEPS: usize = 4;
 
 /// Checks objects within a budget.
@@ -64,8 +64,8 @@ impl<'a> Judge<'a> {
         budget.meter()
     }
 
-    /// Decides the easy keys first and then the rest, smallest first, so that one hard key does not
-    /// use up the time that the others need.
+    /// Checks all keys. A quick first pass decides the easy keys. The remaining keys are searched
+    /// from smallest to largest, so that one hard key cannot starve the others.
     pub fn decide(&self) -> Vec<SearchResult> {
         let keys = 0..self.objects.keys();
         let keys: Vec<u32> = keys
@@ -110,8 +110,8 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Tries a direct method or a short search. Fails with the key's operation count if a longer
-    /// search is needed.
+    /// Tries a direct method or a short search. If a longer search is needed, returns `Err` with
+    /// the key's operation count.
     fn decide_quickly(&self, key: u32) -> Result<SearchResult, usize> {
         let mut meter = self.meter();
         let decided = meter
@@ -228,7 +228,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Verifies `order` by replay, searching for an order first if none is given.
+    /// Builds a witness by replaying `order`. If `order` is `None`, searches for an order first.
     fn witness(&self, key: u32, order: Option<&[u32]>) -> Option<Witness> {
         let found = self.objects.operations(&[key]);
         let order = match order {

@@ -1,11 +1,11 @@
 //! Linearizability of grow-only objects whose reads return the whole object.
 //!
-//! The reads divide the object's growth into stages, called *layers*, and confine each operation to
-//! a range of layers. These ranges form an interval order, and so does real time. If the union of
-//! two interval orders has a cycle, it has one of length two: `a < b` and `c < d` imply `a < d` or
-//! `c < b`, which shortens any longer cycle (Fishburn, *Intransitive indifference with unequal
-//! indifference intervals*, J. Math. Psychology 1970). It is therefore enough to check pairs of
-//! operations, which takes O(n log n).
+//! The reads divide the object's growth into stages, called *layers*. Each operation must take
+//! effect within a range of layers. Both these ranges and real time define interval orders. In an
+//! interval order, `a < b` and `c < d` imply `a < d` or `c < b` (Fishburn, *Intransitive
+//! indifference with unequal indifference intervals*, J. Math. Psychology 1970). By this rule, any
+//! cycle in the union of the two orders can be shortened to length two. It is therefore enough to
+//! check pairs of operations, which takes O(n log n).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -18,7 +18,7 @@ pub(crate) type Layers = [u32; 2];
 /// A layer after all observed layers.
 pub(crate) const LAST: u32 = u32::MAX;
 
-/// Finds `[a, b]` such that the layers put `a` first, but `b` completed before `a` started.
+/// Finds `[a, b]` such that `a` is in an earlier layer, but `b` completed before `a` started.
 pub(crate) fn contradiction(ops: &[Interval<Layers>]) -> Option<[u32; 2]> {
     // Sort by first layer, descending, then compute the earliest completion of each prefix.
     let mut by_first: Vec<(u32, u32, u32)> = (0..)

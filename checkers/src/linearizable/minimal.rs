@@ -1,16 +1,16 @@
 //! Shrinks a violation to a minimal set of conflicting operations.
 //!
-//! Deleting operations would be unsound, because a read without its write is always wrong. Instead,
-//! an operation is *released* from its deadline: it may take effect any time after its invocation,
-//! or never. Releasing only permits more orders. If the history is still not linearizable, the
-//! unreleased operations are to blame. [Delta debugging](least) minimizes that set.
+//! Deleting operations would be unsound, because deleting a write makes its reads look wrong.
+//! Instead, an operation is *released* from its deadline: it may take effect any time after its
+//! invocation, or never. Releasing keeps every valid order valid. If the violation remains, the
+//! unreleased operations must cause it. [Delta debugging](least) minimizes the unreleased set.
 
 use crate::check::budget::Meter;
 use crate::check::shrink::least;
 use crate::linearizable::model::{Interval, NEVER, by_finish};
 
-/// Total number of operations examined while shrinking a history. Limiting work rather than time
-/// gives the same result on every machine.
+/// The maximum number of operations examined while shrinking a history. Limiting work rather than
+/// time gives the same result on every machine.
 pub(crate) const OPS_TRIED_MAX: usize = 4_000_000;
 
 /// Operations that cannot be linearized even if all others are released.
@@ -45,8 +45,8 @@ struct Shrink<'a, O, P, I> {
     allowed: usize,
 }
 
-/// Finds a core of the violation that is evident at position `before`. `story` is an optional first
-/// guess, and `allowed` limits the total number of operations examined. Returns `None` if the
+/// Finds a [`Core`] among the operations that complete by position `before`. `story` is an optional
+/// first guess, and `allowed` limits the total number of operations examined. Returns `None` if the
 /// budget runs out before any core is found.
 pub(crate) fn core<O: Clone>(
     ops: &[Interval<O>],

@@ -72,8 +72,8 @@ pub trait Model {
     }
 }
 
-/// The `finish` of an *indefinite* operation, one with an unknown outcome. It may take effect at
-/// any time after its start, or never.
+/// The `finish` value of an *indefinite* operation, meaning an operation with an unknown outcome.
+/// Such an operation may take effect at any time after its start, or never.
 pub const NEVER: u32 = u32::MAX;
 
 /// An operation and the positions of its events in the history. All positions are distinct.

@@ -4,7 +4,7 @@
 use crate::Op;
 use crate::check::words::Moment;
 
-/// A sentinel, which takes half the space of an `Option<i64>`.
+/// Marks a missing timestamp. Using `Option<i64>` instead would double the memory use.
 const TIME_MISSING: i64 = i64::MIN;
 
 /// The index and time of each event, by zero-based position.
@@ -45,7 +45,7 @@ impl Moments {
     }
 }
 
-/// The index at position `at` of a run that starts with `index` at position `from`.
+/// Returns the index at position `at`, given that indices count up from `index` at position `from`.
 fn index_at(from: usize, index: u64, at: usize) -> u64 {
     index.wrapping_add((at - from) as u64)
 }

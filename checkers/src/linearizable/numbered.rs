@@ -3,8 +3,8 @@
 //! The search is slow to compile and needs state ids anyway. Erasing the type lets all models share
 //! one instance of the search and of the explanation code.
 //!
-//! Transitions between large states are cached on first use. Knossos precomputes all transitions,
-//! but most are never taken.
+//! Transitions between large states are cached on first use. Precomputing all transitions, as
+//! Knossos does, would be wasteful because most are never used.
 
 use std::cell::RefCell;
 use std::hash::Hash;
@@ -26,7 +26,7 @@ const INIT: StateId = 0;
 /// A model and its interned operations.
 pub(crate) struct Numbered<'a> {
     object: Box<dyn Object + 'a>,
-    /// Indexed by [`OpId`], as is `overwrites`.
+    /// `reads_only` and `overwrites` are indexed by [`OpId`].
     reads_only: Vec<bool>,
     overwrites: Vec<bool>,
 }

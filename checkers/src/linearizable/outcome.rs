@@ -16,7 +16,7 @@ pub(crate) struct SearchResult {
 }
 
 pub(crate) enum Verdict {
-    /// Holds a linearization if one was requested and the method produces one.
+    /// Holds the linearization, if it was requested and the method can produce it.
     Valid(Option<Vec<u32>>),
     Invalid(Cause),
     Unknown(Unfinished),
@@ -29,7 +29,7 @@ pub(crate) struct Unfinished {
     pub details: Json,
 }
 
-/// The name of the method that found a violation, and its evidence.
+/// The evidence for a violation, with the name of the method that found the violation.
 pub(crate) enum Cause {
     Contradiction(&'static str, Contradiction),
     Stuck(&'static str, Stuck),

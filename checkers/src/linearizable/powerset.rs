@@ -21,7 +21,7 @@ pub trait Nondeterministic {
 
     fn init(&self) -> Self::State;
 
-    /// Returns all states that `op` may lead to. Empty if its result is impossible in `state`.
+    /// Returns all states that `op` may lead to. The list is empty if `op` is illegal in `state`.
     fn steps(&self, state: &Self::State, op: &Self::Op) -> Vec<Self::State>;
 }
 

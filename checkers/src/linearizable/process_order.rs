@@ -6,12 +6,12 @@
 //! consists of the progress of each process and the state of each key. Each step places the next
 //! operation of one process, and visited configurations are skipped. The pruning rules are sound:
 //! - A read is placed as soon as it is legal.
-//! - If only one process has operations left on a key, they are placed immediately.
+//! - If only one process has operations left on a key, those operations are placed immediately.
 //! - An indefinite operation is tried only if a possible successor needs its effect. Among equal
 //!   indefinite operations, only one is tried.
 //!
-//! Operations are tried in completion order, so nearly linearizable histories need few steps. If
-//! the writes of each key are known to be linearizable, they must also follow real-time order.
+//! Operations are tried in completion order, so the search is fast if the history is almost
+//! linearizable. If writes are assumed linearizable, each key's writes must keep real-time order.
 
 use std::collections::BTreeSet;
 
@@ -41,8 +41,8 @@ pub(crate) struct ProcessOrder<'a, M: Model> {
     at: Vec<usize>,
     open: Vec<Open>,
     states: Vec<M::State>,
-    /// The *actor* of each operation. Each (key, process) pair is an actor, and so is each
-    /// indefinite operation.
+    /// The *actor* of each operation. Definite operations with the same key and process share an
+    /// actor. Each indefinite operation has its own actor.
     actor_of: Vec<u32>,
     /// The number of unplaced operations of each actor.
     left: Vec<u32>,
@@ -151,8 +151,8 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         search
     }
 
-    /// Requires the writes of each key to follow real-time order. `taken` has the position by which
-    /// each operation must have taken effect.
+    /// Requires the writes of each key to follow real-time order. `taken` holds each operation's
+    /// deadline for taking effect.
     pub fn with_writes_in_time(mut self, taken: Vec<u32>) -> Self {
         let mut left = vec![BTreeSet::new(); self.states.len()];
         for (i, op) in (0u32..).zip(self.ops) {
@@ -214,7 +214,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         }
     }
 
-    /// Returns the longest order found, the operation that got stuck, and its key's states.
+    /// Returns the longest order found, the blocking operation, and the possible states of its key.
     pub fn furthest(&self) -> Furthest<M::State> {
         Furthest {
             stuck: self.stuck as usize,
@@ -259,8 +259,8 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self.model.step(&self.states[call.key as usize], &call.op)
     }
 
-    /// Places legal reads, and operations on keys that have only one actor left. Returns false if
-    /// an operation on such a key is illegal, because nothing else can change that key.
+    /// Places all legal reads. Also places the operations on each key that has only one actor left.
+    /// If such an operation is illegal, returns false, because no other actor can change the key.
     fn place_without_branching(&mut self) -> bool {
         let mut line = 0;
         let mut since = 0;
@@ -431,7 +431,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
 }
 
 /// Whether `order` is legal on each key, respects process order and contains every definite
-/// operation exactly once. With `taken`, the writes of each key must also respect real time.
+/// operation exactly once. If `taken` is given, each key's writes must also respect real time.
 pub(crate) fn replays_in_process_order<M: Model>(
     model: &M,
     ops: Ops<'_, M::Op>,
@@ -439,8 +439,7 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // For each process, the latest start seen so far. Later definite operations must start after
-    // it.
+    // The latest start seen in each process. Its next definite operation must start later.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
     // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();

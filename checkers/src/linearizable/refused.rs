@@ -11,7 +11,7 @@ use crate::linearizable::trial::has_order;
 /// Step limit per search. Only one operation has a deadline, so an order is found quickly.
 const STEPS_MAX: u64 = 1000;
 
-/// Finds a minimal set of failed calls that would explain the otherwise impossible operation
+/// Finds a minimal set of failed calls whose effects would explain the result of the operation
 /// `about`. Returns an empty list if there is no such set or the budget runs out.
 pub(crate) fn explaining_calls(found: &Operations<'_>, about: u32, meter: &Meter<'_>) -> Vec<u32> {
     let about = found.ops[about as usize];

@@ -4,9 +4,9 @@
 //! carries `[old new]`. A read of nil counts as a read of the initial value, unless a client wrote
 //! nil. If no initial value is given, the same rule applies to zero.
 //!
-//! Knossos instead lets nil match any value, because its registers are never nil and its recorders
-//! write nil for a lost result. [`Params::nil_read_is_unknown`] selects that behaviour. Both
-//! interpretations give the same result as long as the register may still be nil.
+//! In Knossos, a read of nil matches any value. Its registers never hold nil, so its histories use
+//! nil for a lost result. [`Params::nil_read_is_unknown`] selects that behaviour. The two
+//! interpretations differ only once the register is known to hold a non-nil value.
 
 pub(super) mod conflict;
 pub mod zones;
@@ -156,8 +156,7 @@ impl Vocabulary for Registers {
     }
 
     fn refused(&mut self, call: &RegisterOp, op: &Op) -> Option<RegisterOp> {
-        // A compare-and-set that failed because the store was unavailable says nothing about the
-        // value.
+        // A failure reveals something about the value only if the store did the comparison.
         let declined = op.error.as_ref().is_none_or(is_declined);
         match *call {
             RegisterOp::Cas { old, .. } if self.failed_cas_informs && declined => {
@@ -280,11 +279,11 @@ fn unwritten(ops: &[Interval<RegisterOp>], init: ValueId) -> Option<u32> {
     ops.iter().position(is_unwritten).map(|op| op as u32)
 }
 
-/// Drops indefinite operations whose value was never observed.
+/// Drops indefinite operations whose written value was never observed.
 ///
-/// Such an operation never has to take effect: in any linearization, another write replaces its
-/// value before the next read. If the new value of an indefinite compare-and-set was observed, its
-/// old value counts as observed too. This rule is applied transitively.
+/// Dropping such an operation is safe, because every linearization overwrites its value before the
+/// next read. If the new value of an indefinite compare-and-set was observed, its old value counts
+/// as observed too. This rule is applied transitively.
 pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
     if !ops.iter().any(|op| op.is_indefinite()) {
         return;

@@ -16,8 +16,8 @@
 //!
 //! Visited configurations are stored as 128-bit Zobrist hashes (Zobrist, 1970) of the placed set,
 //! the state and the absorbable writes. With `n` configurations, the probability of a collision is
-//! below n²/2¹²⁹. The search also skips a configuration if it has already reached the same point
-//! using only a subset of the indefinite operations.
+//! below n²/2¹²⁹. A configuration is also skipped if it differs from a visited configuration only
+//! by having placed extra indefinite operations.
 
 mod choices;
 pub(crate) mod memory;
@@ -32,7 +32,7 @@ use memory::{Visited, list_bytes, table_bytes};
 /// The furthest point that a search reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Furthest<S> {
-    /// Index of the operation whose completion the search could not get past.
+    /// The index of the operation that the search could not linearize.
     pub stuck: usize,
     /// Up to [`STATES_MAX`] states possible just before `stuck`, in discovery order.
     pub states: Vec<S>,
@@ -50,7 +50,7 @@ pub struct Search<'a, M: Model> {
     events: EventList,
     /// The class of each operation. Equal operations share a class.
     class_of: Vec<u32>,
-    /// Each class's index in `indefinite`, or [`NONE`] if it has no indefinite operations.
+    /// Each class's index in `indefinite`, or [`NONE`] if the class has no indefinite operations.
     supply_of: Vec<u32>,
     indefinite: Vec<Supply>,
     /// Interned states, for hashing.
@@ -58,11 +58,11 @@ pub struct Search<'a, M: Model> {
     memory: Visited,
     placed: Vec<Placed>,
     hash: u128,
-    /// The last placed blind write can absorb blind writes that start before this position.
+    /// Blind writes that start before this position can be absorbed by the last placed blind write.
     absorbs_before: u32,
     frames: Vec<Frame<M::State>>,
     choices: Vec<Placed>,
-    /// For each class, the search node that last listed it and its index in `choices`.
+    /// The search node at which each class was last listed, and the class's index in `choices`.
     listed: Vec<(u64, u32)>,
     nodes: u64,
     /// The operation that blocks the search. `stuck_at` is the position of its completion.
@@ -78,11 +78,11 @@ pub struct Search<'a, M: Model> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Placed {
     pub op: u32,
-    /// The operation belongs just before the previous blind write and has no effect here.
+    /// If true, the operation is ordered just before the previous blind write, which overwrites it.
     pub absorbed: bool,
 }
 
-/// Equal indefinite operations in invocation order. The first `used` are placed.
+/// A group of equal indefinite operations, in invocation order. `ops[..used]` are already placed.
 struct Supply {
     ops: Vec<u32>,
     used: usize,
@@ -256,7 +256,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Marks the configuration as visited. Returns false if it already was.
+    /// Marks the configuration as visited. Returns false if it was visited before.
     fn remember(&mut self, state: &M::State) -> bool {
         let next = self.state_ids.len() as u32;
         let id = match self.state_ids.get(state) {
@@ -387,7 +387,7 @@ pub(crate) fn in_order<M: Model>(
     placed: &[Placed],
 ) -> Vec<u32> {
     let mut order = Vec::with_capacity(placed.len());
-    // Buffers the last blind write and later operations, because that write may absorb others.
+    // The last blind write and all later operations. Absorbed writes must go before this tail.
     let mut tail = Vec::new();
     for step in placed {
         if step.absorbed {

@@ -1,8 +1,8 @@
 //! Sequential consistency: one order of all operations that respects each process's order.
 //!
-//! The cheap checks run first: linearizability, which implies sequential consistency, and then a
-//! weaker model if the object has a checker for one. Next, each nonlinearizable key is searched
-//! separately, and finally all keys together. If writes are assumed to be linearizable, the order
+//! Cheap checks run first. A linearizable history is valid, and a history that violates a weaker
+//! model is invalid. If neither check decides, each nonlinearizable key is searched separately.
+//! Finally, all keys are searched together. If writes are assumed to be linearizable, the order
 //! must also keep each key's writes in real-time order.
 
 use rustc_hash::FxHashMap;
@@ -20,18 +20,17 @@ use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::outcome::{SearchResult, Stuck, Verdict};
 use crate::linearizable::process_order::{OfProcess, ProcessOrder, replays_in_process_order};
 
-/// The largest history that is shrunk. Larger ones take too long, because any process may lag
-/// behind any other.
+/// Shrinking is skipped for histories with more operations than this. It would take too long,
+/// because any process may lag behind any other.
 const SHRUNK_OPS_MAX: usize = 2000;
 
-/// Operations of some keys, each with its process.
+/// A search for one order of all operations on a set of keys.
 struct JointSearch<'a> {
     judge: &'a Judge<'a>,
     found: Operations<'a>,
     explainer: Explainer<'a>,
     searched: Vec<Interval<OfProcess<OpId>>>,
-    /// When each operation had certainly taken effect. Set only if writes must be in real-time
-    /// order.
+    /// Each operation's deadline for taking effect. Set only if writes must follow real time.
     taken: Option<Vec<u32>>,
 }
 
@@ -41,8 +40,8 @@ enum Answer {
     Unknown(Exhausted, Stuck),
 }
 
-/// Checks all keys together. `outcomes` says which keys are linearizable, and `follows` checks a
-/// weaker model.
+/// Checks all keys together. `outcomes` says which keys are linearizable. `follows` is an optional
+/// checker for a weaker model.
 pub(crate) fn conclude(
     judge: &Judge<'_>,
     outcomes: &[SearchResult],
@@ -208,7 +207,7 @@ impl<'a> JointSearch<'a> {
         self.explainer.without_order(stuck, core)
     }
 
-    /// A minimal set of operations that fits no order, whatever the others did.
+    /// Finds a minimal set of operations that is enough to show the violation.
     fn core(&self, share: usize) -> Option<Core> {
         if self.searched.len() > SHRUNK_OPS_MAX {
             return None;

@@ -17,7 +17,7 @@ use register::zones::Zones;
 use register::{Register, RegisterOp, Registers};
 use search::Search;
 
-/// A generated event: an idle process invokes, and a busy one completes.
+/// A generated event. It is an invocation if the process is idle, and a completion otherwise.
 #[derive(Debug, Clone)]
 struct Step {
     process: i64,
@@ -49,7 +49,7 @@ fn steps(processes: i64, events: usize) -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..events)
 }
 
-/// Runs the steps on a register on which writes take effect when they complete.
+/// Runs the steps on a simulated register. Writes take effect when they complete.
 fn record(steps: &[Step], distinct: bool) -> Recording {
     let mut recording = Recording::default();
     let mut state = Value::Nil;
@@ -113,7 +113,7 @@ fn lowered(recording: &Recording, params: &Params) -> Calls<Registers> {
     calls
 }
 
-/// Whether any order of the calls is legal: every ok call once, indefinite ones at most once.
+/// Whether a legal order exists. Successful calls are required, and indefinite calls are optional.
 fn any_order(calls: &[Call<RegisterOp>], state: u32, done: u32) -> bool {
     let register = Register { init: state };
     let waits = |i: usize| done & (1 << i) == 0 && calls[i].end == End::Ok;
@@ -287,7 +287,7 @@ fn generated_histories_are_valid_and_planted_anomalies_are_found() {
     }
 }
 
-/// Appends a call on key 0 that overlaps no other.
+/// Appends a call on key 0. The call starts after all other calls.
 fn append(recording: &mut Recording, f: &'static str, value: i64) {
     for kind in [OpType::Invoke, OpType::Ok] {
         let op = recording.event(Process::Client(1_000_000), kind, f, value);
@@ -320,7 +320,7 @@ fn thin_air(recording: &mut Recording) -> bool {
     true
 }
 
-/// An indefinite write that changes nothing by itself may still hide another write.
+/// An indefinite write of the register's current value may still hide another write.
 #[test]
 fn an_indefinite_write_may_absorb() {
     let mut recording = Recording::default();

@@ -35,7 +35,7 @@ pub trait Vocabulary: Send + Sync {
         None
     }
 
-    /// Converts a call with an unknown outcome. Returns `None` if it cannot have had an effect.
+    /// Converts a call with an unknown outcome. Returns `None` if the call never changes the state.
     fn unanswered(&self, call: &Self::Op) -> Option<Self::Op> {
         Some(call.clone())
     }
@@ -48,14 +48,14 @@ pub trait Vocabulary: Send + Sync {
     /// Describes an operation, such as "read of 3".
     fn describe(&self, op: &Self::Op) -> String;
 
-    /// Describes a state, to complete "the register could only have had ... at that point".
+    /// Describes a state. The text is used in "the register could only have had ... at that point".
     fn describe_state(&self, state: &<Self::Model as Model>::State) -> String;
 
     /// Removes operations that cannot affect the verdict.
     fn prune(&self, _ops: &mut Vec<Interval<Self::Op>>) {}
 
-    /// Decides linearizability in polynomial time, or returns `None` if a search is needed. `order`
-    /// requests a linearization, which not every method can produce.
+    /// Decides linearizability in polynomial time, or returns `None` if a search is needed. If
+    /// `order` is true, the result includes a linearization when the method can produce one.
     fn decide(
         &self,
         _ops: &[Interval<Self::Op>],
@@ -70,7 +70,7 @@ pub trait Vocabulary: Send + Sync {
         ops.iter().map(|op| op.finish).collect()
     }
 
-    /// Returns a cheaper checker for a property that sequential consistency implies, if any.
+    /// Returns a cheaper checker for a model weaker than sequential consistency, if one exists.
     fn before_sequential(&self, _params: &Params) -> Option<Box<dyn Checker>> {
         None
     }
@@ -96,7 +96,7 @@ pub trait Vocabulary: Send + Sync {
 #[derive(Debug)]
 pub struct Direct {
     pub method: &'static str,
-    /// On success, holds a linearization if one was requested and the method produces one.
+    /// `Ok` holds the linearization, if it was requested and the method can produce it.
     pub outcome: Result<Option<Vec<u32>>, Contradiction>,
 }
 
@@ -109,14 +109,13 @@ pub struct Contradiction {
     pub story: Vec<u32>,
     /// The phrase that says what is wrong with `about`, such as [`UNEXPLAINED`].
     pub fault: &'static str,
-    /// The rest of the sentence, which gives the reason.
+    /// The explanation that follows `fault` in the message.
     pub reason: Vec<Piece>,
 }
 
 /// The generic phrase for [`Contradiction::fault`].
 pub const UNEXPLAINED: &str = "cannot be explained";
 
-/// A piece of a sentence.
 #[derive(Debug)]
 pub enum Piece {
     Text(String),

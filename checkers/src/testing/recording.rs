@@ -94,7 +94,7 @@ impl Recording {
         self.check_within(model, params, &Budget::unlimited())
     }
 
-    /// Checks the history without shrinking, which would cost more than the check.
+    /// Checks the history but skips shrinking, because shrinking costs more than the check.
     pub fn judge(&self, model: &str, params: &Params) -> Report {
         let budget = Budget {
             workers: &NoShrinking,
@@ -161,7 +161,7 @@ pub(crate) fn ints(items: &[i64]) -> Value {
     Value::List(items.iter().map(|n| Value::Int(*n)).collect())
 }
 
-/// Seeds to test per simulated store: `FAULTBENCH_PLANTED_SEEDS` if set, otherwise `usual`.
+/// The number of seeds to test per store: `FAULTBENCH_PLANTED_SEEDS` if set, otherwise `usual`.
 pub(crate) fn planted_seeds(usual: u64) -> u64 {
     let asked = std::env::var("FAULTBENCH_PLANTED_SEEDS").ok();
     asked.and_then(|asked| asked.parse().ok()).unwrap_or(usual)

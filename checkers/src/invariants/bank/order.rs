@@ -18,7 +18,7 @@ use crate::{Op, OpType, Value};
 const BALANCES_UNKNOWN: &str = "no read shows the balances before the first transfer began, so \
                                 the order cannot be checked";
 
-/// Checks the order and the balances of a bank.
+/// Checks both the balances of a bank and the order of its operations.
 pub struct OrderedBank {
     balances: Box<Bank>,
     order: Box<Transactions<Counter>>,
@@ -39,7 +39,7 @@ enum Opening {
 impl OrderedBank {
     pub fn new(params: &Params) -> OrderedBank {
         let strict = |claim: &Model| match claim {
-            // For the bank as a single object, the two models are equivalent.
+            // The whole bank is a single object, so these two models are equivalent.
             Model::Linearizable => Model::StrictSerializable,
             claim => *claim,
         };
@@ -97,7 +97,6 @@ fn of_balances(f: &str, balances: &Balances) -> Value {
     )
 }
 
-/// Converts a bank operation to micro-operations.
 fn as_transaction(op: &Op) -> Result<Value, OpError> {
     Ok(match (op.f.as_ref(), op.kind) {
         ("read", OpType::Ok) => of_balances("r", &Balances::of(op)?),

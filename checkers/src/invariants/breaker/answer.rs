@@ -3,8 +3,8 @@
 use crate::history::op::OpError;
 use crate::{Op, Value};
 
-/// A closed breaker passes calls, and an open one rejects them. A half-open breaker passes one
-/// trial call and rejects the rest.
+/// A closed breaker lets calls through, and an open breaker rejects them. A half-open breaker lets
+/// one trial call through and rejects the rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
     Closed,
@@ -39,7 +39,7 @@ pub(super) struct Stage {
     pub since: i64,
 }
 
-/// The last states of a breaker.
+/// The most recent states of a breaker.
 pub(super) struct Answer {
     pub rest_ns: i64,
     /// Oldest first, including the current state.

@@ -17,11 +17,11 @@ const TIMEOUT_MS: i64 = 700;
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fault {
     None,
-    /// Once open, it never tries again.
+    /// Once open, the breaker never tries another call.
     StaysOpen,
-    /// It changes state but passes every call.
+    /// The breaker changes state but lets every call through.
     NeverRefuses,
-    /// After the cool-down, it closes without a trial call.
+    /// After the cool-down, the breaker closes without a trial call.
     SkipsTrial,
 }
 
@@ -170,7 +170,6 @@ fn recorded(went: &[Completed]) -> Recording {
     recording
 }
 
-/// A call in the history, with the indices and times of both ends.
 struct Call<'a> {
     begin: &'a Op,
     end: &'a Op,

@@ -52,7 +52,7 @@ fn failed_adds_are_ignored() {
 }
 
 proptest! {
-    /// Adds and reads take effect at one instant each.
+    /// Each add and each read takes effect atomically.
     #[test]
     fn linearizable_counters_are_never_flagged(
         steps in prop::collection::vec((0..4i64, -3..4i64, any::<bool>()), 1..60)

@@ -45,7 +45,7 @@ struct Effects {
 }
 
 impl Store {
-    /// Runs a request. Its changes get `revision`.
+    /// Runs a request and assigns `revision` to its changes.
     fn apply(&mut self, request: &Request, revision: i64) -> Effects {
         self.before.clear();
         let mut outcome = Effects::default();
@@ -146,7 +146,7 @@ impl Store {
 
 #[derive(Debug, Default)]
 struct Revision {
-    /// Requests whose answers say that they created this revision.
+    /// Requests that created this revision, according to their answers.
     writers: Vec<u32>,
     /// Requests that read at this revision.
     readers: Vec<u32>,
@@ -162,7 +162,7 @@ pub(super) struct Replay<'a> {
     unanswered: FxHashMap<Text, Vec<u32>>,
     /// Lease revocations, which delete keys without naming them.
     revocations: Vec<u32>,
-    /// Revisions in ascending order, each with the first event that showed it or a later revision.
+    /// Sorted `(revision, event)` pairs. The event is the first to report at least that revision.
     first_known: Vec<(i64, u32)>,
 }
 
@@ -305,7 +305,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Runs an unanswered request that makes the watched changes. Returns false if there is none.
+    /// Finds and runs an unanswered request that explains `seen`. Returns false if no request
+    /// matches.
     ///
     /// An exact match is preferred. A request with extra changes also matches, because clients may
     /// watch only some keys. An unanswered request may take effect at any time after it starts.

@@ -14,7 +14,7 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// A change from `[:put key value …]` or `[:delete key]`.
+    /// Parses `[:put key value …]` or `[:delete key]`.
     pub fn of(done: &Value, values: &mut Interner) -> Option<Change> {
         let (name, key, value) = match done.as_items()? {
             [name, key] => (name, key, None),
@@ -61,7 +61,7 @@ pub(super) type Lease = i64;
 pub(super) struct Guard {
     pub key: Text,
     pub revision: i64,
-    /// If nonzero, this is compared instead of the revision.
+    /// If nonzero, the guard compares the key's version instead of its revision.
     pub version: i64,
 }
 
@@ -72,7 +72,7 @@ pub(super) enum Request {
         /// The first branch runs if all guards hold. Otherwise, the second branch runs.
         branches: [Vec<Action>; 2],
     },
-    /// A read at a past revision, or at the latest if `revision` is 0.
+    /// A read at a past revision. If `revision` is 0, the read uses the latest revision.
     Range {
         actions: [Action; 1],
         revision: i64,
@@ -96,7 +96,7 @@ pub(super) struct Shown {
 #[derive(Debug)]
 pub(super) struct Answer {
     pub revision: i64,
-    /// The guards did not hold.
+    /// Whether any guard failed.
     pub failed: bool,
     /// `None` if only the revision is known.
     pub shown: Option<Vec<Shown>>,
@@ -184,8 +184,8 @@ impl Request {
         )
     }
 
-    /// Whether the request created the revision in its answer. False for lease revocations, whose
-    /// answers do not say whether they deleted keys.
+    /// Whether the request created `answer.revision`. Always false for a lease revocation, because
+    /// the answer does not say whether any keys were deleted.
     pub fn changes(&self, answer: &Answer) -> bool {
         let Request::Transaction { branches, .. } = self else {
             return false;

@@ -38,7 +38,7 @@ const SENDS: Names = Names {
     did: "sent",
 };
 
-/// For each process and key: the position, and the operation that reached it.
+/// Maps `(process, key)` to the current position and the operation that set that position.
 type Places = FxHashMap<(i64, ValueId), (u32, u32)>;
 
 pub(super) fn judge(

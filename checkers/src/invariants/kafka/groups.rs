@@ -12,14 +12,14 @@ const KEYS: usize = 2;
 const CONSUMERS: usize = 3;
 const FIRST_CONSUMER: i64 = 10;
 
-/// The action, a choice of key and consumer, and a choice of outcome.
+/// Three random numbers. They select the action, the key and consumer, and the outcome.
 type Step = (u8, u8, u8);
 
 struct Simulated {
     recording: Recording,
     /// The `(offset, value)` pairs of each key. Transactions leave gaps between offsets.
     logs: [Vec<(i64, i64)>; KEYS],
-    /// For each key: its consumer in the group, and the polled and committed positions.
+    /// The group member that owns each key. `polled` and `committed` are also indexed by key.
     owners: [usize; KEYS],
     polled: [usize; KEYS],
     committed: [usize; KEYS],
@@ -113,7 +113,7 @@ impl Simulated {
         store
     }
 
-    /// The last poll that showed a message of the first key, and the message.
+    /// Returns a message from the last poll that returned any messages.
     fn last_shown(&mut self) -> Option<&mut Value> {
         let mut ops = self.recording.ops.iter_mut().rev();
         ops.find_map(|op| match &mut op.value {

@@ -22,7 +22,7 @@ pub(super) struct Message {
     pub is_polled: bool,
 }
 
-/// An operation that ended, with its messages in order.
+/// A completed operation, with its messages in order.
 #[derive(Debug)]
 pub(super) struct Done {
     pub process: i64,
@@ -36,7 +36,7 @@ pub(super) struct Done {
 #[derive(Debug)]
 pub(super) struct Consumes {
     pub keys: Vec<ValueId>,
-    /// The consumer is in a group, which reassigns keys whenever its members change.
+    /// Whether the consumer is in a group. A group reassigns keys whenever its members change.
     pub in_group: bool,
 }
 
@@ -87,7 +87,7 @@ impl History {
         Ok(())
     }
 
-    /// Calls that never ended may have sent their messages.
+    /// Treats the messages of all pending calls as possibly sent.
     pub fn finish(&mut self) {
         for (begun, messages) in std::mem::take(&mut self.invoked).into_values() {
             for sent in messages.iter().filter(|message| !message.is_polled) {

@@ -25,7 +25,7 @@ pub(super) struct Orders {
     pub writers: FxHashMap<Entry, u32>,
     /// Messages returned by successful polls.
     read: FxHashSet<Entry>,
-    /// Whether each operation certainly took effect.
+    /// Whether each operation is known to have taken effect.
     pub committed: Vec<bool>,
 }
 
@@ -136,7 +136,7 @@ impl Orders {
         }
     }
 
-    /// Finds committed messages that were never polled, though a later message was.
+    /// Finds committed messages that every consumer skipped on the way to a later message.
     pub fn lost(
         &self,
         history: &History,
@@ -241,7 +241,7 @@ impl Orders {
     }
 }
 
-/// Takes the first two offset-value pairs, and finds the earliest operation that reported each.
+/// For each of the first two `(offset, value)` pairs, finds the first operation to report the pair.
 fn sightings(
     history: &History,
     key: ValueId,

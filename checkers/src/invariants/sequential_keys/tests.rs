@@ -1,4 +1,4 @@
-//! Subkeys that are missing.
+//! Tests that missing subkeys are detected.
 
 use crate::Value;
 use crate::check::report::Validity;

@@ -10,7 +10,6 @@ use crate::check::words::{self, Refusal};
 use crate::history::intern::Interner;
 use crate::history::sorting::sort_by_number;
 
-/// An event of the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Moment {
     /// Position among the client events.
@@ -18,7 +17,6 @@ pub(super) struct Moment {
     pub event: words::Moment,
 }
 
-/// A completed read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ReadOf {
     pub begin: Moment,
@@ -76,7 +74,7 @@ pub(super) struct OneSet {
     refusals: FxHashMap<u32, Refusal>,
 }
 
-/// A known element that a later read lacked.
+/// A known element that is missing from a later read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fate {
     pub element: u32,
@@ -84,8 +82,9 @@ pub(super) struct Fate {
     pub known: Moment,
     /// The last read that returned the element.
     pub seen: Option<ReadOf>,
-    /// For a lost element: when it was last known to be present, and the next read. For a stale
-    /// element: when it became known, and the last read that missed it.
+    /// For a lost element, `there` is when the element was last known to be present, and `missed`
+    /// is the next read. For a stale element, `there` is when the element became known, and
+    /// `missed` is the last read without the element.
     pub there: Moment,
     pub missed: ReadOf,
 }
@@ -94,17 +93,17 @@ pub(super) struct Fate {
 #[derive(Debug, Default)]
 pub(super) struct Verdicts {
     pub attempts: u64,
-    /// Present in the last relevant read.
+    /// The number of elements that were read and not lost afterwards.
     pub stable: u64,
-    /// Attempted, but no read shows whether the add took effect.
+    /// The number of attempted elements that no read confirms or rules out.
     pub never_read: u64,
-    /// Present, though the add had an unknown outcome.
+    /// The number of elements that are present even though their add had an unknown outcome.
     pub recovered: u64,
     pub lost: Vec<Fate>,
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
-    /// For each element, how many nanoseconds reads kept missing it after it became known.
+    /// For each element, the nanoseconds from becoming known to the last read that missed it.
     pub stable_latencies: Vec<i64>,
 }
 
@@ -180,8 +179,8 @@ impl OneSet {
         self.reads.push(Read { of, shown });
     }
 
-    /// Classifies each element. If `adds_missing`, the history may omit adds, so an element without
-    /// an add is not an error.
+    /// Classifies each element. If `adds_missing` is true, the history may omit adds, so reads may
+    /// return elements that have no recorded add.
     pub fn judge(&self, adds_missing: bool) -> Verdicts {
         let mut reads: Vec<&Read> = self.reads.iter().collect();
         sort_by_number(&mut reads, |read| read.of.begin.position.into());
@@ -260,8 +259,8 @@ impl OneSet {
         }
     }
 
-    /// For each element, the last read whose `word` has the element's bit set. `reads` is sorted by
-    /// start.
+    /// For each element, finds the last read for which `word` sets the element's bit. `reads` must
+    /// be sorted by start.
     fn last_reads(
         &self,
         reads: &[&Read],

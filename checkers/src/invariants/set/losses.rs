@@ -1,9 +1,9 @@
 //! Groups lost elements by when they disappeared, and relates each group to faults.
 //!
-//! An element disappeared between the last time it was known to be present and the end of the first
-//! read that missed it. Elements are grouped by the first read that began after they were last
-//! present. Each group is attributed to the faults active at that time. If no fault was active, the
-//! group is attributed to the previous fault, whose effects may linger.
+//! Each loss has a time window. The window opens when the element was last known to be present, and
+//! closes at the end of the next read. Elements that went missing before the same read form a
+//! group. Each group is attributed to the faults active during its window. If no fault was active,
+//! the group is attributed to the previous fault, whose effects may linger.
 
 use serde_json::{Value as Json, json};
 
@@ -12,7 +12,7 @@ use crate::check::words::{self, seconds};
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::sorting::sort_by_number;
 
-/// How many groups a proof lists.
+/// The maximum number of groups listed in a proof.
 const GROUPS_LISTED_MAX: usize = 4;
 
 /// Elements that may have gone missing together.
@@ -22,8 +22,8 @@ struct Loss {
     /// The group's first and last element, in the order they were added.
     first: (u32, u32),
     last: (u32, u32),
-    /// The last time that an element of the group was known to be present. The next fields hold the
-    /// start and end of the first read that missed an element.
+    /// The last time that an element of the group was known to be present. `missed` and `gone` are
+    /// the start and end of the first read that missed an element.
     there: i64,
     missed: i64,
     gone: i64,

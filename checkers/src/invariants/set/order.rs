@@ -16,7 +16,7 @@ enum Call<'a> {
     Read(&'a Read),
 }
 
-/// A finding, if no order explains the reads.
+/// Returns a finding if no order explains the reads.
 pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let mut reads: Vec<&Read> = set.reads.iter().collect();
     reads.sort_by_key(|read| (read.count(), read.of.begin.position));
@@ -49,7 +49,7 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     for add in adds {
         let is_again = std::mem::replace(&mut is_added[add.element as usize], true);
         let layers = match first_shown[add.element as usize] {
-            // Let the earliest add make the element visible: it fits wherever a later add would.
+            // Assume that the earliest add made the element visible. This choice is always safe.
             Some(first) => [first, if is_again { LAST } else { first }],
             None => [layer + 1, LAST],
         };
@@ -90,7 +90,7 @@ fn each(shown: &[u64], other: &[u64], mut take: impl FnMut(u32)) {
     }
 }
 
-/// The finding for two reads that each contain an element that the other lacks.
+/// Reports two reads where neither result is a subset of the other.
 fn fork(set: &OneSet, [smaller, larger]: [&Read; 2], missing_there: u32) -> Finding {
     let missing_here = missing(&larger.shown, &smaller.shown).unwrap_or_default();
     let [one, other] = [missing_there, missing_here].map(|element| set.element(element));

@@ -95,7 +95,7 @@ fn a_loss_is_not_blamed_on_an_earlier_fault() {
                     between 0.009 s and 0.013 s, during fault 2 (partition n1 | the rest, 0.010 s \
                     to 0.011 s).";
     assert!(proof.ends_with(expected), "{proof}");
-    // Without a read between two faults, either may have caused the loss.
+    // Without a read between two faults, either fault may have caused the loss.
     fault(&mut unread, 3, "begin");
     unread.call(0, "read", ints(&[]));
     let proof = first_proof(&unread);
@@ -185,7 +185,7 @@ fn a_failed_add_is_reported_with_its_error() {
     assert_eq!(finding.ops, [2, 3, 1]);
 }
 
-/// A history of completions has no start times, and omits calls that never completed.
+/// A history with only completions has no start times, and omits calls that never completed.
 #[test]
 fn missing_invocations_cause_no_false_findings() {
     let mut recording = Recording::default();
@@ -380,7 +380,7 @@ struct Timed {
     shown: BTreeSet<i64>,
 }
 
-/// Whether some real-time order makes each read return exactly the earlier adds.
+/// Whether the calls are linearizable. Each read must return exactly the elements added so far.
 fn has_order(calls: &[Timed], done: u32, held: &BTreeSet<i64>) -> bool {
     let left = || (0..calls.len()).filter(|at| done >> at & 1 == 0);
     let Some(deadline) = left().filter_map(|at| calls[at].end).min() else {

@@ -7,7 +7,7 @@ use crate::linearizable::outcome::{Cause, Stuck};
 use crate::linearizable::register::conflict::{FROM_THE_FUTURE, REPLACED_TWICE, STALE, UNWRITTEN};
 use crate::linearizable::vocabulary::Contradiction;
 
-/// The parts of a finding that are written for people.
+/// The human-readable parts of a finding.
 pub(super) struct Headline {
     pub title: &'static str,
     pub summary: String,
@@ -27,7 +27,7 @@ impl Headline {
 }
 
 impl Evidence<'_> {
-    /// The title to use if no more specific one applies.
+    /// The fallback title.
     fn general_title(&self) -> &'static str {
         match (self.is_read, self.was_once_correct) {
             (true, true) => "Stale read",
@@ -61,7 +61,7 @@ impl Explainer<'_> {
         }
     }
 
-    /// An operation as a clause: `process 3 read 287 from key 3`.
+    /// Describes an operation as a clause, such as `process 3 read 287 from key 3`.
     fn action(&self, op: u32) -> String {
         let call = self.call(op);
         let (process, key) = (call.process, self.history.key(call.key));
@@ -75,7 +75,7 @@ impl Explainer<'_> {
         }
     }
 
-    /// The headline for a result that only a failed operation explains.
+    /// Returns a headline if the result shows the effect of an operation that reportedly failed.
     fn failed_write(&self, evidence: &Evidence<'_>) -> Option<Headline> {
         let (first, others) = evidence.refused.split_first()?;
         let refusal = self.history.refusal(*first)?;

@@ -1,7 +1,7 @@
 //! Code shared by queues and stacks.
 //!
-//! A put carries its element. A take carries the element it returned, or nil if the container was
-//! empty. A take with an unknown outcome may have removed the next element.
+//! A *put* inserts an element, and a *take* removes one. A take returns the removed element, or nil
+//! if the container was empty. A take with an unknown outcome may have removed the next element.
 
 mod unknown;
 
@@ -19,7 +19,7 @@ use crate::linearizable::models::gaps::unexplained;
 use crate::linearizable::models::heap_of;
 use crate::linearizable::vocabulary::{Contradiction, Direct, Vocabulary};
 
-/// An element's interned id, or the number itself if the discipline orders elements by value.
+/// An element's interned id. Priority queues store the element's numeric value instead.
 pub type Element = i64;
 
 /// An operation on a container, with its result.
@@ -44,15 +44,15 @@ pub(crate) trait Discipline: Copy + Default + Send + Sync + 'static {
     /// Whether elements are numbers that are taken in numeric order.
     const ORDERED: bool = false;
 
-    /// The name of the direct method.
     const METHOD: &'static str;
 
-    /// The direct method for unique elements. Returns `None` if the history is linearizable.
+    /// Checks a history of unique elements without a search. Returns `None` if it is linearizable.
     fn decide(items: &Items<'_>, meter: &mut Meter<'_>)
     -> Result<Option<Contradiction>, Exhausted>;
 
-    /// Matches each take that has an unknown result with a leftover element, in start order. Fails
-    /// if no matching is linearizable. Returns `None` if the discipline does not support matching.
+    /// Assigns leftover elements to the takes with unknown results, earliest take first. Fails if
+    /// no assignment is linearizable. Returns `None` if the discipline does not implement this
+    /// step.
     fn assign(_items: &mut Items<'_>, _unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         None
     }
@@ -76,7 +76,7 @@ impl Contents for BTreeSet<Vec<Element>> {
     }
 }
 
-/// The layout of a container that always has one specific next element.
+/// The layout of a container whose contents determine which element is taken next.
 pub(crate) trait Line {
     /// The position at which to insert `element`.
     fn place(held: &[Element], element: Element) -> usize;
@@ -193,8 +193,9 @@ impl<D: Discipline> Vocabulary for Containers<D> {
         lists.collect::<Vec<_>>().join(" or ")
     }
 
-    /// Drops an indefinite put unless a definite take returned its element. Likewise, drops an
-    /// indefinite take unless a definite put added its element. Every linearization stays valid.
+    /// Drops unneeded indefinite operations without changing the verdict. An indefinite put is kept
+    /// only if a definite take returned its element. An indefinite take of a known element is kept
+    /// only if a definite put added that element.
     fn prune(&self, ops: &mut Vec<Interval<ContainerOp>>) {
         let is_put = |op: &Interval<_>| matches!(op.op, ContainerOp::Put(_));
         let is_take = |op: &Interval<_>| matches!(op.op, ContainerOp::Take(_));
@@ -254,7 +255,7 @@ fn element(op: ContainerOp) -> Option<Element> {
     }
 }
 
-/// An element that is put once.
+/// An element that is inserted exactly once.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Item {
     pub element: Element,
@@ -262,7 +263,7 @@ pub(crate) struct Item {
     pub take: Option<u32>,
 }
 
-/// A history in which every element is put once.
+/// A history in which every element is inserted exactly once.
 pub(crate) struct Items<'a> {
     pub ops: &'a [Interval<ContainerOp>],
     /// Sorted by the start of the put.
@@ -274,8 +275,8 @@ pub(crate) struct Items<'a> {
 }
 
 impl<'a> Items<'a> {
-    /// Returns `None` if an element is put twice. Fails if an element is taken twice, before its
-    /// put, or without a put.
+    /// Returns `None` if an element is inserted twice. Fails if a take returns an element that was
+    /// already removed or had not been inserted.
     fn of(ops: &'a [Interval<ContainerOp>]) -> Option<Result<Items<'a>, Contradiction>> {
         let mut items: Vec<Item> = Vec::new();
         let mut by_element: FxHashMap<Element, u32> = FxHashMap::default();
@@ -336,12 +337,11 @@ impl<'a> Items<'a> {
         }))
     }
 
-    /// The position by which the item's put must have taken effect.
+    /// The deadline for the item's put to take effect.
     pub fn put_by(&self, item: &Item) -> u32 {
         self.ops[item.put as usize].finish
     }
 
-    /// The interval of the item's take, if it has one.
     pub fn take(&self, item: &Item) -> Option<&Interval<ContainerOp>> {
         item.take.map(|take| &self.ops[take as usize])
     }

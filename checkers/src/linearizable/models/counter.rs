@@ -1,5 +1,5 @@
-//! Counters: `add n`, `increment`, `decrement` (by 1, or by their value), `read`, and `add-and-get
-//! n`, which returns the new value.
+//! Counters with `add n`, `increment`, `decrement`, `read` and `add-and-get n`. The amount for
+//! `increment` and `decrement` defaults to 1. `add-and-get` returns the new value.
 
 use crate::Op;
 use crate::check::{OpError, Params};
@@ -19,7 +19,7 @@ pub enum CounterOp {
 #[derive(Debug, Clone, Copy)]
 pub struct Counter {
     pub init: i64,
-    /// The minimum and maximum. An operation that would cross them is impossible.
+    /// The minimum and maximum value. An operation that would leave this range is illegal.
     pub bounds: [i64; 2],
 }
 
@@ -54,7 +54,7 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
-    /// A counter begins at [`Params::init`], or 0.
+    /// The initial value is [`Params::init`], which defaults to 0.
     pub fn new(params: &Params) -> Counters {
         let init = params.init.as_ref().and_then(crate::Value::as_int);
         Counters {

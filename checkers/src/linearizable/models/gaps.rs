@@ -1,8 +1,8 @@
 //! Tracks the history positions at which a container may be empty.
 //!
-//! An element *occupies* the open interval from its latest possible put to its earliest possible
-//! take. A union-find forest with path compression (Tarjan) maps each position to the next free
-//! one, so n queries and updates take O(n α(n)).
+//! An element *occupies* the positions at which it must be in the container: after its latest
+//! possible insertion and before its earliest possible removal. A union-find forest with path
+//! compression (Tarjan) finds the next free position, so n queries and updates take O(n α(n)).
 
 use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 

@@ -3,9 +3,9 @@
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
 //! for a missing key. Nil is also treated as the empty string.
 //!
-//! Appends can lead to an observed string only if the current value is a prefix of that string. All
-//! other values stay unobserved until the next put, so they share one state, [`Held::Unseen`].
-//! Without this sharing, every order of concurrent appends would be a separate state.
+//! Appends can produce an observed string only if the current value is a prefix of that string. Any
+//! other value must be overwritten before the next read, so all such values share one state,
+//! [`Held::Unseen`]. Otherwise, every order of concurrent appends would be a separate state.
 
 use std::sync::{Arc, OnceLock};
 
@@ -45,7 +45,7 @@ pub enum Held {
 pub struct KeyValue {
     init: StringId,
     strings: Arc<Vec<Arc<str>>>,
-    /// The strings that gets and compare-and-sets observed, sorted.
+    /// The sorted strings observed by `get` and `cas` operations.
     found: Arc<[Arc<str>]>,
 }
 

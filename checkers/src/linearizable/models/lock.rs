@@ -1,13 +1,13 @@
 //! Locks with `acquire` and `release`. Anyone may release a `mutex`; only the holder may release an
-//! `owner-mutex`. Acquiring a `fenced-lock` returns a token larger than all earlier ones
+//! `owner-mutex`. Acquiring a `fenced-lock` returns a token larger than all earlier tokens
 //! (Kleppmann, *How to do distributed locking*, 2016). The holder of a `reentrant-mutex` may
-//! acquire it again, and must release it as many times.
+//! acquire it again, and must release it once per acquire.
 //!
-//! The owner is the call's value, or the process if the value is nil. A client that gets a new
-//! process id after an unknown outcome must name itself in the value.
+//! The call's value identifies the owner. If the value is nil, the process id is used instead. A
+//! client whose process id changes after an unknown outcome must pass its own name as the value.
 //!
-//! An acquire with an unknown outcome is assumed to take the next token, because that choice
-//! constrains later acquires least.
+//! An acquire with an unknown outcome is assumed to get the smallest possible token. This choice
+//! leaves the most tokens available for later acquires.
 
 use crate::Op;
 use crate::check::OpError;
@@ -25,7 +25,7 @@ pub enum LockOp {
     Release(ValueId),
 }
 
-/// The holder of a lock and its number of unreleased acquires.
+/// The holder of a lock and its reentrancy count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Holder {
     owner: ValueId,
@@ -92,7 +92,6 @@ impl<const FENCED: bool> Locks<FENCED> {
         }
     }
 
-    /// Locks that their holder may acquire again.
     pub fn reentrant() -> Self {
         Locks {
             is_reentrant: true,

@@ -1,5 +1,6 @@
-//! Several registers read and written atomically: `txn [[:read x 1] [:write y 2]]`, or `r` and `w`
-//! for short. Reads of nil are treated as for single [registers](crate::linearizable::register).
+//! Registers accessed by atomic transactions, such as `txn [[:read x 1] [:write y 2]]`. The short
+//! names `r` and `w` also work. Nil is handled as in a single
+//! [register](crate::linearizable::register).
 
 use crate::check::{OpError, Params};
 use crate::history::intern::{Interner, NIL, ValueId};
@@ -18,7 +19,7 @@ pub enum Micro {
 /// A transaction with its results.
 pub type MultiRegisterOp = Box<[Micro]>;
 
-/// The registers that were ever written, sorted, with their values.
+/// A sorted `(register, value)` pair for each register that has been written.
 type State = Vec<(ValueId, ValueId)>;
 
 #[derive(Debug, Clone, Default)]
@@ -78,7 +79,7 @@ pub(crate) struct MultiRegisters {
 }
 
 impl MultiRegisters {
-    /// [`Params::init`] is either a map of initial values by register, or one value for all.
+    /// [`Params::init`] is either a map from register to initial value, or a single shared value.
     pub fn new(params: &Params) -> MultiRegisters {
         let mut values = Interner::default();
         let mut object = MultiRegister::default();

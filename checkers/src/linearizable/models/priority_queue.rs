@@ -1,12 +1,12 @@
 //! Min-priority queues of numbers.
 //!
-//! If all numbers are unique, a greedy algorithm decides linearizability. A number can only be
-//! taken while no smaller number is present, so numbers are processed in ascending order. Each take
-//! is linearized at the earliest point that follows the start of its put and is not occupied by a
-//! smaller number. The number then occupies the queue from the end of its put until that point. The
-//! earliest point is optimal because it leaves the most room for larger numbers. Empty takes are
-//! processed last. Bouajjani, Enea & Wang use automata to show that larger numbers can be ignored
-//! (*Checking linearizability of concurrent priority queues*, CONCUR 2017).
+//! If all numbers are unique, a greedy algorithm decides linearizability. A number can be removed
+//! only while no smaller number is present, so numbers are processed in ascending order. Each
+//! removal is placed at the first point after the insert starts at which no smaller number is
+//! present. This choice leaves the most room for larger numbers. The number then occupies the queue
+//! from the end of its insert until its removal. Removals that found the queue empty are processed
+//! last. Bouajjani, Enea & Wang use automata to show that larger numbers can be ignored (*Checking
+//! linearizability of concurrent priority queues*, CONCUR 2017).
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;

@@ -3,10 +3,10 @@
 //! If all elements are unique, a history is linearizable if and only if it has none of these
 //! patterns (Henzinger, Sezgin & Vafeiadis, *Aspect-oriented linearizability proofs*, CONCUR 2013;
 //! Bouajjani, Emmi, Enea & Hamza, *On reducing linearizability to state reachability*, ICALP 2015):
-//! - An element is taken but was never put.
-//! - An element is taken twice.
-//! - `a` is put strictly before `b`, but `b` is taken strictly before `a`, or only `b` is taken.
-//! - A take returns nothing although the queue is non-empty for its whole duration.
+//! - An element is dequeued but was never enqueued.
+//! - An element is dequeued twice.
+//! - `a` is enqueued strictly before `b`, but `b` is dequeued while `a` must still be in the queue.
+//! - A dequeue returns nothing although the queue holds elements throughout the call.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
@@ -46,9 +46,9 @@ impl Discipline for Queue {
         Ok(empty(items))
     }
 
-    /// An element must be removed before any take of a later element completes. Elements with the
-    /// earliest such deadline get the earliest takes. This preserves FIFO order, because an earlier
-    /// element never has a later deadline.
+    /// Each element has a deadline: it must be removed before any dequeue of a later element
+    /// completes. The earliest dequeues are assigned to the elements with the earliest deadlines.
+    /// Deadlines follow enqueue order, so this assignment preserves FIFO order.
     fn assign(items: &mut Items<'_>, unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         let mut waiting = must_leave(items);
         waiting.sort_unstable();
@@ -76,11 +76,11 @@ const NAMED_MAX: usize = 4;
 const TOO_FEW: &str =
     "it skipped more elements than dequeues with an unknown outcome could have removed: see";
 
-/// Finds elements that only a take with an unknown result could have removed in time. An element's
-/// deadline is the first completed take of a later element. Returns `(deadline, item index, take
-/// that sets the deadline)`.
+/// Finds elements that must have been removed by a dequeue with an unknown result. An element's
+/// deadline is the first time that a dequeue of a later element completes. Each returned tuple
+/// holds the deadline, the item index, and the dequeue that sets the deadline.
 fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
-    // The earliest completion of a take in each suffix of the items, which are in put order.
+    // `first_end[i]` is the first dequeue to complete among `items[i..]`, which are in put order.
     let mut first_end = vec![(NEVER, 0); items.items.len() + 1];
     for (at, item) in items.items.iter().enumerate().rev() {
         let end = item
@@ -100,7 +100,7 @@ fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
     (0u32..).zip(&items.items).filter_map(waits).collect()
 }
 
-/// Finds a FIFO violation. Sweeps over the puts, tracking the earlier element that is taken last.
+/// Finds a FIFO violation. Compares each element with the last of its predecessors to be dequeued.
 fn out_of_order(items: &Items<'_>) -> Option<Contradiction> {
     let take_start = |item: &Item| items.take(item).map_or(NEVER, |take| take.start);
     let mut earlier: Vec<&Item> = items.items.iter().collect();
@@ -141,7 +141,7 @@ pub(super) fn empty(items: &Items<'_>) -> Option<Contradiction> {
     never_empty(items, &mut gaps)
 }
 
-/// Finds an empty take whose interval contains no free position.
+/// Finds a take that returned nothing although every position in its interval is occupied.
 pub(super) fn never_empty(items: &Items<'_>, gaps: &mut Gaps) -> Option<Contradiction> {
     let has_none = |i: &&u32| {
         let op = &items.ops[**i as usize];

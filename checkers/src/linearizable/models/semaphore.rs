@@ -14,7 +14,7 @@ pub(crate) struct Semaphores {
 }
 
 impl Semaphores {
-    /// A semaphore has as many permits as [`Params::init`], or one.
+    /// The number of permits is [`Params::init`], which defaults to 1.
     pub fn new(params: &Params) -> Semaphores {
         let permits = params.init.as_ref().and_then(Value::as_int);
         Semaphores {

@@ -1,8 +1,8 @@
 //! Sets: `add e`, `remove e`, `contains [e true]` and `read`, which returns all elements.
 //!
-//! Unlike [`crate::invariants::set`], which looks for lost and stale elements, this model requires
-//! one order of all operations. Without whole-set reads, each element is an independent two-state
-//! object and is searched separately. Without removes, whole-set reads reveal the order.
+//! This model requires one order of all operations, whereas [`crate::invariants::set`] looks for
+//! lost and stale elements. If the history has no `read`, each element is searched separately as a
+//! two-state object. If the history has no `remove`, the reads reveal the order of the adds.
 
 mod elements;
 mod whole;
@@ -27,7 +27,7 @@ pub enum SetOp {
     Read(Box<[ValueId]>),
 }
 
-/// One set: its elements, sorted.
+/// The model of a set. Its state is the sorted list of elements.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SetModel;
 
@@ -71,7 +71,7 @@ pub(crate) struct Sets {
     values: Interner,
 }
 
-/// The step limit for searching a single element. Beyond it, the general search takes over.
+/// The step limit per operation for checking one element. The general search is the fallback.
 const STEPS_PER_OP: u64 = 64;
 
 impl Vocabulary for Sets {

@@ -22,7 +22,7 @@ use crate::linearizable::tests::cases;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::linearizable::{explain, greedy};
 
-/// A generated event: an idle process invokes, and a busy one completes.
+/// A generated event. It is an invocation if the process is idle, and a completion otherwise.
 #[derive(Debug, Clone)]
 struct Step {
     process: usize,
@@ -51,7 +51,7 @@ fn step(honest: f64) -> impl Strategy<Value = Step> {
 }
 
 /// Runs the steps on an object whose operations take effect at completion. Each step picks an index
-/// into `pool` and scans forward to a legal operation. A lying step skips the legality check.
+/// into `pool`. If `honest` is set, the step scans forward from that index to a legal operation.
 fn run<V: Vocabulary>(
     vocabulary: &V,
     steps: &[Step],
@@ -100,7 +100,7 @@ fn run<V: Vocabulary>(
     ops
 }
 
-/// Whether any order is legal: every definite operation once, indefinite ones at most once.
+/// Whether a legal order exists. The order may omit indefinite operations.
 fn any_order<M: Model>(model: &M, ops: &[Interval<M::Op>], state: &M::State, done: u32) -> bool {
     let left = (0..ops.len()).filter(|i| done & (1 << i) == 0);
     let deadline = left.clone().map(|i| ops[i].finish).min();
@@ -299,13 +299,13 @@ fn key_values_and_ops() -> (KeyValues, Vec<KeyValueOp>) {
     (vocabulary, ops)
 }
 
-/// Puts and takes of three elements. A take whose result is unknown is always indefinite.
+/// All operations on three elements. A take with an unknown result is always indefinite.
 fn repeated() -> Vec<ContainerOp> {
     let each = (0..3).flat_map(|e| [ContainerOp::Put(e), ContainerOp::Take(e)]);
     each.chain([ContainerOp::Empty]).collect()
 }
 
-/// Puts of unique, unsorted elements, and takes of any element.
+/// Generates operations that insert unique elements in scrambled order, or remove any element.
 fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
     let mut fresh = 0;
     let mixed = |n: i64| (n * 7) % 23;
@@ -322,7 +322,7 @@ fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
 
 fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
-    // A lying step may take an element twice, so both methods see every kind of violation.
+    // A dishonest step may remove an element twice, so both methods see every kind of violation.
     let ops = run(&vocabulary, steps, distinct());
     agree(&vocabulary, ops)?;
     agree(&vocabulary, run(&vocabulary, steps, repeated))?;

@@ -1,8 +1,8 @@
 //! Queues that may return their elements in any order.
 //!
-//! Unique elements are independent objects (locality). It is therefore enough to check that no
-//! element is taken twice or before its put, and that the queue can be empty during each empty
-//! take.
+//! By locality, unique elements can be treated as independent objects, so two checks are enough.
+//! Each element must be dequeued at most once, and only after its enqueue starts. If a dequeue
+//! returns nothing, the queue must be empty at some point during that call.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{ContainerOp, Discipline, Element, Items};

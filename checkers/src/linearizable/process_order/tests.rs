@@ -24,7 +24,7 @@ fn drawn() -> impl Strategy<Value = Vec<Drawn>> {
     prop::collection::vec(op, 1..10)
 }
 
-/// Builds the operations so that each process runs one at a time.
+/// Builds operations such that each process runs one operation at a time.
 fn operations<O: Clone>(drawn: &[Drawn], pool: &[O]) -> Vec<Interval<OfProcess<O>>> {
     (1u32..)
         .zip(drawn)
@@ -40,8 +40,8 @@ fn operations<O: Clone>(drawn: &[Drawn], pool: &[O]) -> Vec<Interval<OfProcess<O
         .collect()
 }
 
-/// Whether any legal order respects each process's order. Indefinite operations are optional. With
-/// `in_time`, each key's writes must also be in real-time order.
+/// Whether any legal order respects each process's order. Indefinite operations are optional. If
+/// `in_time` is true, each key's writes must also be in real-time order.
 fn any_order<M: Model>(
     model: &M,
     ops: Ops<'_, M::Op>,

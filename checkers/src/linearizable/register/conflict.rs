@@ -8,14 +8,14 @@ use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
 type Ops<'a> = &'a [Interval<RegisterOp>];
 
-/// The kinds of conflict, as values of [`Contradiction::fault`]. For each of them, the first piece
-/// of the reason is a short clause for the summary, and the other pieces are the proof.
+/// These constants are values for [`Contradiction::fault`]. With these faults, the first piece of
+/// `reason` is a short clause for the summary, and the remaining pieces are the proof.
 pub(crate) const STALE: &str = "is stale";
 pub(crate) const UNWRITTEN: &str = "found a value that was never written";
 pub(crate) const REPLACED_TWICE: &str = "replaced a value a second time";
 pub(crate) const FROM_THE_FUTURE: &str = "found a value before it was written";
 
-/// Explains a conflict. `value` formats a value.
+/// Explains a conflict. The `value` callback formats register values.
 pub(crate) fn contradiction(
     conflict: Conflict,
     ops: Ops<'_>,
@@ -63,8 +63,8 @@ pub(crate) fn contradiction(
     }
 }
 
-/// Suggests `--init` if the value was read before any write had finished, because the register may
-/// have held it from the start.
+/// Suggests `--init` if the value was read before any write had finished. Such a value may be the
+/// register's initial value.
 fn if_held_before(ops: Ops<'_>, op: u32, found: &str) -> String {
     let begin = ops[op as usize].start;
     let is_over = |op: &Interval<RegisterOp>| op.op.written().is_some() && op.finish < begin;
@@ -78,7 +78,7 @@ fn if_held_before(ops: Ops<'_>, op: u32, found: &str) -> String {
     }
 }
 
-/// `earlier` must take effect first, but `later` finished before it began.
+/// Explains a conflict in which `earlier` must take effect first, but began after `later` finished.
 fn early(
     ops: Ops<'_>,
     value: &dyn Fn(ValueId) -> String,
@@ -114,8 +114,8 @@ fn early(
     found
 }
 
-/// Explains a read of a value that had been replaced. The story ends with the operation that shows
-/// the replacement, followed by the stale operation.
+/// Explains a read of an overwritten value. The last entry in `story` is the stale operation. The
+/// entry before it is the operation that proves the value was overwritten.
 fn crossed(
     ops: Ops<'_>,
     value: &dyn Fn(ValueId) -> String,

@@ -26,7 +26,7 @@ pub enum Conflict {
     Unwritten { op: u32 },
     /// Two compare-and-sets replaced the same value.
     Replaced { first: u32, second: u32 },
-    /// `op` is in a cycle of compare-and-sets, each of which observed the previous one.
+    /// `op` is in a cycle of compare-and-sets, where each reads the value its predecessor wrote.
     Circular { op: u32 },
     /// The values require `earlier` to precede `later`, but `later` finished before `earlier`
     /// started.
@@ -154,7 +154,7 @@ impl<'a> Zones<'a> {
         Ok(())
     }
 
-    /// Chains clusters into blocks, starting at each value not written by a compare-and-set.
+    /// Chains clusters into blocks. Each block starts with the initial value or a plain write.
     fn form_blocks(&mut self) -> Result<(), Conflict> {
         for head in 0..self.clusters.len() {
             let writer = self.clusters[head].writer;

@@ -69,7 +69,7 @@ impl<M: Model> Search<'_, M> {
         if leads { 0 } else { 3 }
     }
 
-    /// Whether another pending operation, not a blind write, is legal in the state `after`.
+    /// Whether any other pending operation is legal in the state `after`. Blind writes are ignored.
     fn is_acted_on(&self, op: u32, first_return: u32, after: &M::State) -> bool {
         let acts = |other: u32| {
             let call = &self.ops[other as usize].op;
@@ -125,7 +125,8 @@ impl<M: Model> Search<'_, M> {
         false
     }
 
-    /// The supply's next unused operation after skipping `ahead`, if it starts before `before`.
+    /// Returns the unused operation at offset `ahead` in the supply. Returns `None` unless that
+    /// operation starts earlier than `before`.
     fn available(&self, supply: usize, ahead: usize, before: u32) -> Option<u32> {
         let supply = &self.indefinite[supply];
         let op = *supply.ops.get(supply.used + ahead)?;

@@ -1,14 +1,14 @@
 //! The set of visited configurations.
 //!
-//! If two configurations differ only in that one has used extra indefinite operations, the other
-//! *dominates* it: unused operations stay available and never have to take effect. If there are few
-//! kinds of indefinite operations, the set stores a usage count per kind and treats dominated
-//! configurations as visited. Otherwise, a history with hundreds of indefinite writes per value
-//! would make the search visit every combination of counts.
+//! Configuration A *dominates* B if they differ only in that B has used extra indefinite
+//! operations. A can do everything B can, because unused operations stay available and are
+//! optional. If there are few kinds of indefinite operations, the set stores a usage count per kind
+//! and treats dominated configurations as visited. Without this rule, the search would visit every
+//! combination of counts, and a history may have hundreds of indefinite writes per value.
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
-/// With more kinds than this, indefinite operations are hashed instead, to save memory.
+/// Above this many kinds, indefinite operations are hashed instead of counted, to save memory.
 const KINDS_MAX: usize = 64;
 
 /// The end of a list of counts.
@@ -20,7 +20,7 @@ pub(crate) enum Visited {
     Counts(Counts),
 }
 
-/// Maps a configuration's hash to a linked list of the usage counts it was visited with.
+/// Maps a configuration's hash to a linked list. Each entry holds the usage counts of one visit.
 pub(crate) struct Counts {
     first: FxHashMap<u128, u32>,
     /// Holds `kinds` consecutive counts per list entry.
@@ -77,8 +77,8 @@ impl Visited {
     }
 }
 
-/// Peak memory of a hash table during the next insertion. Growing holds both the old table and a
-/// new one of twice the size.
+/// Peak memory of a hash table during the next insertion. During a resize, the old table coexists
+/// with a new table of twice the size.
 pub(crate) fn table_bytes<T>(len: usize, capacity: usize) -> usize {
     let grown = if len == capacity { 3 * capacity } else { capacity };
     grown * (size_of::<T>() + 1) * 8 / 7

@@ -1,10 +1,9 @@
-//! Uses a counter model to check that pruning loses no valid order.
+//! Uses a counter model to check that the search still finds valid orders despite pruning.
 
 use super::*;
 use crate::check::budget::Budget;
 use crate::linearizable::model::NEVER;
 
-/// A counter that is incremented and read.
 struct Counter;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -25,8 +25,8 @@ fn a_search_without_budget_answers_unknown_with_its_prefix() {
     assert_eq!(report.figures["keys_unknown"], 2);
 }
 
-/// Many processes, few values and many indefinite operations make the search space too large to
-/// refute the final reads.
+/// The search runs out of budget before it can prove the final reads wrong. The search space is
+/// huge because the history has many processes, few values and many indefinite operations.
 #[test]
 fn a_history_that_explodes_is_unknown_with_a_prefix() {
     let load = RegisterLoad {

@@ -1,5 +1,5 @@
-//! Handles takes (dequeues and pops) with an unknown result. Such a take may have removed nothing.
-//! It may also have removed a leftover element, meaning one that no definite take returned.
+//! Handles takes (dequeues and pops) with an unknown result. Such a take removed either nothing or
+//! a *leftover* element. An element is a leftover if no definite take returned it.
 //!
 //! Two tests decide most histories. First, assume that these takes did nothing: if a linearization
 //! exists, the history is valid. Second, let the earliest of these takes remove all leftover
@@ -10,7 +10,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{Discipline, Items};
 use crate::linearizable::vocabulary::Contradiction;
 
-/// Returns the contradiction, `Some(None)` if linearizable, or `None` if inconclusive.
+/// Returns `None` if inconclusive. Otherwise, the inner option holds the contradiction, if any.
 pub(super) fn decide<D: Discipline>(
     items: &mut Items<'_>,
     meter: &mut Meter<'_>,

@@ -24,7 +24,7 @@ struct Known<'a> {
     appended: FxHashMap<ValueId, Option<u32>>,
     /// The number of appended values with an unknown offset.
     unseen: u32,
-    /// The first offset that holds a value that was never appended.
+    /// The first offset whose value has no matching append.
     first_unwritten: u32,
 }
 

@@ -1,6 +1,6 @@
 //! Checks one element of a set as a boolean register.
 //!
-//! Adds and removes become blind writes, so the search can skip them when they are unobserved.
+//! `add` and `remove` become blind writes, which the search can skip if they are unobserved.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::ValueId;
@@ -34,7 +34,7 @@ pub(super) fn in_order_of_ends(ops: &[Interval<SetOp>]) -> bool {
         })
 }
 
-/// Searches one element's operations. On a violation, returns the operation that got stuck.
+/// Searches one element's operations. On a violation, returns the offending operation.
 pub(super) fn search(
     ops: &[Interval<SetOp>],
     meter: &mut Meter<'_>,

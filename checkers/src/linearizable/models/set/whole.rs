@@ -1,8 +1,8 @@
-//! Checks a grow-only set by [layers]. Its reads must form a chain under inclusion.
+//! Checks a grow-only set by [layers]. Each read must be a subset of every larger read.
 //!
-//! Some add of an element must take effect between the last read without the element and the first
-//! read with it. The add that started first is always a safe choice. Other adds of the element can
-//! take effect any time later. Unobserved elements are added after all reads.
+//! An element must be added after the last read that lacks it and before the first read that
+//! contains it. If an element has several adds, the first to start can always be placed there. The
+//! other adds can take effect at any later time. Unobserved elements are added after all reads.
 
 use rustc_hash::FxHashMap;
 
@@ -46,7 +46,7 @@ fn reason(late: &SetOp) -> &'static str {
     }
 }
 
-/// Assigns layers to the operations. Fails if a read breaks the chain or has an invalid element.
+/// Assigns layers to the operations. Fails if two reads conflict or a read has an invalid element.
 fn layered(
     ops: &[Interval<SetOp>],
     meter: &mut Meter<'_>,

@@ -13,8 +13,8 @@
 //!    push must start before L and its pop must end after R. By (1), any such element can be chosen
 //!    and removed.
 //!
-//! Bottom elements are peeled off until no element remains or none qualifies. With elements ranked
-//! by the end of their push, each step takes O(log n).
+//! The algorithm removes bottom elements until no elements remain, or until a part has no possible
+//! bottom. Elements are ranked by the end of their push, so each step takes O(log n).
 
 use std::iter;
 use std::ops::Range;
@@ -33,9 +33,9 @@ struct Stay {
     /// Index into `Items::items`.
     item: u32,
     push_start: u32,
-    /// The end of its push.
+    /// The end of the element's push.
     from: u32,
-    /// The start of its pop.
+    /// The start of the element's pop.
     to: u32,
     pop_finish: u32,
 }
@@ -51,12 +51,12 @@ struct Stays {
     to: RangeMax,
     /// [`NEVER`] minus the push start, for elements that are not yet bottom candidates.
     push_start: RangeMax,
-    /// The end of each bottom candidate's pop. A candidate is an element pushed early enough.
+    /// The end of each candidate's pop. A candidate was pushed early enough to be at the bottom.
     pop_finish: RangeMax,
 }
 
-/// On a violation, returns the item indices of a chain of overlapping stays in which no element can
-/// be the bottom.
+/// Finds a violation: a chain of overlapping stays in which no element can be at the bottom.
+/// Returns the item indices of the chain.
 pub(super) fn without_bottom(
     items: &Items<'_>,
     meter: &mut Meter<'_>,

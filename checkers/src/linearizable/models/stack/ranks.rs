@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// The cover count added to a removed rank.
+/// Added to the count of a removed rank, so that the rank always looks covered.
 const TAKEN_OUT: i32 = i32::MAX / 2;
 
 /// A range-maximum tree.
@@ -78,7 +78,7 @@ fn packed(rank: usize, value: u32) -> u64 {
 pub(super) struct Coverage {
     /// The minimum count in each subtree, excluding the `added` values of its ancestors.
     least: Vec<i32>,
-    /// Added to all ranks below a node.
+    /// For each node, an amount that is added to the count of every rank in its subtree.
     added: Vec<i32>,
     leaves: usize,
 }

@@ -8,7 +8,7 @@ use crate::testing::recording::{Recording, ints, planted_seeds};
 use crate::testing::synthetic::{Container, ContainerLoad};
 use crate::{OpType, Process};
 
-/// Events per history, few enough to keep the elements distinct.
+/// The number of events per history. A much longer history would repeat elements.
 const EVENTS: usize = 40;
 /// The search's step limit. Reaching it is acceptable if a direct method decides the history.
 const STEPS_MAX: u64 = 5000;
@@ -239,7 +239,7 @@ fn every_model_reads_its_functions_and_finds_a_planted_anomaly() {
             call(&mut recording, f, arguments, result);
         }
         let report = recording.check(model);
-        // Some histories have no read yet, so they may be unknown.
+        // Some histories have no read yet, so their verdict may be `unknown`.
         assert_ne!(
             report.validity,
             Validity::Invalid,
@@ -258,7 +258,7 @@ fn every_model_reads_its_functions_and_finds_a_planted_anomaly() {
     }
 }
 
-/// Appends a call that nothing overlaps.
+/// Appends a call that overlaps no other call.
 fn append(recording: &mut Recording, f: &'static str, argument: Value, result: Value) {
     let process = Process::Client(1 << 20);
     recording.event(process.clone(), OpType::Invoke, f, argument);
