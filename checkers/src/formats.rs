@@ -1,8 +1,8 @@
 //! Streaming readers and writers for history files.
 //!
-//! Each format has a module and an entry in [`FORMATS`], with a function that detects the format
-//! and a [`Grammar`] that parses one operation. All formats share the sliding [`window`],
-//! decompression, error reporting, and the handling of bad or truncated lines.
+//! Each format has a module and an entry in [`FORMATS`]. The entry provides a detection function
+//! and a [`Grammar`], which parses one operation at a time. All formats share the sliding
+//! [`window`], decompression, error reporting, and the handling of bad or truncated lines.
 //!
 //! A reader yields one operation at a time and buffers only its window, so memory use does not
 //! depend on the length of the history. Input is untrusted: [`DEPTH_MAX`], [`OP_BYTES_MAX`] and
@@ -136,29 +136,30 @@ enum Step {
 
 /// An incremental parser for one format.
 trait Grammar {
-    /// Parses the start of `text`, which has no leading whitespace. Stores an operation in `op`,
-    /// reusing its allocations.
+    /// Parses the start of `text`, which has no leading whitespace. The parsed operation overwrites
+    /// `op`, so that allocations are reused.
     ///
-    /// Unless [`Context::at_end`] is set, `text` may stop anywhere. If the error is marked as
-    /// incomplete, the reader retries with more text. `text` is empty only at the end of the input.
+    /// Unless [`Context::at_end`] is set, `text` may be cut off at any point. If this method
+    /// returns an error marked as incomplete, the reader retries with more text. `text` is empty
+    /// only at the end of the input.
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step>;
 
     /// Called when the reader skips an unreadable line.
     fn skipped_line(&mut self) {}
 
-    /// Whether a truncated last operation can be dropped, as when the writer was killed. False for
-    /// formats grouped by session, where the last operation in the file need not be the latest.
+    /// Whether it is safe to drop a truncated operation at the end of the file. This is false for
+    /// formats grouped by session, where the missing operations may be from any time in the run.
     fn tears(&self) -> bool {
         true
     }
 
-    /// Whether the last value may be truncated, given that its line parses but has no newline.
+    /// Whether the last value in the file may be truncated even though it parsed successfully.
     fn may_go_on(&self, _text: &str) -> bool {
         false
     }
 }
 
-/// Returns the first line without its newline, and whether it had a newline.
+/// Returns the first line without its newline. The flag is true if a newline ended the line.
 fn first_line(text: &str, context: Context) -> Parsed<(&str, bool)> {
     match memchr::memchr(b'\n', text.as_bytes()) {
         Some(length) => Ok((&text[..length], true)),

@@ -1,4 +1,4 @@
-//! The table of checkers, the options each supports, and automatic selection for a history.
+//! Lists the checkers and their options, and selects the right checker for a history.
 
 mod claims;
 mod clock;

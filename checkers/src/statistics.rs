@@ -1,7 +1,7 @@
 //! Operation counts, rates, latencies and availability, overall and by phase, fault and node.
 //!
-//! An operation is counted when it starts. If it starts during a partition and fails after healing,
-//! it counts toward the partition. Its [`ClientTime`] counts toward every overlapping fault.
+//! An operation is attributed to the faults that were active when it started, even if it fails
+//! after healing. The operation's [`ClientTime`] is attributed to every fault that it overlaps.
 
 pub mod availability;
 pub mod observations;
@@ -62,13 +62,13 @@ pub struct Statistics {
     pub staleness: Option<Staleness>,
     /// Planned faults that could not be injected.
     pub faults_skipped: u64,
-    /// Completions without invocation.
+    /// The number of completions that had no invocation.
     pub unmatched: u64,
     /// Nemesis and harness events that were ignored because they had no time.
     pub events_untimed: u64,
 }
 
-/// How much opportunity clients had to observe a violation caused by a fault.
+/// Measures the client activity that could have revealed a violation caused by a fault.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Exposure {
     /// The number of observations from the start of the fault to the end of the history.
@@ -88,7 +88,7 @@ pub struct Collector {
     faults: Vec<Tally>,
     nodes: Names,
     by_node: Vec<Tally>,
-    /// Sets of simultaneously active faults. Each change adds an entry.
+    /// Successive sets of active faults. A new entry is added when the set changes.
     active: Vec<Vec<usize>>,
     first: Option<i64>,
     last: Option<i64>,
@@ -127,7 +127,7 @@ impl Collector {
         Collector::default()
     }
 
-    /// Also measures the staleness of register reads, based on `read`, `write` and `cas`.
+    /// Creates a collector that also measures the staleness of register reads.
     pub fn with_staleness() -> Collector {
         Collector {
             staleness: Some(staleness::Recorder::default()),
@@ -314,7 +314,7 @@ fn at(tallies: &mut Vec<Tally>, position: usize) -> &mut Tally {
 }
 
 impl Statistics {
-    /// A text summary: each function, then availability overall, by fault family and by node.
+    /// A text summary with one line per function, followed by availability figures.
     pub fn lines(&self) -> Vec<String> {
         let mut lines: Vec<String> = self
             .overall
@@ -339,8 +339,8 @@ impl Statistics {
         lines
     }
 
-    /// The old and new leader, if leadership changed during the fault at index `fault`. A change
-    /// after healing also counts, until the next fault starts.
+    /// Returns the old and new leader if leadership changed during the given fault. The period
+    /// between healing and the next fault counts as part of the given fault.
     pub fn takeover(&self, fault: usize) -> Option<(&str, &str)> {
         let window = self.windows.get(fault)?;
         let over = window.end.unwrap_or(i64::MAX);

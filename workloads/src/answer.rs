@@ -1,5 +1,5 @@
-//! Validates the results from external clients. Without this, an `ok` that lacks its value would
-//! look like a read of an empty store.
+//! Validates the results from external clients. Without validation, an `ok` with a missing value
+//! would look like a read of an empty store.
 
 use faultbench_checkers::Value;
 
@@ -12,7 +12,7 @@ enum Returns {
     Nothing,
     Number,
     NumberOrNull,
-    /// A fencing token, if the store issues them.
+    /// An optional fencing token.
     Token,
     Identifier,
     Numbers,
@@ -70,8 +70,8 @@ impl Returns {
 }
 
 impl Call {
-    /// Validates the value of an `ok` and returns the result to record, or `None` if the call has
-    /// no result. The error describes the expected value.
+    /// Validates the value of an `ok` response and returns the result to record. Returns `Ok(None)`
+    /// for calls that have no result. The error describes the expected value.
     pub fn returned(&self, value: Option<&Value>) -> Result<Option<Value>, &'static str> {
         let returns = Returns::of(self);
         let fits = match (returns, value) {
@@ -99,7 +99,7 @@ impl Call {
         fits.map(Some).ok_or(returns.in_words())
     }
 
-    /// The transaction with its read results, or `None` if `value` does not match its steps.
+    /// Fills in the transaction's read results. Returns `None` if `value` has different steps.
     fn completed(&self, value: &Value) -> Option<Value> {
         let Call::Txn { ops } = self else {
             return None;

@@ -1,7 +1,7 @@
 //! Transfers between bank accounts, whose total must stay constant.
 //!
-//! Based on Jepsen's `bank` test. If transfers are serializable, every read sees the opening total.
-//! A non-atomic or partly lost transfer changes it.
+//! Based on Jepsen's `bank` test. If transfers are serializable, every read sees the initial total.
+//! A non-atomic or partly lost transfer changes the total.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -9,8 +9,8 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// The bank's parameters. Balances are small so that some transfers lack funds, which exposes a
-/// store that allows overdrafts.
+/// The bank's parameters. Balances are small, so some transfers exceed the available funds. These
+/// transfers test whether the store prevents overdrafts.
 #[derive(Debug, Clone)]
 pub struct Bank {
     pub accounts: i64,

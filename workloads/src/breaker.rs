@@ -1,6 +1,6 @@
 //! Sends writes to every node, and queries the node's circuit breaker between writes.
 //!
-//! Writes need the service behind the breaker, so they drive the breaker through its states.
+//! Every write goes through the breaker, so the outcomes of writes determine the breaker's state.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -1,10 +1,10 @@
-//! The vocabulary of calls a client can make, and how each is recorded.
+//! The calls that a client can make, and their representation in a history.
 
 use faultbench_checkers::Value;
 use serde::{Deserialize, Serialize};
 
-/// A client request. Targets translate it to their own protocol, and the recorder writes it as
-/// Jepsen's `f`, `key` and `value`.
+/// A client request. Each target translates calls to its own protocol. In a history, a call is
+/// recorded in the `f`, `key` and `value` fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "kebab-case")]
 pub enum Call {
@@ -38,7 +38,7 @@ pub enum Call {
     Generate,
     /// Adds an element to the queue.
     Enqueue { element: i64 },
-    /// Removes an element from the queue, or returns nil if it is empty.
+    /// Removes an element from the queue. Returns nil if the queue is empty.
     Dequeue,
     /// Removes all elements from the queue.
     Drain,
@@ -47,7 +47,7 @@ pub enum Call {
     Acquire { lock: i64 },
     /// Releases the lock. The store declines if the client does not hold it.
     Release { lock: i64 },
-    /// Asks the node for the current leader and term. Not served if the node knows of no leader.
+    /// Asks the node for the current leader and term. Fails as unavailable if no leader is known.
     Inspect,
     /// Asks the node for its circuit breaker's recent states and cooldown.
     Breaker,
@@ -102,7 +102,7 @@ pub fn ints(numbers: &[i64]) -> Value {
 }
 
 impl Call {
-    /// The function name recorded in the history. All whole-object reads are `read`.
+    /// The function name recorded in the history. Reads of all data types are named `read`.
     pub fn f(&self) -> &'static str {
         match self {
             Call::Read { .. } | Call::ReadSet | Call::ReadAccounts { .. } | Call::ReadCounter => {
@@ -135,7 +135,7 @@ impl Call {
         }
     }
 
-    /// The call's independent key, if any.
+    /// The key of the register or lock that the call accesses, if any.
     pub fn key(&self) -> Option<Value> {
         match self {
             Call::Read { key }

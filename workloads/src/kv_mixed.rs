@@ -2,8 +2,8 @@
 //!
 //! Based on YCSB (Cooper et al., *Benchmarking Cloud Serving Systems with YCSB*, SoCC 2010).
 //! Workloads A to F run in turn, for one second each at the default rate. Keys follow Zipf's law:
-//! the key of rank `r` is chosen `1/r` as often as the first. A range scan becomes individual
-//! reads, and a read-modify-write becomes a compare-and-set.
+//! the probability of choosing the `r`-th key is proportional to `1/r`. A range scan becomes
+//! individual reads, and a read-modify-write becomes a compare-and-set.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,9 +24,9 @@ pub struct Mixes {
 /// The number of initial keys.
 const KEYS: i64 = 50;
 const CALLS_PER_MIX: u64 = 400;
-/// Mixes D and E write a new key at this interval.
+/// Mixes D and E insert one new key per this many calls.
 const CALLS_PER_INSERT: u64 = 20;
-/// The first key's weight. Integer weights make a seed produce the same keys on every machine.
+/// The first key's weight. Weights are integers, so that results are the same on every machine.
 const WEIGHT: u64 = 1 << 20;
 
 impl Default for Mixes {
@@ -75,7 +75,7 @@ fn insert(n: u64) -> BoxedStrategy<Call> {
     .boxed()
 }
 
-/// Alternates between a write to key 0 and a compare-and-set that expects the previous write.
+/// Alternates between writes and compare-and-sets on key 0. Each CAS expects the preceding value.
 fn modify(n: u64) -> BoxedStrategy<Call> {
     let (key, value) = (0, n as i64);
     let call = match n % 2 {
@@ -160,7 +160,7 @@ mod tests {
             let rank = mixes.rank().new_tree(&mut runner).unwrap().current();
             reads[rank as usize] += 1;
         }
-        // With 50 keys, the first is chosen 22 % of the time and the second half as often.
+        // With 50 keys, the first two keys have probabilities of 22 % and 11 %.
         assert!((4000..5000).contains(&reads[0]), "{reads:?}");
         assert!((1900..2600).contains(&reads[1]), "{reads:?}");
         assert!(reads.iter().all(|count| *count > 0), "{reads:?}");

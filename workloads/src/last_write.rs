@@ -1,9 +1,9 @@
-//! Writes registers during faults and reads them only after healing, when every node must return
-//! the last write.
+//! Writes registers during faults and reads them only after healing. Every node must then return
+//! the last value written.
 //!
-//! A *last writer wins* store promises nothing more, so earlier reads would prove nothing. Values
-//! are unique, so each read identifies a write A. The read is a violation if another successful
-//! write started after A was acknowledged.
+//! A *last writer wins* store guarantees only convergence, so reads during faults cannot show a
+//! violation. Values are unique, so each read identifies the write W that it observed. The read is
+//! a violation if another successful write to the key started after W was acknowledged.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -1,8 +1,8 @@
 //! Asks every node for the current leader and term.
 //!
 //! Based on figure 3 of Ongaro & Ousterhout, *In search of an understandable consensus algorithm*,
-//! USENIX ATC 2014. A node that knows of no leader does not serve the call, so unavailability
-//! measures the time without a leader.
+//! USENIX ATC 2014. A node serves the call only if it knows the leader. The measured downtime is
+//! therefore the time spent without a leader.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -1,8 +1,7 @@
-//! Workloads: the calls that clients make, seeded generators for them, the final reads, and the
-//! checker to use.
+//! Workloads generate client calls from a seed, define the final reads, and select the checker.
 //!
-//! Workloads are independent of processes, sockets and targets. To add one, write a module and add
-//! an entry to [`WORKLOADS`].
+//! Workloads are independent of processes, sockets and targets. To add a workload, write a module
+//! and add an entry to [`WORKLOADS`].
 #![forbid(unsafe_code)]
 
 mod answer;

@@ -10,13 +10,14 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Uses enough locks that most clients hold a lock, so a fault on any node affects a holder.
+/// The lock workload. Most clients hold a lock at any time, so most faults affect a lock holder.
 #[derive(Debug, Clone)]
 pub struct Locks;
 
 const LOCKS: i64 = 4;
 
-/// The rate is low and releases are rare, so that locks are contended and held past their lease.
+/// Calls are infrequent and rarely release a lock. Clients therefore contend for locks and hold
+/// them longer than a lease.
 const RATE_PER_S: u32 = 24;
 const ACQUIRES_PER_RELEASE: u32 = 7;
 
@@ -41,7 +42,7 @@ impl Workload for Locks {
     }
 
     fn probe(&self) -> Call {
-        // The probing client holds no lock, so a healthy store declines this.
+        // The probing client holds no lock, so a healthy store declines the release.
         Call::Release { lock: 0 }
     }
 

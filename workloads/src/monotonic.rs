@@ -1,7 +1,7 @@
 //! Registers that only increase. No client may see a value decrease.
 //!
-//! Based on Jepsen's `monotonic` tests. A read after a failover or from another replica may be
-//! stale, but never older than the same client's previous read.
+//! Based on Jepsen's `monotonic` tests. A read may be stale, for example after a failover. However,
+//! the value must be at least as recent as the value that the same client last read.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -9,7 +9,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// A few registers, increased by 1 each time.
+/// Increments and reads a few registers.
 #[derive(Debug, Clone)]
 pub struct Growing;
 

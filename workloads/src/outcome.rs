@@ -2,8 +2,7 @@
 
 use faultbench_checkers::Value;
 
-/// The outcome of a call. The recorder adds the arguments itself, so they are kept even if the
-/// outcome is unknown.
+/// The outcome of a call. The call's arguments are recorded separately, whatever the outcome.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
     /// The call took effect. Holds the result, if the call has one.
@@ -22,8 +21,8 @@ pub enum Outcome {
 /// The reason a call definitely had no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {
-    /// The store was available but declined the call because of the data, as with a mismatched
-    /// compare-and-set or a transfer without funds.
+    /// The store was available, but a precondition of the call was false. Examples are a mismatched
+    /// compare-and-set and a transfer with insufficient funds.
     Declined(String),
     /// The store was unreachable or unable to serve this client.
     Unavailable(String),

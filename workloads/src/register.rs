@@ -1,8 +1,8 @@
 //! Reads, writes and compare-and-sets on short-lived registers.
 //!
-//! Linearizability is local (Herlihy & Wing, *Linearizability*, 1990, theorem 1), so a run can use
-//! many keys, each with a history small enough to check. Written values are unique, which makes
-//! stale reads unambiguous and checking polynomial (Gibbons & Korach, *Testing Shared Memories*,
+//! Linearizability can be checked key by key (Herlihy & Wing, *Linearizability*, 1990, theorem 1).
+//! A run uses many keys to keep each key's history small. Written values are unique, so stale reads
+//! are unambiguous and checking takes polynomial time (Gibbons & Korach, *Testing Shared Memories*,
 //! 1997).
 
 use proptest::prelude::*;
@@ -29,8 +29,8 @@ impl Default for Registers {
     }
 }
 
-/// A compare-and-set takes its expected value from a recent operation on its key. This limits how
-/// far back it looks, and is chosen so that both success and failure are common.
+/// A compare-and-set picks its expected value from this many recent operations on the same key. The
+/// number is chosen so that both success and failure are common.
 const CAS_GUESSES: u64 = 4;
 
 impl Registers {

@@ -1,8 +1,8 @@
 //! Tests session guarantees with clients that move between nodes.
 //!
-//! Based on Terry et al., *Session Guarantees for Weakly Consistent Replicated Data*, PDIS 1994:
-//! read your writes, monotonic reads, monotonic writes, and writes follow reads. A client that
-//! stayed on one node would get most of these for free.
+//! Based on Terry et al., *Session Guarantees for Weakly Consistent Replicated Data*, PDIS 1994.
+//! The guarantees are read-your-writes, monotonic reads, monotonic writes and writes-follow-reads.
+//! Most of these guarantees hold trivially for a client that stays on one node.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -27,7 +27,7 @@ impl Workload for UniqueIds {
     }
 
     fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        // One more ID from every node exposes any node that lost its state.
+        // Request one more ID from every node. A node that lost its state will return a duplicate.
         vec![Call::Generate]
     }
 

@@ -26,19 +26,19 @@ impl Claim {
     }
 }
 
-/// Generates calls. Each call's generator depends only on its position, so removing one operation
-/// from a plan leaves the other operations unchanged.
+/// Generates calls. Each call is generated independently, based on its position in the plan.
+/// Removing one operation from a plan therefore leaves the other operations unchanged.
 pub trait Workload: Sync + Send {
-    /// Calls that prepare the store before the load, made once each, in order.
+    /// Calls that prepare the store. They run once, in order, before the load phase.
     fn setup(&self) -> Vec<Call>;
 
-    /// The generator of the `n`-th call of the load. Values that must be unique derive from `n`.
+    /// Returns the generator for call `n` of the load phase. Use `n` to derive unique values.
     fn call(&self, n: u64) -> BoxedStrategy<Call>;
 
     /// One call of each kind, ordered so that every call can succeed.
     fn examples(&self) -> Vec<Call>;
 
-    /// The calls to send to every node after healing. `issued` is the number of calls in the load.
+    /// The calls to send to every node after healing. `issued` is the number of load phase calls.
     fn final_reads(&self, issued: u64) -> Vec<Call>;
 
     /// A cheap call that tests whether a node is serving. A declined call counts as served.
@@ -46,7 +46,7 @@ pub trait Workload: Sync + Send {
 
     fn claim(&self) -> Claim;
 
-    /// Whether clients switch nodes after each call, regardless of where the target places them.
+    /// Whether clients switch nodes after each call. This overrides the target's client placement.
     fn moves_sessions(&self) -> bool {
         false
     }

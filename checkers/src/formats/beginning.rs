@@ -1,5 +1,5 @@
-//! Parses the first few operations to confirm the format and to see whether completions name their
-//! function.
+//! Parses the first few operations to confirm the format. Also detects whether completions include
+//! the function name.
 
 use crate::history::Op;
 
@@ -11,12 +11,12 @@ pub(super) enum Beginning {
     /// The text contains no readable operation.
     Unreadable,
     Readable,
-    /// The first completion does not name its function, so the reader must track pending
-    /// invocations. Other histories avoid that cost.
+    /// The first completion has no function name, so the reader must copy names from invocations.
+    /// The reader tracks pending invocations only in this case.
     Unnamed,
 }
 
-/// Finds a format that can parse the first operation. Tries only `asked`, if given.
+/// Finds a format that can parse the first operation. If `asked` is set, only that format is tried.
 pub(super) fn recognised(text: &str, asked: Option<&'static Format>) -> Option<&'static Format> {
     FORMATS.into_iter().find(|format| {
         asked.is_none_or(|asked| asked.name == format.name)
@@ -25,7 +25,6 @@ pub(super) fn recognised(text: &str, asked: Option<&'static Format>) -> Option<&
     })
 }
 
-/// Parses the start of `text` as `format`.
 pub(super) fn of(format: &Format, text: &str) -> Beginning {
     let context = Context {
         position: 0,
@@ -50,8 +49,8 @@ pub(super) fn of(format: &Format, text: &str) -> Beginning {
                 is_held |= used > 1;
                 used
             }
-            // Some grammars yield nothing until the end of the input, and this text is only a
-            // prefix.
+            // Some grammars buffer all operations until the end of the input. `text` is only the
+            // start of the input, so running out of text is expected.
             Err(fault) if fault.incomplete && is_held => return Beginning::Readable,
             Ok(Step::End) | Err(_) => return beginning,
         };

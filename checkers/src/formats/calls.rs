@@ -1,9 +1,10 @@
-//! Porcupine-style operations: one object per operation, with client, input, output and both times.
+//! Porcupine-style histories, in which a single object records both a call and its return:
 //! `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Output":"1","Return":9}`
 //!
-//! Each project picks its own field names, so the reader accepts the common ones ([`other_names`]).
-//! Input fields may also appear at the top level. Numeric functions follow Porcupine's key-value
-//! model: 0 is get, 1 is put, 2 is append. [`outcome`] derives the outcome from the output.
+//! Each project picks its own field names, so the reader accepts common aliases ([`other_names`]).
+//! The fields of `Input` may also appear at the top level. A function may be a number, as in
+//! Porcupine's key-value model: 0 is get, 1 is put, 2 is append. The [`outcome`] module decides
+//! whether the call succeeded.
 //!
 //! Source: Porcupine's `Operation` (github.com/anishathalye/porcupine), and histories of its users.
 
@@ -32,7 +33,7 @@ const TIMES: &str = "a call with integer start and return times";
 const FUNCTION: &str =
     "a call whose input names a function, such as {\"Op\":\"get\",\"Key\":\"x\"}";
 
-/// These names are lowercase and have no word separators.
+/// Normalized field names for the start time.
 const BEGINS: [&str; 8] = [
     "call",
     "calltime",
@@ -56,7 +57,7 @@ const ENDS: [&str; 9] = [
 ];
 const INPUTS: [&str; 5] = ["input", "in", "request", "req", "args"];
 const OUTPUTS: [&str; 3] = ["output", "out", "result"];
-/// Names used for either the output or the return time.
+/// Ambiguous field names, which may hold either the output or the return time.
 const RESPONSES: [&str; 2] = ["response", "resp"];
 
 #[derive(Default)]
@@ -95,8 +96,8 @@ fn span(object: &Value) -> Option<(Stamp, Option<Stamp>)> {
     Some(((begin, 0), time(object, &ENDS)?.map(|end| (end, 0))))
 }
 
-/// Reads a time from the first member listed in `names`. The name may have a unit suffix. Returns
-/// `None` if there is no such time, and `Some(None)` if the time is null.
+/// Looks up a timestamp field by any of `names`, allowing a unit suffix as in `start_ms`. Returns
+/// `None` if the field is missing or invalid, and `Some(None)` if the field is null.
 fn time(object: &Value, names: &[&str]) -> Option<Option<i64>> {
     let Value::Map(members) = object else {
         return None;
@@ -130,7 +131,7 @@ fn call(object: &Value) -> Parsed<Call> {
     })
 }
 
-/// Builds the completion. The output is either the result or an object that contains it.
+/// Builds the completion. The output may be a bare result or an object with a result field.
 fn answer(at: Stamp, f: &str, object: &Value) -> End {
     let response = named(object, &RESPONSES).filter(|value| matches!(value, Value::Map(_)));
     let output = named(object, &OUTPUTS).or(response).unwrap_or(&Value::Nil);

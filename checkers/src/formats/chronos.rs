@@ -2,8 +2,8 @@
 //! `{"tid":1,"sid":0,"sts":{"p":12,"l":0},"cts":{"p":15,"l":0},"ops":[{"t":"w","k":7,"v":2}]}`
 //!
 //! A transaction becomes an invocation at its start timestamp and an `ok` at its commit timestamp.
-//! Its session becomes the process. Timestamp order therefore replaces real time: each transaction
-//! must read a snapshot of everything that committed before it started.
+//! The session ID becomes the process ID. Checkers treat the timestamps as real time, so a
+//! transaction must see every commit that precedes its start timestamp.
 //!
 //! Source: the README of Chronos (github.com/FertileFragrance/TimeKiller).
 

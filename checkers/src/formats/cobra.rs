@@ -1,12 +1,12 @@
 //! Cobra's binary logs: one file per session, one directory per history.
 //!
-//! [`decode`] turns each record into a line, so line numbers in errors count records. The lines are
-//! `S transaction`, `W write key`, `R transaction write key`, `C transaction`, and `=====` between
-//! sessions.
+//! [`decode`] turns each record into a line, so a line number in an error refers to a record. The
+//! lines are `S transaction`, `W write key`, `R transaction write key` and `C transaction`. A line
+//! of `=====` separates sessions.
 //!
-//! Cobra's unique write IDs serve as values; the stored hash adds no information. Reads of the
-//! initial state or of a missing key return nil. Reads of Cobra's garbage collection markers are
-//! dropped. A transaction without a `C` record has an unknown outcome (`info`).
+//! The reader uses each write's unique ID as the written value and ignores the stored hash. Reads
+//! of the initial state or of a missing key return nil. Reads of Cobra's garbage collection markers
+//! are dropped. A transaction without a `C` record has an unknown outcome (`info`).
 //!
 //! Source: Cobra (Tan et al., OSDI 2020), and PolySI, which reads its logs.
 
@@ -35,7 +35,7 @@ pub(super) static COBRA: Format = Format {
 
 const SESSION_END: &str = "=====";
 
-/// Reserved transaction and write IDs for the initial state and for a missing key.
+/// Cobra reserves these IDs to represent the initial state and a missing key.
 const INITIAL: i64 = 0xbebe_ebee;
 const MISSING: i64 = 0xdead_beef;
 /// The IDs that mark writes by Cobra's garbage collector.

@@ -1,7 +1,7 @@
 //! Compressed inputs, recognised by their first bytes.
 //!
-//! A few kilobytes can expand to more than any disk holds. Real histories expand 10 to 40 times, so
-//! reading stops if the ratio is far higher.
+//! A small malicious file can decompress to an enormous size. Real histories have a compression
+//! ratio of 10 to 40, so the reader rejects input with a far higher ratio.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read};

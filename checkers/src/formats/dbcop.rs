@@ -1,11 +1,11 @@
 //! dbcop's JSON: an array of sessions, where each session is an array of transactions. The outer
 //! array may be the `data` member of an object that describes the run.
 //!
-//! A transaction is `{"events": […], "committed": true}`. An event is `{"Write": {"variable": 0,
-//! "version": 1}}`, or the same with `Read`. Files from 2019 write events as `{"write": true,
-//! "variable": 0, "value": 1, "success": true}` and use `success` instead of `committed`. A null
-//! version is a read of an unwritten variable. Unsuccessful events are dropped, and uncommitted
-//! transactions are treated as aborted.
+//! A transaction is `{"events": […], "committed": true}`. A write event is `{"Write": {"variable":
+//! 0, "version": 1}}`, and a `Read` event has the same fields. Reading an unwritten variable gives
+//! a null version. In the 2019 format, an event is `{"write": true, "variable": 0, "value": 1,
+//! "success": true}`, and `committed` is called `success`. The reader drops unsuccessful events and
+//! treats uncommitted transactions as aborted.
 //!
 //! Source: dbcop's `docs/history-format.md` (Biswas & Enea, OOPSLA 2019).
 
@@ -51,7 +51,7 @@ fn after(text: &str, bracket: char) -> Option<&str> {
 #[derive(Default)]
 struct Sessions {
     place: Place,
-    /// The array of sessions is a member of an object.
+    /// Whether the array of sessions is wrapped in an object that describes the run.
     described: bool,
     session: i64,
     transaction: Transaction,
@@ -73,7 +73,7 @@ enum Place {
     Transactions {
         first: bool,
     },
-    /// After the array of sessions, in the object.
+    /// Inside the enclosing object, after the array of sessions.
     Tail,
     End,
 }
@@ -146,14 +146,14 @@ fn expected(place: Place) -> &'static str {
 
 impl Sessions {
     fn end(&mut self) -> Parsed<Step> {
-        // Report this only once, because a reader that skips errors calls again.
+        // Report the error only once, or a reader that skips errors would loop forever.
         match std::mem::replace(&mut self.place, Place::End) {
             Place::End => Ok(Step::End),
             place => Err(ParseError::cut(0, expected(place))),
         }
     }
 
-    /// Skips a member of the description, or enters the value of `data`.
+    /// Parses one member of the enclosing object. Skips every member except `data`.
     fn description(&mut self, text: &str) -> Parsed<Step> {
         let mut json = Json::new(text, &mut self.scratch);
         let is_data = json.key()? == "data" && self.place != Place::Tail;

@@ -9,8 +9,8 @@
 //!     success:    true
 //! ```
 //!
-//! Two dashes start a session, and one dash starts its next transaction. A transaction's `success`
-//! follows its last event. This parser reads only dbcop's output, not general YAML.
+//! Two dashes start a new session. One dash starts another transaction in the same session. The
+//! transaction's own `success` field comes after the events. This is not a general YAML parser.
 //!
 //! Source: the histories of dbcop (Biswas & Enea, OOPSLA 2019).
 
@@ -69,7 +69,7 @@ struct Event {
 }
 
 impl Event {
-    /// Sets a field. Returns `None` if it is unknown, invalid or repeated.
+    /// Sets a field. Returns `None` for an unknown name, an invalid value or a duplicate field.
     fn take(&mut self, name: &str, value: &str) -> Option<()> {
         let is_new = match name {
             "write" => self.writes.replace(truth(value)?).is_none(),

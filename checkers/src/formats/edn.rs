@@ -42,7 +42,7 @@ pub(super) fn history() -> Box<dyn Grammar> {
 
 fn detect(text: &str) -> bool {
     match text.as_bytes() {
-        // Accept a tag or a discard, but not a Markdown-style heading.
+        // `#` may start an EDN tag or discard (`#_`). Reject Markdown headings.
         [b'#', next, ..] => !next.is_ascii_whitespace() && *next != b'#',
         [b'{' | b'(' | b'[' | b';' | b'^' | b',', ..] => true,
         _ => false,
@@ -124,7 +124,7 @@ impl History {
     fn end(&mut self) -> Parsed<Step> {
         match self.opening {
             Opening::Inside(close) => {
-                // Report this only once, because a reader that skips errors calls again.
+                // Report the error only once, or a reader that skips errors would loop forever.
                 self.opening = Opening::Closed;
                 Err(ParseError::cut(
                     0,

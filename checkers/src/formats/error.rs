@@ -5,8 +5,8 @@ use std::io;
 
 use thiserror::Error;
 
-/// Why a history could not be read. Lines and columns count from 1; a column is a character, not a
-/// byte.
+/// An error from reading a history. Lines and columns start at 1. Columns are measured in
+/// characters, not bytes.
 #[derive(Debug, Error)]
 pub enum ReadError {
     /// The text does not match the format.
@@ -49,7 +49,7 @@ pub enum ReadError {
 }
 
 impl ReadError {
-    /// Line and column, from 1.
+    /// The 1-based line and column.
     pub fn position(&self) -> (u64, u64) {
         match self {
             ReadError::Malformed { line, column, .. } | ReadError::Io { line, column, .. } => {
@@ -63,7 +63,7 @@ impl ReadError {
 /// A parse error, before the reader adds the file name and line number.
 #[derive(Debug)]
 pub(super) struct ParseError {
-    /// Byte offset in the text the parser was given.
+    /// The byte offset of the error in the parser's input.
     pub at: usize,
     /// Describes the offending input. If `None`, the reader quotes the text at `at`.
     pub found: Option<String>,

@@ -1,12 +1,12 @@
-//! Reports from etcd's robustness tests. A report has one directory per client, containing its
-//! requests (`operations.json`) and watches (`watch.json`), one object per line. These files are
-//! concatenated into one history.
+//! Reads reports from etcd's robustness tests. A report has one directory per client. Each
+//! directory contains the client's requests (`operations.json`) and watches (`watch.json`), with
+//! one object per line. These files are concatenated into one history.
 //!
 //! Requests become operations such as `etcd/txn`, in the compact forms described in [`value`]. Each
 //! watch becomes an event of the process `watch`: `[[revision [:put key value]] …]`.
 //!
 //! Source: `tests/robustness` in etcd (github.com/etcd-io/etcd). Older versions write `range`
-//! instead of `range-operation` and put its arguments next to the type.
+//! instead of `range-operation`, and store the arguments in the same object as `Type`.
 
 mod value;
 

@@ -1,4 +1,4 @@
-//! Collects the fields of an operation while its map is parsed, then validates them.
+//! Collects and validates the fields of an operation during parsing.
 
 use std::borrow::Cow;
 use std::mem;
@@ -55,8 +55,8 @@ impl Field {
         })
     }
 
-    /// A fast path for [`Field::from_name`] that does not scan for the end of the name. Matches a
-    /// common field name followed by the byte `END`, and returns the field and the length matched.
+    /// A fast path for [`Field::from_name`]. Checks whether `text` starts with a common field name
+    /// followed by the byte `END`. Returns the field and the length of the match.
     #[inline]
     pub fn at_start<const END: u8>(text: &[u8]) -> Option<(Field, usize)> {
         let word = u64::from_le_bytes(*text.first_chunk()?);
@@ -68,7 +68,7 @@ impl Field {
         1 << self as FieldSet
     }
 
-    /// True for fields that hold a number or a name, which are read without making a [`Value`].
+    /// Whether the field holds a number or a name. Such fields are parsed without a [`Value`].
     pub fn is_scalar(self) -> bool {
         matches!(
             self,
@@ -207,7 +207,7 @@ impl<'o> Fields<'o> {
         (self.seen | self.guessed) & field.bit() != 0
     }
 
-    /// Records the field's key at offset `at`. Fails on a duplicate.
+    /// Marks the field as seen. If the field is a duplicate, returns an error at offset `at`.
     #[inline]
     pub fn claim(&mut self, field: Field, at: usize) -> Parsed<()> {
         if self.seen & field.bit() != 0 {
@@ -217,7 +217,7 @@ impl<'o> Fields<'o> {
         Ok(())
     }
 
-    /// Reuses the set of keys from an earlier operation.
+    /// Marks several fields as seen at once, without checking for duplicates.
     #[inline]
     pub fn claim_again(&mut self, seen: FieldSet) {
         self.seen = seen;

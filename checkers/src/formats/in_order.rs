@@ -1,9 +1,9 @@
-//! Sorts operations that are recorded with a start and an end time. They are buffered until the end
-//! of the file, then yielded as invocations and completions in time order.
+//! Converts calls with start and end times into invocations and completions, sorted by time. All
+//! calls are buffered until the end of the file.
 //!
-//! On a tie, invocations come first. This makes the operations concurrent, so a tie cannot cause a
-//! false violation. A client that starts an operation before its previous one ends gets a new
-//! process ID, as Jepsen's clients do after an unknown outcome.
+//! At equal timestamps, invocations sort before completions. The operations then count as
+//! concurrent, so a tie cannot cause a false violation. If a client's operations overlap, the later
+//! operation gets a new process ID. Jepsen also assigns a new ID after an unknown outcome.
 
 use std::borrow::Cow;
 
@@ -14,7 +14,7 @@ use crate::history::{Op, OpType, Process, Value};
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
 
-/// The maximum number of calls per file. All of them are held in memory.
+/// The maximum number of calls per file. Sorting requires all calls to fit in memory.
 pub(super) const CALLS_MAX: usize = 1 << 24;
 
 /// The error for exceeding [`CALLS_MAX`].
@@ -66,7 +66,7 @@ struct ClientState {
 #[derive(Debug, Default)]
 pub(super) struct InOrder {
     calls: Vec<Call>,
-    /// Events arrive in file order. They are then sorted latest first, so `pop` yields the next.
+    /// Sorted in reverse time order once the file has been read, so `pop` yields the next event.
     events: Vec<Event>,
     is_sorted: bool,
     names: FxHashMap<i64, ClientState>,
@@ -77,7 +77,7 @@ pub(super) struct InOrder {
 }
 
 impl InOrder {
-    /// Buffers a call. An error points to the start of the current text.
+    /// Buffers a call. Fails if the buffer already holds [`CALLS_MAX`] calls.
     pub fn push(&mut self, call: Call) -> Parsed<()> {
         if self.calls.len() >= CALLS_MAX {
             return Err(too_many());
@@ -90,7 +90,7 @@ impl InOrder {
         };
         self.events.push(event(call.begin, false));
         let end = call.end.as_ref();
-        // If a call returns before it starts, the clocks disagree. Use the start time.
+        // Clock skew can put the end time before the start time, so clamp the end time.
         self.events
             .extend(end.map(|end| event(end.at.max(call.begin), true)));
         self.free = self.free.max(call.client.saturating_add(1));

@@ -32,7 +32,6 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Reads the operation at the cursor.
     pub fn op(&mut self, context: Context, op: &mut Op) -> Parsed<()> {
         self.cursor.recycle(std::mem::take(&mut op.value));
         let start = self.cursor.at;
@@ -91,7 +90,7 @@ impl<'t> Json<'t> {
         rest.strip_prefix(b"\"").unwrap_or_default()
     }
 
-    /// The key of a member and the colon after it.
+    /// Parses an object key and the following colon.
     pub fn key(&mut self) -> Parsed<Cow<'t, str>> {
         if self.cursor.peek() != Some(b'"') {
             return Err(self.cursor.unexpected("a string for a key"));
@@ -130,8 +129,8 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Calls `take` for each key of the object at the cursor. `take` either parses the value or
-    /// returns false to have it skipped. Null is treated as an empty object.
+    /// Calls `take` for each key of the object at the cursor. `take` must parse the value and
+    /// return true, or return false to skip the value. Null is treated as an empty object.
     pub fn members(&mut self, mut take: impl FnMut(&str, &mut Self) -> Parsed<bool>) -> Parsed<()> {
         if self.is_null()? {
             return Ok(());
@@ -185,7 +184,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Consumes a null at the cursor, and returns whether there was one.
+    /// Consumes `null` and returns true if it is the next token.
     fn is_null(&mut self) -> Parsed<bool> {
         let is_null = self.cursor.peek() == Some(b'n');
         if is_null {
@@ -203,7 +202,6 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// The value at the cursor.
     pub fn value(&mut self) -> Parsed<Value> {
         match self.cursor.peek() {
             Some(byte) if begins_number(byte) => self.number(),
@@ -337,7 +335,7 @@ impl<'t> Maps<'t> for Json<'t> {
         }
         match self.cursor.short_int(ends_number) {
             Some(int) => fields.set_int(field, int, at),
-            // Keep `1.0` a float, because the fraction marks a time in seconds.
+            // Leave `1.0` as a float, because a decimal point can mean that a time is in seconds.
             None if field == Field::Time && self.cursor.peek().is_some_and(begins_number) => {
                 fields.set_scalar(field, self.number_as_written()?, at)
             }
@@ -384,7 +382,7 @@ fn begins_number(byte: u8) -> bool {
     matches!(byte, b'0'..=b'9' | b'-')
 }
 
-/// Converts a token with a fraction or exponent to an integer if its value is whole.
+/// Converts a whole number in float notation, such as `1.0` or `1e3`, to an integer.
 fn whole(token: &str, float: f64) -> Value {
     /// Above this limit, several integers round to the same float.
     const EXACT_MAX: f64 = (1u64 << 53) as f64;

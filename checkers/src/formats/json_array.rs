@@ -1,4 +1,4 @@
-//! One JSON array of operations, as elle-cli reads them.
+//! The input format of elle-cli: a single JSON array of operations.
 
 use crate::history::Op as Operation;
 
@@ -39,7 +39,7 @@ enum Place {
     FirstOrClosing,
     Op,
     CommaOrClosing,
-    /// After a skipped line, which may have contained any token.
+    /// Any token is accepted, because the previous line was skipped.
     Anything,
     End,
 }
@@ -90,7 +90,7 @@ impl Array {
         if self.place == Place::End {
             return Ok(Step::End);
         }
-        // Report this only once, because a reader that skips errors calls again.
+        // Report the error only once, or a reader that skips errors would loop forever.
         self.place = Place::End;
         Err(ParseError::cut(0, "`]`, the end of the array"))
     }

@@ -66,7 +66,7 @@ impl Grammar for Lines {
         match json.op(context, op) {
             Ok(()) => {
                 json.space();
-                // Some tools put several operations on one line, or a comma after each.
+                // Some tools put several operations on one line or separate them with commas.
                 if !matches!(json.cursor.peek(), None | Some(b'{' | b',')) {
                     return Err(ParseError::bad(json.cursor.at, "the end of the line"));
                 }
@@ -85,7 +85,7 @@ impl Grammar for Lines {
 }
 
 impl Lines {
-    /// Parses the operation again across several lines. `cut` is the error from its first line.
+    /// Retries parsing with the following lines included. `cut` is the original error.
     fn long(
         &mut self,
         text: &str,

@@ -30,7 +30,7 @@ impl Objects {
     pub fn next(&mut self, text: &str, context: Context) -> Parsed<Found> {
         match text.bytes().next() {
             None if self.open > 0 && context.at_end => {
-                // Report this only once, because a reader that skips errors calls again.
+                // Report the error only once, or a reader that skips errors would loop forever.
                 self.open = 0;
                 Err(ParseError::cut(0, "`]`, the end of the array"))
             }
@@ -55,7 +55,7 @@ impl Objects {
     }
 }
 
-/// The first object of the sequence, if the text contains all of it.
+/// Parses the first object of the sequence. Returns `None` if the object is truncated or invalid.
 pub(super) fn first(text: &str) -> Option<Value> {
     let inside = text.strip_prefix('[').unwrap_or(text).trim_start();
     let is_object = inside.starts_with('{');

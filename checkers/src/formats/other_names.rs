@@ -32,7 +32,7 @@ pub(super) fn kind(name: &str) -> Option<OpType> {
     })
 }
 
-/// Whether the word marks an invocation or completion without giving an outcome.
+/// Whether the word is an event type that specifies no outcome, such as `call` or `return`.
 pub(super) fn is_event(word: &str) -> bool {
     const EVENTS: [&str; 7] = [
         "invoke",

@@ -1,5 +1,5 @@
-//! Derives an operation's outcome from other tools' conventions: a type, a status, or flags such as
-//! `Unknown: true` and `ok: false`.
+//! Determines the outcome of an operation recorded by another tool. The outcome may be given by a
+//! type, a status, or a flag such as `Unknown: true` or `ok: false`.
 //!
 //! Only an explicit failure becomes `fail`. Any other sign of trouble becomes `info` (unknown
 //! outcome), which cannot cause a false violation.
@@ -46,7 +46,7 @@ const FAILED: [&str; 6] = [
     "rejected",
     "rolledback",
 ];
-/// Flags that are false if the operation did not succeed.
+/// Flags that are true if the operation succeeded.
 const SUCCEEDED: [&str; 8] = [
     "ok",
     "isok",
@@ -58,9 +58,9 @@ const SUCCEEDED: [&str; 8] = [
     "acknowledged",
 ];
 const COMMITTED: &str = "committed";
-/// Suffixes of members that hold a status word or code.
+/// A member holds a status word or code if its name ends with one of these suffixes.
 const STATUS: [&str; 5] = ["status", "outcome", "statuscode", "state", "resulttype"];
-/// Names of members that hold an error, if there was one.
+/// Names of members that may hold an error.
 const ERRORS: [&str; 8] = [
     "error",
     "err",
@@ -145,7 +145,7 @@ impl OutcomeClues {
         }
     }
 
-    /// Treats the output as a status if `f` has no return value, as when a write returns `timeout`.
+    /// If `f` has no return value, treats `answer` as a status such as `timeout`.
     pub fn note_answer(&mut self, f: &str, answer: &Value) {
         if SILENT.contains(&&*plain(f)) {
             self.note_status(answer);
@@ -162,7 +162,7 @@ impl OutcomeClues {
         }
     }
 
-    /// Corrects a completion's recorded type, `kind`, using the evidence. `f` is its function.
+    /// Returns the actual outcome of a call to `f` that was recorded with the type `kind`.
     pub fn kind(self, kind: OpType, f: &str) -> OpType {
         let is_answer = self.is_known || CONDITIONAL.contains(&&*plain(f));
         match kind {

@@ -11,7 +11,7 @@ use super::packing::Notation;
 use super::scan::{Cursor, short_natural};
 use super::scratch::Scratch;
 
-/// A parser of a format that writes operations as maps.
+/// A parser for a format in which each operation is a map.
 pub(super) trait Maps<'t>: Sized {
     type Notation: Notation;
 
@@ -22,7 +22,7 @@ pub(super) trait Maps<'t>: Sized {
     /// Sets a field to the number or name at the cursor, without building a [`Value`].
     fn scalar(&mut self, field: Field, fields: &mut Fields<'_>, at: usize) -> Parsed<()>;
 
-    /// The value that begins at the cursor.
+    /// Parses the value at the cursor.
     fn value(&mut self) -> Parsed<Value>;
 
     /// Advances to the next value in a well-formed map. Returns false at the end of the map.
@@ -93,8 +93,8 @@ impl Short {
 }
 
 impl Outline {
-    /// Parses an operation that ends its line, and returns its length. On `None`, the contents of
-    /// `op` are unspecified.
+    /// Parses an operation using the predicted keys, and returns its length in bytes. A newline
+    /// must follow the operation. If the result is `None`, the contents of `op` are unspecified.
     pub fn read<'t, M: Maps<'t>>(
         &mut self,
         text: &'t str,
@@ -157,8 +157,8 @@ impl Outline {
         Some(text.len() - rest.len() + 1)
     }
 
-    /// Learns the keys of a well-formed but mispredicted operation. Ignores a single miss, and
-    /// backs off exponentially if the keys keep changing.
+    /// Updates the predicted keys after a valid operation missed the fast path. An isolated miss is
+    /// ignored. If the keys keep changing, updates back off exponentially.
     pub fn learn<'t, M: Maps<'t>>(&mut self, text: &'t str, scratch: &'t mut Scratch) {
         self.missed += 1;
         if self.missed > 1 && self.missed.is_power_of_two() {
@@ -175,7 +175,7 @@ impl Outline {
     }
 }
 
-/// The keys of a map, if each is short and names a field.
+/// Returns the keys of a map, or `None` if any key is too long or is not a known field.
 fn keys<'t, M: Maps<'t>>(text: &'t str, scratch: &'t mut Scratch) -> Option<Vec<(Short, Field)>> {
     let mut map = M::of(text, scratch);
     let (mut keys, mut from, mut field) = (Vec::new(), 0, None);

@@ -1,9 +1,9 @@
 //! A fast path that parses typical transactions directly into a [`MicroOps`].
 //!
 //! EDN's `[[:append 3 7] [:r 3 [5 7]]]` and JSON's `[["append",3,7],["r",3,[5,7]]]` differ only in
-//! the bytes that [`Notation`] defines. Any deviation (another function, a comment, a string key,
-//! extra whitespace, truncation) falls back to the full parser, which reports all errors. This
-//! module must not accept any input that the full parser would reject or read differently.
+//! the tokens defined by [`Notation`]. The full parser handles everything else, including unknown
+//! functions, comments, string keys, extra whitespace and errors. Whenever this module accepts an
+//! input, the result must match the full parser's result.
 
 use crate::OpType;
 use crate::history::Value;
@@ -18,10 +18,10 @@ pub(super) trait Notation {
     const SPANS_LINES: bool;
     /// The text before the key of each kind of micro-operation.
     const BEGINS: [(MicroF, &'static [u8]); 5];
-    /// Between the members of a list.
+    /// The byte that separates list items.
     const SEPARATOR: u8;
     const NIL: &'static [u8];
-    /// Functions are keywords.
+    /// Whether function names are written as keywords.
     const KEYWORDS: bool;
 }
 
@@ -70,7 +70,7 @@ impl Notation for InJson {
 }
 
 impl Cursor<'_> {
-    /// Parses a typical transaction. Otherwise returns `None` and leaves the cursor unchanged.
+    /// Tries to parse a transaction. On failure, returns `None` and leaves the cursor unchanged.
     #[inline]
     pub fn packed<N: Notation>(&mut self) -> Option<Value> {
         let at = self.at;

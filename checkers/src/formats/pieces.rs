@@ -7,7 +7,7 @@ use super::window::OP_BYTES_MAX;
 
 /// A source of text.
 pub(super) trait Pieces {
-    /// Appends the next piece, or nothing at the end of the text.
+    /// Appends the next piece to `text`. Appending nothing signals the end of the input.
     fn next_piece(&mut self, text: &mut Vec<u8>) -> io::Result<()>;
 }
 

@@ -1,8 +1,9 @@
 //! Plume's text format: one `r(key,value,session,transaction)` or `w(…)` per line.
 //!
-//! File order is session order. Transaction -1 means aborted, and consecutive aborted lines of a
-//! session form one transaction. Interleaved transactions are [`gathered`] first. See
-//! [`transaction`](super::transaction) for how transactions become operations.
+//! Each session's transactions are listed in execution order. A transaction ID of -1 marks an
+//! aborted transaction. Consecutive aborted lines of a session form one transaction. The
+//! [`gathered`] module regroups interleaved lines, and [`transaction`](super::transaction) converts
+//! transactions to operations.
 //!
 //! Sources: Plume (OOPSLA 2024), and PolySI, IsoVista and AWDIT, which use its format.
 
@@ -127,7 +128,7 @@ impl Grammar for Text {
             match line(text, after, context) {
                 Ok(line) => next = line,
                 Err(fault) if fault.incomplete && !context.at_end => return Err(fault),
-                // A bad line ends the transaction. The next call reports it.
+                // A bad line ends the transaction. The next call reports the error.
                 Err(_) => break,
             }
             next.length += after - used;
@@ -144,7 +145,7 @@ impl Grammar for Text {
     }
 }
 
-/// Buffers a line or, at the end of the input, yields the next buffered event.
+/// Buffers one line. Once the input has ended, yields the next buffered event instead.
 fn gather(
     gathered: &mut Gathered,
     transaction: &mut Transaction,
@@ -260,7 +261,7 @@ fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
     })
 }
 
-/// Parses a leading integer and returns its length too. Returns `None` if no byte follows it.
+/// Returns the value and length of a leading integer. A non-digit byte must follow the integer.
 fn int(bytes: &[u8]) -> Option<(i64, usize)> {
     let word = bytes.first_chunk::<8>();
     if let Some((value, length @ 1..8)) = word.map(|word| leading_digits(*word)) {

@@ -1,8 +1,8 @@
 //! Porcupine's key-value log: one EDN map per line, with a separate `:key`.
 //! `{:process 0, :type :invoke, :f :get, :key "1", :value nil}`.
 //!
-//! `f` is get, put or append, and keys and values are strings. Only detection is specific to this
-//! format. The general EDN grammar parses it.
+//! `f` is `get`, `put` or `append`. Keys and values are strings. This module only detects the
+//! format and leaves parsing to the general EDN grammar.
 //!
 //! Source: the `c*-ok` and `c*-bad` files in Porcupine's tests.
 

@@ -1,7 +1,7 @@
 //! Strips log prefixes, such as a container name, timestamp, host or line number.
 //!
-//! `docker compose logs`, `kubectl logs --prefix`, syslog, `cat -n` and `grep -n` add them. The
-//! text of a prefix varies between lines but its word count does not, so only words are counted.
+//! Such prefixes come from `docker compose logs`, `kubectl logs --prefix`, syslog, `cat -n` and
+//! `grep -n`. The prefix text varies, so this module strips a fixed number of words from each line.
 
 use std::io::BufRead;
 
@@ -17,7 +17,7 @@ pub(super) struct Prefix {
     colons: usize,
 }
 
-/// The number of lines to search for the first operation. Startup messages may precede it.
+/// The number of lines to search for the first operation, which may follow startup messages.
 const LINES_BEFORE_MAX: usize = 20;
 const WORDS_MAX: usize = 12;
 const COLONS_MAX: usize = 3;
@@ -41,7 +41,7 @@ pub(super) fn find(
     None
 }
 
-/// The possible prefixes of a line, shortest first. A prefix never contains the start of a value.
+/// The possible prefixes of a line, shortest first. A prefix cannot contain `{`, `"` or `(`.
 fn candidates(line: &str) -> impl Iterator<Item = Prefix> {
     (0..=WORDS_MAX)
         .flat_map(|words| (0..=COLONS_MAX).map(move |colons| Prefix { words, colons }))
@@ -91,7 +91,6 @@ impl Prefix {
         prefixed.unwrap_or_default()
     }
 
-    /// The input without the prefix of each line.
     pub fn strip(self, input: Box<dyn BufRead>) -> Box<dyn BufRead> {
         edited(input, move |line| self.after(line).into())
     }

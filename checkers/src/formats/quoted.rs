@@ -20,7 +20,7 @@ pub(super) trait Quoting {
 const END: &str = "the closing quote of a string";
 
 impl<'t> Cursor<'t> {
-    /// The string whose opening quote is at the cursor.
+    /// Parses a string. The cursor must be at the opening quote.
     #[inline]
     pub fn string<Q: Quoting>(&mut self) -> Parsed<Cow<'t, str>> {
         let from = self.at + 1;

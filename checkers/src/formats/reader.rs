@@ -19,12 +19,12 @@ use super::{
 /// Options for reading a history.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ReadOptions {
-    /// `None` recognises the format by its first bytes.
+    /// If `None`, the format is detected from the start of the input.
     pub format: Option<&'static Format>,
     /// Count unreadable lines in [`OpReader::skipped`] instead of failing. If any line is skipped,
     /// the verdict is unknown.
     pub skip_bad_lines: bool,
-    /// Drop a truncated last line, as left by a killed run. [`OpReader::torn_line`] reports it.
+    /// Drop the last line if it is truncated. See [`OpReader::torn_line`].
     pub drop_torn_tail: bool,
     /// Assign operations without a process to [`MISSING_PROCESS`](super::MISSING_PROCESS).
     pub lenient: bool,
@@ -50,7 +50,7 @@ pub struct OpReader {
     grammar: Box<dyn Grammar>,
     options: ReadOptions,
     packs: bool,
-    /// Set if completions do not name their function.
+    /// Present only if the history's completions omit the function name.
     answers: Option<Answers>,
     position: u64,
     /// Whether the last operation came directly from the text rather than from a buffer.
@@ -69,7 +69,7 @@ const MEMORY_ADVICE: &str = "check only part of the file, or use a machine with 
 const FIX_ADVICE: &str = "correct it, or pass --skip-bad-lines to skip this line";
 const TORN_ADVICE: &str = "if the run that wrote it was killed, pass --drop-torn-line";
 
-/// Opens a plain, gzip or zstd history. `source` names it in error messages.
+/// Opens a plain, gzip or zstd history. `source` is the file name to use in error messages.
 ///
 /// Fails if the input is unreadable or matches no format. Empty input is an empty history.
 pub fn open(
@@ -146,7 +146,7 @@ fn open_window(input: Box<dyn BufRead>) -> io::Result<Window> {
     Ok(window)
 }
 
-/// Parses the start of the text. A Jepsen log always passes, since it may start with anything.
+/// Checks that the first operations parse. Jepsen logs are exempt, as they can start with any text.
 fn beginning_of(format: &Result<&Format, ReadError>, window: &Window) -> Beginning {
     match format {
         Ok(format) if format.name == JEPSEN_LOG.name => Beginning::Readable,
@@ -210,7 +210,7 @@ impl OpReader {
         self.format
     }
 
-    /// The 1-based line on which the last operation ended, or `None` if it came from a buffer.
+    /// The 1-based line on which the last operation ended. `None` if the operation was buffered.
     pub fn line(&mut self) -> Option<u64> {
         self.is_written.then(|| self.window.line())
     }
@@ -310,8 +310,7 @@ impl OpReader {
         self.options.drop_torn_tail && fault.incomplete && at_end && self.grammar.tears()
     }
 
-    /// Handles a last line that lacks a newline and may be truncated. Returns true if it is
-    /// dropped.
+    /// Handles a possibly truncated last line. Returns true if the line was dropped.
     #[cold]
     fn doubt_end(&mut self) -> bool {
         let fault = ParseError::cut(self.window.text().len(), "the end of the line");

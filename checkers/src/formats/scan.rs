@@ -6,11 +6,11 @@ use crate::history::value::MicroOps;
 use super::error::{ParseError, Parsed};
 use super::scratch::Scratch;
 
-/// The maximum nesting depth of an operation. Bounds stack use in the parsers and in all code that
-/// walks a [`Value`], including `Drop`.
+/// The maximum nesting depth of an operation. This limit prevents stack overflows when a [`Value`]
+/// is parsed, traversed or dropped.
 pub const DEPTH_MAX: usize = 256;
 
-/// The maximum number of values in an operation. Bounds memory use on a long line of tiny values.
+/// The maximum number of values in an operation. This limit caps memory use per operation.
 pub const OP_VALUES_MAX: usize = 8 << 20;
 
 pub(super) struct Cursor<'t> {
@@ -48,7 +48,7 @@ impl<'t> Cursor<'t> {
         self.text.as_bytes().get(self.at + 1).copied()
     }
 
-    /// The error for unexpected input, or for the end of the text, at the cursor.
+    /// Creates an error for an unexpected byte at the cursor or an unexpected end of the text.
     #[cold]
     pub fn unexpected(&self, expected: &'static str) -> Box<ParseError> {
         match self.peek() {
@@ -57,7 +57,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Enters a collection, tag or discard.
+    /// Increases the nesting depth. Fails if the depth exceeds [`DEPTH_MAX`].
     pub fn enter(&mut self) -> Parsed<()> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
@@ -86,7 +86,7 @@ impl<'t> Cursor<'t> {
         self.scratch.packed()
     }
 
-    /// Counts one more value of the operation.
+    /// Counts one value toward [`OP_VALUES_MAX`].
     #[inline]
     pub fn count(&mut self) -> Parsed<()> {
         self.values += 1;
@@ -111,7 +111,7 @@ impl<'t> Cursor<'t> {
         entries
     }
 
-    /// Parses a signed integer of at most 18 digits, if the byte after it satisfies `ends`.
+    /// Parses a signed integer of at most 18 digits. The following byte must satisfy `ends`.
     #[inline]
     pub fn short_int(&mut self, ends: impl Fn(u8) -> bool) -> Option<i64> {
         let rest = self.text.as_bytes().get(self.at..)?;
@@ -128,8 +128,8 @@ impl<'t> Cursor<'t> {
         Some(magnitude)
     }
 
-    /// A fast path that appends natural numbers, each followed by one space, to `members`. Most
-    /// have few digits, so a plain loop is fastest.
+    /// A fast path that parses space-terminated natural numbers into `members`. Most numbers are
+    /// short, so a plain loop is fastest.
     #[inline]
     pub fn short_naturals(&mut self, members: &mut Vec<Value>) -> Parsed<()> {
         const DIGITS_MAX: usize = 9;
@@ -158,7 +158,8 @@ impl<'t> Cursor<'t> {
         Ok(())
     }
 
-    /// The slow path of [`Cursor::short_int`]: negative, long, or near the end of the text.
+    /// The slow path of [`Cursor::short_int`]. Handles negative numbers, long numbers, and numbers
+    /// near the end of the text.
     fn longer_int(&mut self, ends: impl Fn(u8) -> bool) -> Option<i64> {
         const DIGITS_MAX: usize = 18;
         let bytes = self.text.as_bytes();
@@ -245,12 +246,12 @@ pub(super) fn edn_plain_length(bytes: &[u8]) -> Option<usize> {
 const LOW_BITS: u64 = 0x0101_0101_0101_0101;
 const HIGH_BITS: u64 = LOW_BITS << 7;
 
-/// Parses the leading digits of eight bytes, and returns their value and count. Three
+/// Parses the digits at the start of `bytes`. Returns the value and the number of digits. Three
 /// multiplications combine the digits into groups of two, four and eight.
 #[inline]
 pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
     let word = u64::from_le_bytes(bytes) ^ (LOW_BITS * u64::from(b'0'));
-    // Bytes of 10 or more set their high bit. A carry out of a byte affects only later bytes.
+    // Set the high bit of each non-digit byte (10 or more). Carries affect only later bytes.
     let others = (word.wrapping_add(LOW_BITS * (0x80 - 10)) | word) & HIGH_BITS;
     let length = others.trailing_zeros() as usize / 8;
     // Shift the last digit into the top byte, which pads the number with leading zeros.
@@ -262,7 +263,7 @@ pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
 }
 
 /// Parses a leading natural number of at most 15 digits, and returns its value and length. Returns
-/// `None` if it has leading zeros or is too close to the end of the text.
+/// `None` if the number has leading zeros or is too close to the end of the text.
 #[inline(always)]
 pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     let (first, length) = leading_digits(*text.first_chunk()?);
@@ -276,15 +277,15 @@ pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     (more < 8).then(|| (first * 10i64.pow(more as u32) + second, length + more))
 }
 
-/// Sets the high bit in the first byte of `word` that equals `byte`, and in no earlier byte.
+/// Marks the first occurrence of `byte` in `word` with a high bit. Earlier bytes are unmarked.
 #[inline]
 fn equal(word: u64, byte: u8) -> u64 {
     let zero_where_equal = word ^ (LOW_BITS * u64::from(byte));
     zero_where_equal.wrapping_sub(LOW_BITS) & !zero_where_equal
 }
 
-/// Scans eight bytes at a time with Mycroft's zero-byte test. Most strings end in the first word.
-/// Carries can cause false marks, but only after the first special byte.
+/// Scans eight bytes at a time with Mycroft's zero-byte test. Most strings need only one step.
+/// Carries can cause false matches, but only after the first real match.
 #[inline]
 fn first_special(
     bytes: &[u8],

@@ -1,7 +1,7 @@
 //! Allocations that are reused from one operation to the next.
 //!
-//! A transaction is a list of lists, and allocating them costs as much as parsing. Callers avoid
-//! that cost by reading into the same operation repeatedly.
+//! Allocating a transaction's nested lists takes as long as parsing the transaction. Callers avoid
+//! that cost by reusing one `Op` for every read.
 
 use std::mem;
 
@@ -14,7 +14,6 @@ const SPARE_MEMBERS_MAX: usize = 256;
 
 #[derive(Default)]
 pub(super) struct Scratch {
-    /// Empty lists.
     spare: Vec<Vec<Value>>,
     packed: Option<Box<MicroOps>>,
 }
@@ -64,7 +63,7 @@ impl Scratch {
     }
 
     fn recycle_list(&mut self, mut members: Vec<Value>) {
-        // Inspect values in place. Moving integers out to drop them costs more than parsing.
+        // Skip the drop code for integers. Running it would cost more than parsing did.
         while let Some(last) = members.last() {
             let is_number = matches!(last, Value::Int(_));
             match members.pop() {

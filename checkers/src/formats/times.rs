@@ -4,13 +4,15 @@ use chrono::{DateTime, NaiveDateTime};
 
 use crate::history::Value;
 
-/// A float with no fraction is read as seconds if it is below this limit (one day) or within
-/// [`DATES`]. Otherwise it is read as nanoseconds, since some languages have only floats.
+/// The number of seconds in a day. A whole-number float is read as seconds if it is below this
+/// limit or within [`DATES`]. Other whole-number floats are read as nanoseconds, since some
+/// languages have no integer type.
 const SECONDS_MAX: f64 = 86_400.0;
-/// Seconds since 1970, from 2010 to 2050.
+/// The range of Unix timestamps from 2010 to 2050, in seconds.
 const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;
 
-/// Splits a normalized name into its stem and its unit in nanoseconds (0 if it has no unit).
+/// Strips a unit suffix such as `ms` from a normalized name. Also returns the number of nanoseconds
+/// per unit, or 0 if there is no suffix.
 pub(super) fn named(name: &str) -> (&str, i64) {
     const UNITS: [(&str, i64); 11] = [
         ("nanoseconds", 1),

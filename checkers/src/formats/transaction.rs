@@ -4,8 +4,8 @@
 //! `[[:r k 7] [:w k v]]`. The completion is `ok` for a commit and `fail` for an abort. The session
 //! becomes the process.
 //!
-//! A read of an unwritten key returns whatever the file records, often 0. A transaction may also
-//! write that value, so the checker decides whether it means the initial state.
+//! These formats often record a read of an unwritten key as 0, but a transaction may also write 0.
+//! The reader passes the value through, and the checker resolves the ambiguity.
 
 use std::borrow::Cow;
 use std::mem;
@@ -19,7 +19,7 @@ use super::fields::Context;
 use super::scan::OP_VALUES_MAX;
 use super::scratch::Scratch;
 
-/// A micro-operation counts as a list and its three members.
+/// Each micro-operation counts as four values: one list and its three items.
 const VALUES_PER_MICRO_OP: usize = 4;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -38,7 +38,7 @@ impl MicroOp {
     }
 }
 
-/// The transaction being read, or about to complete.
+/// The current transaction, which is kept until its completion has been yielded.
 #[derive(Default)]
 pub(super) struct Transaction {
     session: i64,
@@ -76,8 +76,8 @@ impl Transaction {
         Step::Op { used: end.used }
     }
 
-    /// Yields the pending completion or the end of the history. If neither is due, starts a new
-    /// transaction and returns `None`.
+    /// Yields the pending completion, if any, or [`Step::End`] if `text` is empty. Otherwise starts
+    /// a new transaction and returns `None`.
     pub fn due(&mut self, text: &str, op: &mut Op, context: Context) -> Option<Step> {
         let due = self.complete(op, context);
         let due = due.or_else(|| text.is_empty().then_some(Step::End));

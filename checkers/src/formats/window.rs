@@ -1,25 +1,24 @@
 //! A sliding window of valid UTF-8 over an input of any length.
 //!
-//! A parser sees the text between the first byte not yet consumed and the last byte read. If an
-//! operation does not end inside it, the window grows and the parser starts that operation again.
-//! The window at least doubles each time, so the total cost of retries is linear. [`OP_BYTES_MAX`]
-//! bounds its size.
+//! The window holds the text that has been read but not yet consumed. If an operation extends past
+//! the end of the window, the window grows and the parser retries. The window at least doubles each
+//! time, so the total cost of retries is linear. [`OP_BYTES_MAX`] limits the window's size.
 //!
-//! Bytes are validated as they enter; parsers slice a `str` and never look at UTF-8 again.
+//! The window validates UTF-8 as it reads, so parsers can work directly on a `str`.
 
 use std::io::{self, BufRead, Read};
 use std::mem;
 
-/// The maximum size of an operation in a file. In practice, final reads of sets are the largest.
+/// The maximum size of an operation in a file. The largest real operations are reads of whole sets.
 pub const OP_BYTES_MAX: usize = 64 << 20;
 
 /// The read size, small enough that the bytes are still in the CPU cache when parsed.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Why there is no more text.
+/// The state of the input just past the end of the window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ending {
-    /// There may be more.
+    /// More input may be available.
     Open,
     End,
     /// The next byte of the input is invalid UTF-8.
@@ -34,11 +33,11 @@ pub(super) struct Window {
     /// Bytes read but not decoded: a partial character, or everything from an invalid byte onward.
     rest: Vec<u8>,
     ending: Ending,
-    /// Line of `text[0]`, from 1.
+    /// The 1-based line number of `text[0]`.
     line: u64,
-    /// Characters before `text[0]` on its line.
+    /// The 0-based column of `text[0]`, in characters.
     column: u64,
-    /// The offset up to which lines have been counted, and its line number.
+    /// The byte offset and line number cached by [`Window::line`].
     counted: (usize, u64),
 }
 
@@ -90,13 +89,12 @@ impl Window {
         }
     }
 
-    /// Line and column, from 1, of a byte offset in [`Window::text`].
+    /// Converts a byte offset in [`Window::text`] to a 1-based line and column.
     pub fn position(&self, offset: usize) -> (u64, u64) {
         let (line, column) = advance(self.line, self.column, &self.text[..self.start + offset]);
         (line, column + 1)
     }
 
-    /// True if the window may not grow any more.
     pub fn is_full(&self) -> bool {
         self.text.len() - self.start >= OP_BYTES_MAX
     }
@@ -136,7 +134,7 @@ impl Window {
             if !is_cut {
                 self.ending = Ending::NotUtf8(self.rest[0]);
             } else if is_end {
-                // The input ends inside a character, and so inside an operation.
+                // The input ends in the middle of a character, so the last operation is truncated.
                 self.rest.clear();
                 bytes.extend_from_slice("\u{fffd}".as_bytes());
             }
@@ -148,7 +146,7 @@ impl Window {
         read.map(|_| ())
     }
 
-    /// Drops everything up to and including the next line end, however far that is.
+    /// Skips past the next newline, even if it is beyond the end of the window.
     pub fn skip_line(&mut self) -> io::Result<()> {
         if let Some(length) = memchr::memchr(b'\n', self.text().as_bytes()) {
             self.consume(length + 1);
@@ -184,7 +182,7 @@ impl Window {
         }
     }
 
-    /// Resumes at the line after a skipped one.
+    /// Updates the position after a line has been skipped.
     fn begin_line(&mut self) {
         self.ending = Ending::Open;
         (self.line, self.column) = (self.line + 1, 0);
@@ -192,7 +190,7 @@ impl Window {
     }
 }
 
-/// Advances a line and a 0-based column past `text`.
+/// Returns the line and 0-based column at the end of `text`, given its starting position.
 fn advance(line: u64, column: u64, text: &str) -> (u64, u64) {
     let bytes = text.as_bytes();
     match memchr::memrchr(b'\n', bytes) {

@@ -22,7 +22,7 @@ pub(super) fn strip(input: Box<dyn BufRead>) -> Box<dyn BufRead> {
     edited(input, unwrapped)
 }
 
-/// Unwraps one line. A line that is not wrapped is left unchanged for the grammar to report.
+/// Unwraps a JSON log record. Other lines are returned unchanged, so the grammar can report errors.
 fn unwrapped(line: &str) -> Cow<'_, str> {
     inside(line).map_or(Cow::Borrowed(line), Cow::Owned)
 }

@@ -6,8 +6,8 @@ use crate::history::Op;
 
 /// Writes the operations of one history.
 pub trait OpWriter {
-    /// Appends an operation. Fails if the format cannot express it. The caller must then discard
-    /// the output.
+    /// Appends an operation to `out`. Fails if the format cannot represent the operation. After an
+    /// error, the caller must discard the output.
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable>;
 }
 

@@ -42,7 +42,7 @@ impl<R: BufRead> Frames<R> {
         Ok(false)
     }
 
-    /// Ends a frame. Its checksum is optional.
+    /// Finishes the current frame and verifies its checksum, if present.
     fn leave(&mut self) -> io::Result<()> {
         self.in_frame = false;
         let packed = self.decoder.get_checksum_from_data();

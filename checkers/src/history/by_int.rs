@@ -2,8 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
-/// Keys below this limit index an array. That covers nearly all keys: Jepsen numbers processes
-/// upward from 0, and most values are small.
+/// Keys in `0..DENSE` are stored in an array. Nearly all keys are in this range, because process
+/// IDs start at 0 and most values are small.
 const DENSE: i64 = 1 << 16;
 
 /// Missing keys map to `T::default()`.

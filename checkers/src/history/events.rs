@@ -1,4 +1,4 @@
-//! Events of a run that are not client operations: its phases and its faults.
+//! Non-client events in a history, such as phase changes and faults.
 //!
 //! Two named processes write these events. The type is always `info`, and the value is a map:
 //!
@@ -9,23 +9,24 @@
 //! | `harness` | `clock` | `{NODE NS, …}`: how far the nodes' wall clocks are ahead |
 //! | `nemesis` | the family: `kill`, `pause`, … | `{:fault ID, :event EVENT, :what TEXT}` |
 //!
-//! `ID` numbers the faults of a plan from 1. `EVENT` is `begin` when the fault is injected, `end`
-//! when it is healed, or `skipped` if injection failed. `begin` and `end` bound a [`FaultWindow`].
+//! `ID` is the fault's position in the plan, starting at 1. `EVENT` is `begin` when the fault is
+//! injected, `end` when it is healed, or `skipped` if injection failed. The interval from `begin`
+//! to `end` is a [`FaultWindow`].
 //!
-//! A third process, `history`, describes the file itself. Its `sessions-only` event means that file
-//! order is meaningful only within each session, as in formats without times.
+//! A third process, `history`, records metadata about the file. Its `sessions-only` event means
+//! that the order of operations is known only within each session.
 //!
-//! Jepsen's nemesis writes no such maps. It records both its invocation and its completion as
-//! `info`. A fault starts when `start`, `start-partition`, `kill` or `pause` completes, and ends
-//! when the matching `stop`, `stop-partition`, `start` or `resume` completes. [`Timeline`] reads
-//! both conventions.
+//! Jepsen's nemesis uses a different convention, which [`Timeline`] also supports. Each nemesis
+//! operation is recorded as two `info` events. A fault starts when `start`, `start-partition`,
+//! `kill` or `pause` completes. The fault ends when the matching `stop`, `stop-partition`, `start`
+//! or `resume` completes.
 
 mod timeline;
 
 use super::{Op, OpType, Process};
 pub use timeline::Timeline;
 
-/// The process that describes the file.
+/// The process that records metadata about the file.
 const HISTORY: &str = "history";
 const SESSIONS_ONLY: &str = "sessions-only";
 
@@ -43,21 +44,21 @@ pub(crate) fn says_sessions_only(op: &Op) -> bool {
     matches!(&op.process, Process::Named(name) if name == HISTORY) && op.f == SESSIONS_ONLY
 }
 
-/// The process that writes the phases.
+/// The process that records phase changes.
 pub const HARNESS: &str = "harness";
-/// The function of leadership events.
+/// The `f` field of leadership events.
 pub const LEADER: &str = "leader";
-/// The function of clock offset events.
+/// The `f` field of clock offset events.
 pub const CLOCK: &str = "clock";
-/// The process that writes the faults.
+/// The process that records faults.
 pub const NEMESIS: &str = "nemesis";
 
 /// The phases of a run, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {
-    /// The workload prepares the store; no faults.
+    /// The workload prepares the store. No faults are active.
     Setup,
-    /// Clients work while faults come and go.
+    /// Clients send requests while faults are injected and healed.
     Load,
     /// All faults are healed.
     Heal,
@@ -99,7 +100,7 @@ pub struct FaultWindow {
     pub what: String,
     /// Nanoseconds since the start of the run.
     pub begin: i64,
-    /// `None` if the history ends before the fault does.
+    /// `None` if the fault was still active at the end of the history.
     pub end: Option<i64>,
 }
 

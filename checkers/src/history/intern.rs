@@ -1,4 +1,4 @@
-//! Values as small integers: equal values get equal ids, in order of first appearance.
+//! Interns values as small integer ids, which are assigned in order of first appearance.
 
 use rustc_hash::FxHashMap;
 
@@ -16,7 +16,7 @@ pub(crate) struct Interner {
     values: Vec<Value>,
     /// [`NIL`] marks an integer that has no id yet.
     ints: ByInt<ValueId>,
-    /// All other values, keyed by canonical text. They are rare, so formatting them costs little.
+    /// The ids of non-integer values, keyed by canonical text. Such values are rare.
     others: FxHashMap<String, ValueId>,
 }
 
@@ -31,7 +31,7 @@ impl Default for Interner {
 }
 
 impl Interner {
-    /// Wraps distinct values, using their indices as ids. Do not intern further values.
+    /// Creates a read-only interner from distinct values. Each value's id is its index.
     pub fn of_distinct(values: Vec<Value>) -> Interner {
         Interner {
             values,

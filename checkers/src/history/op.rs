@@ -1,9 +1,9 @@
 //! The events of a history, following Jepsen's conventions.
 //!
 //! A *process* is logically single-threaded: it has at most one pending operation. `ok` means that
-//! the operation took effect, `fail` that it definitely did not, and `info` that the outcome is
-//! unknown. An `info` operation is concurrent with everything after its invocation, so its client
-//! continues under a new process id.
+//! the operation took effect. `fail` means that it definitely had no effect. `info` means that the
+//! outcome is unknown. An `info` operation stays pending forever, so the client must continue under
+//! a new process id.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -81,7 +81,7 @@ impl fmt::Display for Process {
 /// One event of a history.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Op {
-    /// Position in the history, from 0. Files without indices are numbered by position.
+    /// The event's index as recorded in the file. Defaults to the event's 0-based position.
     pub index: u64,
     /// Nanoseconds since the start of the run, or `None` if the file has no times.
     pub time: Option<i64>,
@@ -89,9 +89,9 @@ pub struct Op {
     pub process: Process,
     /// The function called: `read`, `write`, `cas`, `txn`, `transfer`, …
     pub f: Cow<'static, str>,
-    /// Arguments on `invoke`, results on `ok`. Excludes the independent key.
+    /// The arguments of an invocation or the result of a completion. The key is stored in `key`.
     pub value: Value,
-    /// The independent key the operation is about, if the history is keyed.
+    /// The key of the object being accessed, if the history has several independent objects.
     pub key: Option<Value>,
     /// The node the client contacted, if recorded.
     pub node: Option<Cow<'static, str>>,
@@ -119,7 +119,7 @@ impl Default for Op {
     }
 }
 
-/// An event that cannot be used.
+/// An error caused by an invalid event.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("operation {index}: {problem}; expected {expected}")]
 pub struct OpError {

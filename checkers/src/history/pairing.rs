@@ -1,12 +1,12 @@
 //! Pairs completions with invocations in a single pass.
 //!
-//! A process has at most one pending call, and its next completion belongs to that call. After an
-//! `info`, or without a completion, the outcome is unknown: the call may take effect at any time
-//! after its invocation. See [`op`](crate::history::op) for the conventions.
+//! A process has at most one pending call, and its next completion belongs to that call. A call
+//! that ends in `info` or never completes may take effect at any time after its invocation. See
+//! [`op`](crate::history::op) for the conventions.
 //!
-//! Calls are numbered from 0 in order of their first event. A checker can therefore push a row at
-//! [`Paired::Invoked`] and fill it in at the matching [`Paired::Completed`]. Pairing stores only a
-//! few words per process, regardless of the length of the history.
+//! Calls are numbered from 0 in order of their first event. A checker can therefore store calls in
+//! a vector, pushing on [`Paired::Invoked`] and updating on [`Paired::Completed`]. Pairing needs
+//! only a constant amount of memory per process.
 
 #[cfg(test)]
 mod tests;
@@ -35,7 +35,7 @@ pub enum Paired {
     Completed(CallId),
     /// A completion whose invocation was not recorded.
     Alone(CallId),
-    /// An event from a named process such as the nemesis. It belongs to no call.
+    /// An event that is not part of a call, such as a nemesis event.
     Event,
 }
 
@@ -73,7 +73,7 @@ pub struct Warnings {
     pub processes_reused: u64,
     pub times_backwards: u64,
     pub indices_backwards: u64,
-    /// In the order of the history.
+    /// The retained warnings, in history order.
     pub first: Vec<HistoryWarning>,
 }
 

@@ -11,7 +11,7 @@ pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
     joined.sort_unstable();
     let mut places: Vec<u32> = joined.into_iter().map(|joined| joined as u32).collect();
     for at in 0..items.len() {
-        // The item that belongs here may have been swapped away. Follow it.
+        // An earlier swap may have moved the item that belongs here, so find its current position.
         let mut from = places[at];
         while (from as usize) < at {
             from = places[from as usize];

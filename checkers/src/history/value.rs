@@ -12,7 +12,7 @@ pub use text::Text;
 
 /// A value as recorded in a history.
 ///
-/// Collections keep their written order, but equality of sets and maps ignores it.
+/// Collections preserve the order of their items. Comparisons ignore the order of sets and maps.
 #[derive(Debug, Clone, Default)]
 pub enum Value {
     /// `nil` / `null`: absent, unknown or not yet written.
@@ -26,7 +26,7 @@ pub enum Value {
     /// (`12345678901234567890N`) or a ratio (`1/3`). Stored as written, without the suffix.
     BigNumber(Text),
     Str(Text),
-    /// An EDN keyword, with any namespace but without the colon. JSON has no keywords.
+    /// An EDN keyword without the leading colon. The namespace is included. JSON has no keywords.
     Keyword(Text),
     /// An EDN symbol. JSON has no symbols.
     Symbol(Text),
@@ -36,8 +36,8 @@ pub enum Value {
     Map(Vec<(Value, Value)>),
     /// An uninterpreted EDN tagged element, such as `#inst "…"`.
     Tagged(Text, Box<Value>),
-    /// A list of micro-operations, from a reader that was asked to pack them
-    /// ([`OpReader::pack_transactions`](crate::formats::OpReader::pack_transactions)).
+    /// A compact list of micro-operations. Readers produce this variant only after a call to
+    /// [`OpReader::pack_transactions`](crate::formats::OpReader::pack_transactions).
     Packed(Box<MicroOps>),
 }
 
@@ -69,7 +69,7 @@ impl Value {
         }
     }
 
-    /// Drops the value. Most values are scalars, so this skips the destructor call for them.
+    /// Drops the value. As an optimization, skips the destructor call for scalars.
     #[inline]
     pub(crate) fn discard(self) {
         match self {
@@ -94,7 +94,7 @@ impl Value {
         }
     }
 
-    /// Looks a map entry up by the name of its key, whether written `:from` or `"from"`.
+    /// Looks up a map entry by name. For example, `from` matches both `:from` and `"from"`.
     pub fn get(&self, name: &str) -> Option<&Value> {
         match self {
             Value::Map(entries) => entries

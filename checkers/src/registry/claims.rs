@@ -10,13 +10,13 @@ use crate::sessions::collections::CollectionsChecker;
 use crate::sessions::counters::Counters;
 use crate::sessions::{self, GUARANTEES};
 
-/// Creates a model's own checker.
+/// Creates the default checker for a data model.
 type Build = fn(&Params) -> Box<dyn Checker>;
 
 /// The consistency models that `--consistency` accepts for a data model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Judged {
-    /// None: the checker verifies its own invariant.
+    /// No consistency model applies. The checker verifies a fixed invariant.
     Invariant,
     /// Transactional models, in addition to the bank's invariant.
     Bank,
@@ -26,15 +26,15 @@ pub enum Judged {
     Registers,
     /// Single-object models. Session guarantees apply if the set only grows.
     Sets,
-    /// Like `Sets`, but without sequential consistency.
+    /// Like `Sets`, but sequential consistency is unsupported.
     GrowingSets,
-    /// Like `Sets`, but reads also reveal an order.
+    /// Like `Sets`, but reads also reveal the order of the elements.
     Logs,
     /// Single-object models. Session guarantees are checked only partly, since reads return sums.
     Counters,
-    /// Transactional and single-list models.
+    /// Transactional models, and models that apply to a single list.
     Lists,
-    /// Transactional and single-register models.
+    /// Transactional models, and models that apply to a single register.
     RegisterTransactions,
     /// Transactional models.
     Transactions,
@@ -55,11 +55,11 @@ impl Judged {
 /// The checker responsible for a claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Procedure {
-    /// The model's own checker. One instance handles all such claims.
+    /// The data model's default checker, with one instance shared between claims.
     Own,
-    /// A separate instance of the model's own checker for each claim.
+    /// The data model's default checker, with a separate instance for each claim.
     Alone,
-    /// The data type's session guarantee checker. One instance handles all such claims.
+    /// The session guarantee checker, with one instance shared between claims.
     Sessions,
 }
 
@@ -77,14 +77,14 @@ impl Procedure {
                 Some(Procedure::Own)
             }
             Model::Sequential if judged.is_object() => Some(Procedure::Alone),
-            // Consistent prefix requires reads that return the whole collection.
+            // The consistent prefix model can be checked only if reads return whole collections.
             Model::Prefix if !matches!(judged, Sets | GrowingSets | Logs) => None,
             claim => (has_sessions && GUARANTEES.contains(&claim)).then_some(Procedure::Sessions),
         }
     }
 }
 
-/// The checker of session guarantees for these histories.
+/// Creates the session guarantee checker for a data type.
 fn sessions(judged: Judged, claims: Vec<Model>, params: &Params) -> Box<dyn Checker> {
     match judged {
         Judged::Sets | Judged::GrowingSets => Box::new(CollectionsChecker::sets(claims)),
@@ -98,7 +98,7 @@ fn sessions(judged: Judged, claims: Vec<Model>, params: &Params) -> Box<dyn Chec
 pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn Checker> {
     let claimed = |procedure| {
         let claims = params.consistency.iter().copied();
-        // Unsupported claims go to the model's own checker.
+        // Unsupported claims go to the default checker.
         let by = |claim| Procedure::of(judged, claim).unwrap_or(Procedure::Own);
         claims.filter(move |claim| by(*claim) == procedure)
     };
@@ -121,7 +121,7 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
     if !guarantees.is_empty() {
         parts.push((guarantees.clone(), sessions(judged, guarantees, params)));
     }
-    // Run these last, because their search may use up the time budget.
+    // Run the search-based checkers last, because they may use up the time budget.
     parts.extend(alone.map(|claim| (vec![claim], own(&[claim]))));
     Box::new(Combined {
         object: match judged {

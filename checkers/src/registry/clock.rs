@@ -1,8 +1,8 @@
 //! Infers the unit and epoch of a history's times.
 //!
-//! The default is nanoseconds since the start of the run. Magnitude alone is ambiguous: 25 minutes
-//! in nanoseconds looks like Unix milliseconds, and 20 days looks like Unix microseconds. Operation
-//! latencies settle the question.
+//! The default is nanoseconds since the start of the run. The size of a timestamp does not identify
+//! its unit. For example, 25 minutes in nanoseconds looks like a Unix time in milliseconds. This
+//! module therefore also checks that the unit gives plausible operation latencies.
 
 use rustc_hash::FxHashMap;
 
@@ -60,7 +60,7 @@ impl TimeUnit {
         (since..2 * since).contains(&time)
     }
 
-    /// The clock of a history that starts at `first`, or `None` if no conversion is needed.
+    /// Returns the time conversion, if needed, for a history whose first timestamp is `first`.
     fn clock(self, first: i64) -> Option<Clock> {
         let zero = if self.is_date(first) { first } else { 0 };
         (zero != 0 || self.nanos != 1).then_some(Clock {
@@ -149,7 +149,7 @@ mod tests {
         (0..40).map(op).collect()
     }
 
-    /// The first operation's latency in nanoseconds, and whether there is a note.
+    /// Returns the first operation's latency in nanoseconds. The flag is true if a note was added.
     fn first_call(zero: i64, step: i64) -> (i64, bool) {
         let ops = ops(zero, step);
         let (clock, note) = clock(&ops.iter().collect::<Vec<_>>(), None);

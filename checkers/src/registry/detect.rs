@@ -1,7 +1,8 @@
 //! Infers the model from a history's functions and values.
 //!
-//! Functions usually suffice: `transfer` implies a bank. If several models share the functions, the
-//! values decide. If that is still ambiguous, the stricter model is chosen and a note says so.
+//! Function names are usually enough. For example, `transfer` implies a bank. Models with the same
+//! functions are distinguished by their values. If several models still fit, this module picks the
+//! strictest and adds a note for the user.
 
 use super::locks;
 use super::models::{MODELS, model_named};
@@ -12,7 +13,7 @@ use crate::{Op, OpType, Value};
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Detected {
     pub model: &'static str,
-    /// Maps the history's function names to the model's.
+    /// Maps function names in the history to the names that the model uses.
     pub functions: Vec<(String, MappedFunction)>,
     /// Explains an ambiguous choice and how to override it.
     pub notes: Vec<String>,
@@ -26,7 +27,7 @@ impl Detected {
         }
     }
 
-    /// The choice for a history without client operations, where any model will do.
+    /// Picks an arbitrary model for a history that has no client operations.
     pub fn fallback() -> Detected {
         Detected::of("cas-register")
     }
@@ -105,9 +106,9 @@ fn no_model_error(seen: &Sample<'_>) -> String {
     }
 }
 
-/// Detects histories whose values are all lists of micro-operations, under any function name.
+/// Detects transactional histories, in which every value is a list of micro-operations.
 fn transactions(seen: &Sample<'_>) -> Option<Detected> {
-    /// Functions of consumers, which carry no micro-operations.
+    /// Kafka consumer functions whose values are not micro-operations.
     const BARE: [&str; 3] = ["subscribe", "assign", "crash"];
     let mut names = Vec::new();
     for op in seen.ops.iter().filter(|op| !BARE.contains(&op.f.as_ref())) {
@@ -160,7 +161,7 @@ pub(super) fn all_as_txn(seen: &Sample<'_>) -> Vec<(String, MappedFunction)> {
     renamed.map(|f| ((*f).to_owned(), txn)).collect()
 }
 
-/// Picks the model for a history of read-only transactions, based on whether they read lists.
+/// Picks `list-append` for a read-only history if any read returns a list, else `rw-register`.
 fn reads_alone(seen: &Sample<'_>) -> &'static str {
     let mut micro_ops = seen
         .ops
@@ -174,7 +175,7 @@ fn reads_alone(seen: &Sample<'_>) -> &'static str {
     if micro_ops.any(is_list) { "list-append" } else { "rw-register" }
 }
 
-/// Whether every transaction is read-only or writes 1 to a key that no other transaction writes.
+/// Detects a long-fork test, in which each write transaction sets a distinct key to 1.
 fn is_long_fork(seen: &Sample<'_>) -> bool {
     let mut written = Vec::new();
     for op in seen.ops.iter().filter(|op| op.kind == OpType::Invoke) {
@@ -209,7 +210,6 @@ fn counters(seen: &Sample<'_>) -> Option<Detected> {
 
 /// Detects a model by a distinctive function.
 fn by_function(seen: &Sample<'_>) -> Option<Detected> {
-    /// Pairs of a distinctive function and its model.
     const DISTINCTIVE: [(&str, &str); 21] = [
         ("echo", "echo"),
         ("generate", "unique-ids"),
@@ -276,7 +276,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
             "a FIFO queue; use --model unordered-queue or total-queue to ignore order",
         ),
         () if seen.fits("mutex") => which_lock(seen),
-        // The `kv` model also has `append` and `get`, but on strings with keys.
+        // The `kv` model also has `append` and `get`, but it uses keys and string values.
         () if seen.fits("log")
             && (seen.has("read") || !seen.ops.iter().any(|op| op.key.is_some())) =>
         {
@@ -297,7 +297,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
     })
 }
 
-/// Whether some value is added twice and no read has a result. Set elements would be unique.
+/// Detects a counter when no read results are available. Set tests never add the same value twice.
 fn adds_repeat(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
@@ -316,7 +316,7 @@ fn which_lock(seen: &Sample<'_>) -> Detected {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
     };
-    // If every invocation has a number, the result may be that argument rather than a token.
+    // If every acquire has a numeric argument, a numeric result may be an echo rather than a token.
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {

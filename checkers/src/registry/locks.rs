@@ -1,5 +1,5 @@
-//! Normalizes lock histories. Some put the lock's name in the value, and some wrap fencing tokens
-//! in maps.
+//! Normalizes lock histories. Some tools record the lock's name as the operation's value, and some
+//! tools wrap fencing tokens in maps.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,7 +13,7 @@ use crate::{Op, OpType, Value};
 pub(super) struct Locks {
     /// The value of an invocation is the lock's name.
     are_named: bool,
-    /// Completions repeat that name.
+    /// The value of a completion is also the lock's name.
     are_echoed: bool,
     /// Results are maps, which may contain a fencing token.
     are_maps: bool,
@@ -44,7 +44,7 @@ pub(super) fn token(value: &Value) -> Option<i64> {
 }
 
 impl Locks {
-    /// Detects the conventions and returns notes for the user. `independent` is `--independent`.
+    /// Detects the conventions, with notes for the user. `independent` is the command-line flag.
     pub fn of(ops: &[Op], model: &ModelKind, independent: Option<bool>) -> (Locks, Vec<String>) {
         let answered = || ops.iter().filter(|op| op.kind == OpType::Ok);
         let are_maps = answered().any(|op| matches!(op.value, Value::Map(_)));
@@ -104,7 +104,7 @@ fn are_retaken(ops: &[Op]) -> bool {
     })
 }
 
-/// Whether every invocation's value contains the number of its own client.
+/// Whether the values name lock owners. Each invocation's value must contain its process ID.
 fn name_owners(ops: &[Op]) -> bool {
     ops.iter().filter(|op| op.kind == OpType::Invoke).all(|op| {
         let client = op.process.client().map(|process| process.to_string());

@@ -39,7 +39,7 @@ impl ModelKind {
         Procedure::of(self.judged, consistency).is_some()
     }
 
-    /// Fails on the first unsupported claim, with a message that lists the supported ones.
+    /// Checks that every claim is supported. The error lists the supported consistency models.
     pub fn fits(&self, claims: &[Consistency]) -> Result<(), String> {
         let Some(claimed) = claims.iter().find(|claimed| !self.judges(**claimed)) else {
             return Ok(());
@@ -58,12 +58,12 @@ impl ModelKind {
         ))
     }
 
-    /// Whether the operation shows that values are `[key value]` pairs. `None` if it is ambiguous.
+    /// Infers from one operation whether values are `[key value]` pairs. Returns `None` if unsure.
     pub fn detect_keys(&self, op: &Op) -> Option<bool> {
         keys::are_keyed([op])
     }
 
-    /// Whether ambiguous pairs in this model's histories may be `[key value]` pairs.
+    /// Whether a two-element value may be a `[key value]` pair in this model.
     pub(super) fn has_keys(&self) -> bool {
         let is_keyed = matches!(
             self.judged,

@@ -1,4 +1,4 @@
-//! Which settings apply to which model. A setting that would have no effect is rejected.
+//! Validates checker settings. A setting is rejected if it has no effect on the chosen model.
 
 use super::claims::Procedure;
 use super::{Judged, ModelKind};
@@ -126,7 +126,7 @@ impl Setting {
 }
 
 impl ModelKind {
-    /// Fails on the first setting that does not apply to the model and its claims.
+    /// Checks that every setting in `params` applies to this model and its claims.
     pub fn uses(&self, params: &Params) -> Result<(), String> {
         let claims = &params.consistency;
         let mut set = Setting::of(params).into_iter();

@@ -82,7 +82,7 @@ fn counters_are_distinguished_from_sets() {
     }
 }
 
-/// A broadcast may arrive late, but must arrive.
+/// A broadcast may be delayed, but it must arrive eventually.
 #[test]
 fn broadcasts_may_be_late_and_not_lost() {
     let mut recording = Recording::default();
@@ -130,7 +130,7 @@ fn a_mixed_vocabulary_is_an_error_that_helps() {
     assert!(detected(&Recording::default()).is_ok());
 }
 
-/// A function of the model that is called without arguments.
+/// Returns one of the model's functions that takes no arguments.
 fn bare(kind: &ModelKind) -> &'static str {
     const BARE: [&str; 15] = [
         "etcd/defragment",

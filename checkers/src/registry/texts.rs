@@ -21,10 +21,10 @@ pub(super) fn numbers(value: Value) -> Value {
     }
 }
 
-/// How many reads return numeric strings although only numbers were written.
+/// Classifies how often a value is written as a number but read back as a string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Texts {
-    /// No read does, or strings were written too.
+    /// No read returns a numeric string, or clients also write numeric strings.
     None,
     Some,
     All,
@@ -74,7 +74,7 @@ impl Texts {
     }
 }
 
-/// Calls `visit` for each number in the value, passing whether it is a string.
+/// Calls `visit(true)` for each numeric string in the value and `visit(false)` for each integer.
 fn each_number(value: &Value, visit: &mut impl FnMut(bool)) {
     match value {
         Value::Int(_) => visit(false),

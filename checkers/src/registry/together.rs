@@ -8,7 +8,7 @@ pub(super) fn fits(ops: &[&Op], functions: &[&str]) -> bool {
     functions == ["inc", "read"] && ops.iter().any(reads_map)
 }
 
-/// Returns -1 if missing counters read as -1. The first increment then sets a counter to 0.
+/// Returns -1 as the initial value if any counter reads as -1. Some tools use -1 for "missing".
 pub(super) fn nothing_there(ops: &[&Op]) -> Option<Value> {
     let absent = Value::Int(-1);
     let shows = |op: &&Op| match &op.value {

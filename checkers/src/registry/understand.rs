@@ -21,7 +21,7 @@ pub struct Asked {
     pub model: Option<&'static ModelKind>,
     /// Whether values are `[key value]` pairs.
     pub independent: Option<bool>,
-    /// Whether "4" is the number 4.
+    /// Whether to treat numeric strings such as "4" as numbers.
     pub numbers_in_text: Option<bool>,
     pub time_unit: Option<TimeUnit>,
 }
@@ -41,8 +41,8 @@ pub struct Understood {
     pub sessions_only: bool,
     /// The initial value, if the operations reveal it.
     pub init: Option<Value>,
-    /// One note per ambiguity, stating the choice and the flag that overrides it. Each note is
-    /// printed after the words "read as".
+    /// Notes that explain each guess and name the flag that overrides it. Each note is printed
+    /// after the words "read as".
     pub notes: Vec<String>,
 }
 
@@ -163,7 +163,7 @@ fn in_words_of(model: &'static ModelKind, seen: &Sample<'_>) -> Detected {
     }
 }
 
-/// Whether all non-nil values are pairs. Requires at least one pair.
+/// Whether there is at least one pair and every non-nil value is a pair.
 fn are_pairs(ops: &[Op]) -> bool {
     let mut values = ops
         .iter()
@@ -173,9 +173,9 @@ fn are_pairs(ops: &[Op]) -> bool {
     values.peek().is_some() && values.all(|value| value.as_items().is_some_and(|v| v.len() == 2))
 }
 
-/// A last-resort heuristic for keys: all values are pairs, and their first elements often repeat.
+/// Guesses that values are `[key value]` pairs if their first elements often repeat.
 fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
-    /// With fewer pairs, first elements may repeat by chance.
+    /// The minimum sample size. In a smaller sample, first elements may repeat by chance.
     const PAIRS_MIN: usize = 4;
     if model.takes_numbers() || !model.has_keys() {
         return model.takes_numbers() && are_pairs(ops);
@@ -198,7 +198,7 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
     pairs >= PAIRS_MIN && keys.len() * 2 <= pairs
 }
 
-/// Maps functions that return the counter's new total to `add-and-get`.
+/// Treats a function as `add-and-get` if it returns the counter's new total.
 fn count_totals(words: &mut Words, ops: &[Op]) {
     let mut asked = std::collections::HashMap::new();
     let mut totals: Vec<&str> = Vec::new();
@@ -253,7 +253,7 @@ fn infer_initial(
     Some((held, note))
 }
 
-/// Derives the initial value from the first `add-and-get`, provided that it ran alone.
+/// Computes the initial value if the first operation is an `add-and-get` with no concurrent calls.
 fn opening(ops: &[Op]) -> Option<Value> {
     let [asked, answered, ..] = ops else {
         return None;

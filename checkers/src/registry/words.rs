@@ -9,22 +9,22 @@ use super::together;
 use crate::formats::{other_names, plain_name};
 use crate::{Op, OpType, Process, Value};
 
-/// The translation from a history's conventions to a model's.
+/// Rules for rewriting a history's operations into the form that a model expects.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Words {
-    /// Maps the history's function names to the model's.
+    /// Maps function names in the history to the names that the model uses.
     pub(super) functions: Vec<(String, MappedFunction)>,
-    /// "4" is the number 4.
+    /// Whether to treat numeric strings such as "4" as numbers.
     pub(super) numbers_in_text: bool,
     pub(super) clock: Option<Clock>,
     pub(super) locks: Locks,
-    /// A read returns several counters.
+    /// Whether each read returns several counters.
     pub(super) together: bool,
     /// Clients have names, not numbers.
     pub(super) named_clients: bool,
 }
 
-/// The model's equivalent of a function.
+/// The model function that an alias maps to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct MappedFunction {
     pub name: &'static str,
@@ -201,8 +201,8 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
     ),
 ];
 
-/// Maps each function to the model's equivalent, or returns `None` if any has no equivalent. A
-/// model without its own aliases borrows them from a model with the same functions.
+/// Translates function names to the names that the model uses. Returns `None` if any name is
+/// unknown. If the model defines no aliases, the aliases of the other models are tried.
 pub(super) fn in_words_of(
     model: &ModelKind,
     functions: &[&str],
@@ -216,7 +216,6 @@ pub(super) fn in_words_of(
     })
 }
 
-/// Maps one function to the model's equivalent.
 fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<MappedFunction> {
     let plain = plain_name(theirs);
     let is_same = |name: &str| plain_name(name) == plain;
@@ -236,7 +235,7 @@ fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<MappedFuncti
     Some(MappedFunction { name, is_negative })
 }
 
-/// The models that have aliases, most likely first.
+/// The models that have function aliases, in detection order.
 pub(super) fn spoken() -> impl Iterator<Item = &'static ModelKind> {
     VOCABULARIES
         .iter()

@@ -1,7 +1,7 @@
 //! The fraction of time during which clients were served.
 //!
-//! An operation is *served* if it succeeded or was declined because of the data, like a failed
-//! compare-and-set. Errors, unknown outcomes and missing responses are not served.
+//! An operation is *served* if it succeeded or if its precondition was false, as in a failed
+//! compare-and-set. An operation with an error, an unknown outcome or no response is unserved.
 //!
 //! Availability is weighted by time. A blocked client sends no requests, so counting operations
 //! would hide an outage. This problem is called *coordinated omission*; wrk2 and HdrHistogram
@@ -28,7 +28,7 @@ pub struct Availability {
     pub is_lower_bound: bool,
 }
 
-/// Without a failure in n tries, the failure rate is below 3/n with 95 % confidence (Hanley &
+/// After n trials with no failures, the failure rate is below 3/n with 95 % confidence (Hanley &
 /// Lippman-Hand, *If nothing goes wrong, is everything all right?*, JAMA 1983).
 const RULE_OF_THREE: f64 = 3.0;
 
@@ -63,8 +63,8 @@ impl Availability {
         Availability::new(calls.0, calls.1, times.0, times.1)
     }
 
-    /// The fraction of client time that was served. Counts operations instead if the history has no
-    /// times. Returns 0 if there were no operations.
+    /// The fraction of client time spent on served operations. If the history has no times, returns
+    /// the fraction of operations that were served. Returns 0 if there were no operations.
     pub fn share(&self) -> f64 {
         match self.client_ns {
             0 => self.served as f64 / self.invoked.max(1) as f64,
@@ -100,13 +100,13 @@ impl Availability {
 pub struct ClientTime {
     /// The time of each process's last completion.
     answered: ByInt<Option<i64>>,
-    /// For each node, the times at which processes retired after an unknown outcome. Their clients
-    /// continue as new processes.
+    /// The end times of operations with unknown outcomes, by node. The client continues under a new
+    /// process ID, and its client time resumes from the stored time.
     retired: Vec<Vec<i64>>,
 }
 
 impl ClientTime {
-    /// Starts an operation and returns the start of its client time.
+    /// Returns the start of the client time for a new operation.
     pub fn begin(&mut self, process: i64, time: i64, node: Option<NameId>) -> i64 {
         let idle_since = self.answered.get(process);
         let since = idle_since.or_else(|| self.retired_at(node).pop());
@@ -137,7 +137,7 @@ impl ClientTime {
     }
 }
 
-/// Whether this completion shows that the store served its call.
+/// Whether the store served the operation.
 pub fn is_served(op: &Op) -> bool {
     match op.kind {
         OpType::Ok => true,
@@ -149,7 +149,7 @@ pub fn is_served(op: &Op) -> bool {
     }
 }
 
-/// Whether the error is `["declined" …]`: the store rejected the operation because of the data.
+/// Whether the error is `["declined" …]`, which means that a precondition was false.
 pub fn is_declined(error: &Value) -> bool {
     let kind = error.as_items().and_then(<[Value]>::first).unwrap_or(error);
     kind.as_name() == Some("declined")

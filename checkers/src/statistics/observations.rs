@@ -1,8 +1,8 @@
-//! Counts how much state the store revealed. Checkers need observations to detect a violation.
+//! Counts the values that clients observed. Checkers need observations to detect a violation.
 //!
-//! An *observation* is a returned value that an update could have changed. Each register read, each
-//! element of a returned set or list, and each read in a transaction counts as one. A declined
-//! acquire or compare-and-set also counts, because a faulty store might have granted it.
+//! An *observation* is a returned value that an update could have changed. A register read or a
+//! read in a transaction is one observation. A set or list read is one observation per element. A
+//! declined acquire or compare-and-set is also an observation, since it reveals the store's state.
 
 use super::availability::is_served;
 use crate::history::value::MicroF;
@@ -41,11 +41,11 @@ const READS: &[&str] = &[
 pub struct Observer {
     /// The model has no reads, so acknowledgments count as observations.
     has_no_reads: bool,
-    /// The model has no updates, so reads count without a preceding update.
+    /// The model has no updates, so reads are observations from the very start.
     has_no_updates: bool,
 }
 
-/// The contribution of one completion.
+/// The observations and updates in one completion.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Seen {
     pub observations: u64,

@@ -1,11 +1,11 @@
 //! The longest outage for each fault.
 //!
-//! An outage is the gap between two served operations, excluding any idle time at the start of the
-//! gap. It starts as soon as an operation is pending.
+//! An outage starts when a client begins waiting and ends when the next operation is served. Idle
+//! time before the first request is not part of the outage.
 //!
-//! If an outage starts before a fault, it is measured from the start of the fault. Healing can also
-//! disrupt a store, so a fault is also blamed for outages that outlast it or start soon after it.
-//! These outages are cut off when the next fault starts.
+//! If an outage starts before a fault, only the part after the injection is attributed to the
+//! fault. Healing can also disrupt a store. Outages that continue past healing or start soon after
+//! healing are therefore attributed to the fault too, but only until the next fault starts.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ use serde::Serialize;
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::names::{NameId, Names};
 
-/// A healed fault is blamed for outages that start within this time, unless another fault has
-/// started.
+/// An outage that starts within this period after healing is attributed to the healed fault. The
+/// period ends early if another fault starts.
 const AFTERMATH_NS: i64 = 5_000_000_000;
 
 /// An interval without service.

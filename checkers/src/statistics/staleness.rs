@@ -1,10 +1,10 @@
 //! Measures the staleness of register reads and the convergence of replicas.
 //!
-//! A read *misses* a write that started after the observed write ended, and ended before the read
-//! started. *k* is the number of missed writes (k-atomicity: Aiyer, Alvisi & Bazzi, DISC 2005). *Δ*
-//! is the time from the first completion of a missed write to the start of the read (Golab, Li &
-//! Shah, *Analyzing consistency properties for fun and profit*, PODC 2011). Both are lower bounds,
-//! and both are zero for a linearizable register.
+//! Suppose that a read returns the value of write W. The read *misses* every write that ran
+//! entirely between the end of W and the start of the read. *k* is the number of missed writes
+//! (k-atomicity: Aiyer, Alvisi & Bazzi, DISC 2005). *Δ* is the time from the first completion of a
+//! missed write to the start of the read (Golab, Li & Shah, *Analyzing consistency properties for
+//! fun and profit*, PODC 2011). Both are lower bounds. A linearizable register has k = Δ = 0.
 //!
 //! Replicas *converge* on a key if they settle on the same value after the last write. Only the
 //! replicas that clients read from are compared.
@@ -25,18 +25,17 @@ use crate::history::names::{NameId, Names};
 use crate::{Op, OpType, Value};
 pub use convergence::Convergence;
 
-/// The position of an event that never occurs in the history.
+/// A placeholder position for an event that never happened.
 const NEVER: u32 = u32::MAX;
 
-/// Staleness of a run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Staleness {
     pub overall: Stale,
     /// One entry per node. Empty if the history names no nodes.
     pub nodes: Vec<Stale>,
-    /// One entry per injected fault, covering the reads that started during it.
+    /// One entry per injected fault, covering the reads that started while the fault was active.
     pub faults: Vec<Stale>,
-    /// Reads of unknown staleness: their value was written to the key more than once, or never.
+    /// The number of reads whose staleness is unknown because no single write matches their value.
     pub untold: u64,
     pub convergence: Convergence,
 }
@@ -72,7 +71,7 @@ pub struct Stale {
     /// A histogram of stale reads by number of missed writes. The last bucket is unbounded.
     pub k: Vec<Bucket>,
     pub k_max: u64,
-    /// Δ in nanoseconds, or `None` if no stale read has times.
+    /// Percentiles of Δ in nanoseconds. `None` if there are no stale reads with timestamps.
     pub delta: Option<Latency>,
 }
 
@@ -142,7 +141,7 @@ pub(super) struct Recorder {
     writes: Vec<Write>,
     reads: Vec<Read>,
     faults: Vec<Vec<usize>>,
-    /// By process.
+    /// The pending operation of each process.
     open: ByInt<Option<Opened>>,
 }
 

@@ -14,7 +14,7 @@ pub(super) const SIGNIFICANT_DIGITS: u8 = 2;
 /// Latencies are capped at one hour.
 pub(super) const NS_MAX: u64 = 3_600_000_000_000;
 
-/// Percentiles in nanoseconds, usually of the latency of successful operations.
+/// Percentiles of a duration, such as operation latency, in nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Latency {
     pub p50: u64,
@@ -47,7 +47,7 @@ pub struct FunctionStatistics {
     pub info: u64,
     /// Invocations per second, or `None` if the history has no times.
     pub rate: Option<f64>,
-    /// `None` if no successful operation has times.
+    /// The latency of successful operations, if any were timed.
     pub latency: Option<Latency>,
     pub availability: Availability,
 }

@@ -86,7 +86,7 @@ fn transfers_join_two_different_existing_accounts() {
     }
 }
 
-/// The `(key, value)` pairs written by a call, if they are required to be unique.
+/// The `(key, value)` pairs that a call writes. Empty for calls whose values may repeat.
 fn written(call: &Call) -> Vec<(i64, i64)> {
     match call {
         Call::Write { key, value } => vec![(*key, *value)],

@@ -1,12 +1,12 @@
 //! Converts dbcop's `history.bincode` to the equivalent JSON, one transaction per line.
 //!
 //! Numbers and lengths are 8 bytes, little-endian. Booleans are 1 byte. The header has five run
-//! parameters (id, nodes, variables, transactions, events) and three length-prefixed strings
-//! (database, start, end). Nested length-prefixed lists of sessions, transactions and events
-//! follow. An event has a write flag, a variable, a value and a success flag. A transaction ends
-//! with a commit flag.
+//! parameters (id, nodes, variables, transactions, events) and three strings (database, start,
+//! end). The body is a list of sessions, each containing a list of transactions. A transaction is a
+//! list of events followed by a commit flag. An event has a write flag, a variable, a value and a
+//! success flag. Every string and list starts with its length.
 //!
-//! Source: the histories and the code of dbcop (Biswas & Enea, OOPSLA 2019), as of that year.
+//! Source: the 2019 histories and code of dbcop (Biswas & Enea, OOPSLA 2019).
 
 use std::io::{self, BufRead, ErrorKind, Read, Write as _};
 
@@ -19,8 +19,8 @@ const INT_BYTES: usize = 8;
 const HEAD_MAX: u64 = 1 << 32;
 const TEXT_BYTES_MAX: u64 = 1 << 10;
 
-/// Converts the input to JSON if it is a binary dbcop history. The binary header contains zero
-/// bytes, which distinguishes it from text.
+/// Converts the input to JSON if it is a binary dbcop history. Text is never mistaken for this
+/// format, because the binary header contains zero bytes.
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, HEAD_INTS * INT_BYTES)?;
     let ints = head.as_chunks::<INT_BYTES>().0.iter();

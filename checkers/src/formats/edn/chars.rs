@@ -18,7 +18,7 @@ impl Quoting for Quoted {
         edn_plain_length(bytes)
     }
 
-    /// One to three octal digits, at most `\377`.
+    /// Parses an octal escape of one to three digits. The maximum value is `\377`.
     fn other_escape(cursor: &mut Cursor<'_>) -> Parsed<char> {
         let at = cursor.at;
         let mut code: u32 = 0;
@@ -40,13 +40,13 @@ impl Quoting for Quoted {
 }
 
 impl<'t> Edn<'t> {
-    /// The string whose opening quote is at the cursor.
+    /// Parses a string. The cursor must be at the opening quote.
     #[inline]
     pub(super) fn string(&mut self) -> Parsed<Cow<'t, str>> {
         self.cursor.string::<Quoted>()
     }
 
-    /// The character whose backslash is at the cursor.
+    /// Parses a character literal. The cursor must be at the backslash.
     pub(super) fn character(&mut self) -> Parsed<char> {
         const EXPECTED: &str = "a character: \\c, \\newline, \\space, \\tab or \\uXXXX";
         let at = self.cursor.at;

@@ -1,4 +1,4 @@
-//! EDN's numbers in all their forms.
+//! Parses EDN numbers.
 //!
 //! An integer that fits in 64 bits is an [`Int`](Value::Int), with or without `N`. A decimal
 //! (`1.5M`) of at most 15 digits is a [`Float`](Value::Float), which preserves those digits. Larger

@@ -15,7 +15,7 @@ use super::token::{ends_token, is_blank};
 
 pub(in crate::formats) struct Edn<'t> {
     pub cursor: Cursor<'t>,
-    /// Whether the text is complete. If not, a token at its end may continue in unread input.
+    /// Whether the text is complete. Incomplete text may end in the middle of a token.
     text_is_whole: bool,
 }
 
@@ -40,7 +40,6 @@ impl<'t> Edn<'t> {
         }
     }
 
-    /// Reads the operation at the cursor.
     pub fn op(&mut self, context: Context, op: &mut Op) -> Parsed<()> {
         self.cursor.recycle(std::mem::take(&mut op.value));
         let start = self.cursor.at;
@@ -140,13 +139,12 @@ impl<'t> Edn<'t> {
         }
     }
 
-    /// The next value, after any blanks, comments and discards.
+    /// Parses the next value, skipping whitespace, comments and discarded forms (`#_`).
     pub fn value(&mut self) -> Parsed<Value> {
         self.space()?;
         self.value_here()
     }
 
-    /// The value that begins at the cursor.
     fn value_here(&mut self) -> Parsed<Value> {
         let Some(byte) = self.cursor.peek() else {
             return Err(self.cursor.unexpected(VALUE));
@@ -179,7 +177,7 @@ impl<'t> Edn<'t> {
         Ok(value)
     }
 
-    /// Skips whitespace, comments and discards.
+    /// Skips whitespace, comments and discarded forms (`#_`).
     #[inline]
     pub fn space(&mut self) -> Parsed<()> {
         if self.cursor.peek() == Some(b' ') {
@@ -284,7 +282,7 @@ impl<'t> Edn<'t> {
         Ok(self.cursor.entries(members))
     }
 
-    /// The members of the collection whose opening byte is at the cursor.
+    /// Parses the members of a collection. The cursor must be at the opening bracket.
     fn members_until(&mut self, close: u8) -> Parsed<Vec<Value>> {
         self.cursor.enter()?;
         self.cursor.at += 1;

@@ -52,8 +52,8 @@ impl fmt::Display for Line<'_> {
 
 /// Formats the value as EDN.
 ///
-/// A keyword or symbol that EDN cannot express, such as one containing a space, becomes a string. A
-/// tag that EDN cannot express is dropped.
+/// Keywords and symbols that are invalid in EDN, such as names with spaces, are written as strings.
+/// Invalid tags are dropped.
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -7,8 +7,8 @@
 //! | others | the id of a lease, or a revision | `[revision]` |
 //!
 //! A guard is `[key revision version]`. An action is `[:put key value lease]`, `[:delete key]` or
-//! `[:range begin end limit]`, where a range may end with `:keys-only`. A result is the number of
-//! deleted keys or `[count [key value revision] …]`.
+//! `[:range begin end limit]`. A range action may have `:keys-only` as an extra element. A result
+//! is either `[count [key value revision] …]` or the number of deleted keys.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -30,7 +30,7 @@ fn list(mut items: Vec<Value>) -> Value {
     Value::List(items)
 }
 
-/// Parses an object and returns the values of the members `names`, in that order.
+/// Parses an object and returns one value for each field name in `names`.
 fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Value; N]> {
     let mut values = [const { Value::Nil }; N];
     json.members(|key, json| {
@@ -141,7 +141,7 @@ fn transaction(json: &mut Json<'_>) -> Parsed<Value> {
     Ok(Value::List(parts.map(list).into()))
 }
 
-/// Parses one action of a transaction. Its arguments are either nested or next to the type.
+/// Parses one action of a transaction. The arguments may be in a nested object or beside `Type`.
 fn action(json: &mut Json<'_>) -> Parsed<Value> {
     let at = json.cursor.at;
     let mut kind = Value::Nil;
@@ -183,7 +183,7 @@ fn action(json: &mut Json<'_>) -> Parsed<Value> {
     })
 }
 
-/// The first key after all keys with this prefix, or etcd's open range end if there is none.
+/// Returns the exclusive upper bound for keys with this prefix. In etcd, `\0` means unbounded.
 fn after_prefix(prefix: &str) -> Value {
     let mut bytes = prefix.as_bytes().to_vec();
     while let Some(last) = bytes.pop() {
@@ -272,8 +272,8 @@ fn result(json: &mut Json<'_>) -> Parsed<Value> {
     Ok(list(shown))
 }
 
-/// Returns a watch's previously unseen events and their hashes. Most clients see the same events,
-/// and skipping an event is much cheaper than parsing it.
+/// Returns the new events of a watch, along with their hashes. Events in `known` are skipped to
+/// save parsing time, because most clients see the same events.
 pub(super) fn watched(json: &mut Json<'_>, known: &HashSet<u64>) -> Parsed<(Vec<Value>, Vec<u64>)> {
     let (mut seen, mut hashes) = (Vec::new(), Vec::new());
     json.items(|json| {

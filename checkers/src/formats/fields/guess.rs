@@ -1,7 +1,7 @@
 //! Recognizes operation fields by the names that other tools use.
 //!
-//! Names are [normalized](other_names::plain) before comparison. The standard name always wins.
-//! Among aliases, the first with a value of the right type wins.
+//! Names are [normalized](other_names::plain) before comparison. The standard name takes precedence
+//! over aliases. If a field appears under several aliases, the first valid value is used.
 
 use crate::formats::outcome::{self, OutcomeClues};
 use crate::formats::{other_names, times};
@@ -13,7 +13,7 @@ use super::{Field, Fields};
 #[derive(Debug, Default)]
 pub(super) struct Guessed {
     outcome: OutcomeClues,
-    /// The type marks a completion but does not give the outcome.
+    /// Whether the event type is a word like `return`, which does not specify the outcome.
     has_just_ended: bool,
     /// Named arguments.
     arguments: Vec<(Value, Value)>,
@@ -61,7 +61,8 @@ impl Field {
     }
 }
 
-/// Assembles named arguments into a compare-and-set pair, or a transfer if there is an amount.
+/// Combines named arguments into one value. The result is a transfer if `amount` is present, and a
+/// compare-and-set pair otherwise.
 pub(in crate::formats) fn argument(object: &Value) -> Option<Value> {
     let old = other_names::named(object, &OLDS)?.clone();
     let new = other_names::named(object, &NEWS)?.clone();
@@ -99,8 +100,9 @@ fn is_envelope(name: &str, value: &Value) -> bool {
 }
 
 impl Fields<'_> {
-    /// Handles a member with a non-standard name. Ignores it if the field is already set or the
-    /// value has the wrong type, since the name may mean something else to the writer.
+    /// Treats a non-standard member name as a possible field alias. The member is ignored if the
+    /// field is already set or the value has the wrong type. Other tools may use the same name for
+    /// unrelated data.
     #[cold]
     pub fn guess(&mut self, name: &str, value: Value, at: usize) {
         let name = other_names::plain(name);
@@ -116,8 +118,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Handles the members of a nested object. If the object describes the function, its `type` is
-    /// the function's name.
+    /// Handles the members of a nested object. In an object that describes the function, such as
+    /// `"op": {"type": "write"}`, `type` holds the function name.
     fn guess_parts(&mut self, parts: Vec<(Value, Value)>, is_function: bool, at: usize) {
         let names_one = |(name, _): &(Value, Value)| {
             name.as_name().and_then(Field::from_other_name) == Some(Field::F)
@@ -183,8 +185,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Sets the event type from `word`. If an event is marked as an invocation, its outcome is
-    /// ignored, because some tools write the outcome into both events.
+    /// Sets the event type from `word`. An invocation marker takes precedence over an outcome,
+    /// because some tools record the outcome on invocations too.
     fn guess_kind(&mut self, word: &str) {
         let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
             return;
@@ -199,7 +201,7 @@ impl Fields<'_> {
         }
     }
 
-    /// Records that the type marks a completion without giving the outcome.
+    /// Records that the event type is a word like `return`, which does not specify the outcome.
     #[cold]
     pub(super) fn note_end(&mut self) {
         self.others.get_or_insert_default().has_just_ended = true;

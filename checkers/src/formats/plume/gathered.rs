@@ -1,5 +1,5 @@
-//! Regroups interleaved transactions, as in a log shared by several clients. They are buffered
-//! until the end of the input, then yielded in the order of their first lines.
+//! Regroups interleaved transactions, which occur when several clients share a log. Transactions
+//! are buffered until the end of the input, then yielded in order of first appearance.
 
 use rustc_hash::FxHashMap;
 
@@ -35,7 +35,7 @@ impl Gathered {
         self.lines += 1;
         let owner = (line.session, line.transaction);
         let before = self.last.insert(line.session, line.transaction);
-        // All aborted transactions share one ID, so only a change of ID marks where they end.
+        // Aborted transactions share one ID, so group their lines only if they are consecutive.
         let goes_on = line.transaction != ABORTED || before == Some(ABORTED);
         let known = self.places.get(&owner).filter(|_| goes_on).copied();
         let place = known.unwrap_or_else(|| {
@@ -51,7 +51,7 @@ impl Gathered {
         Ok(())
     }
 
-    /// The next transaction, once all lines are read.
+    /// Returns the next transaction. Call this only after pushing all lines.
     pub fn next(&mut self) -> Option<Whole> {
         let next = self.transactions.get_mut(self.handed_out)?;
         self.handed_out += 1;

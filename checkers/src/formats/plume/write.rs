@@ -1,9 +1,9 @@
-//! Writing Plume's text, for PolySI, Plume, AWDIT and dbcop to read.
+//! Writes Plume's text format, which PolySI, AWDIT and dbcop also accept.
 //!
-//! The format supports only committed and aborted transactions on integers. A single read or write
-//! of a keyed register becomes its own transaction. A read of nil (the initial state) is written as
-//! 0, so a history that also writes 0 is rejected as ambiguous. Invocations and non-client
-//! operations are omitted.
+//! The format supports only integer keys and values, and every transaction must commit or abort. A
+//! single read or write of a keyed register becomes its own transaction. Nil (the initial state) is
+//! encoded as 0. A history that both reads nil and writes 0 is therefore rejected as ambiguous.
+//! Invocations and non-client operations are omitted.
 
 use std::io::Write as _;
 
@@ -15,7 +15,7 @@ use super::ABORTED;
 
 #[derive(Default)]
 pub(super) struct Lines {
-    /// The transactions written so far.
+    /// The number of committed transactions written so far.
     transactions: i64,
     nil_was_read: bool,
     zero_was_written: bool,

@@ -10,7 +10,7 @@ fn check(text: impl Into<Vec<u8>>, expected: &str) {
 const FIX: &str = "correct it, or pass --skip-bad-lines to skip this line";
 const TORN: &str = "if the run that wrote it was killed, pass --drop-torn-line";
 
-/// Checks the error for an EDN operation on line 2 that ends with `rest`.
+/// Builds an EDN operation that ends with `rest`, puts it on line 2, and checks the error.
 #[track_caller]
 fn check_edn(rest: &str, expected: &str) {
     let good = "{:type :ok, :process 0, :f :r}";

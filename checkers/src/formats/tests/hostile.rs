@@ -175,7 +175,7 @@ fn skipping_in_a_vector_keeps_the_rest() {
     };
     let mut reader = reader(text, options).unwrap();
     assert_eq!(reader.by_ref().filter(Result::is_ok).count(), 3);
-    // The wrong type, the open string, and the vector that never closes.
+    // The three errors are the invalid type, the unterminated string and the unclosed vector.
     assert_eq!(reader.skipped().count, 3);
 }
 

@@ -1,10 +1,10 @@
-//! The phases and fault windows of a history, read from the operations of named processes.
+//! Extracts the phases and fault windows from a history's harness and nemesis events.
 
 use crate::history::events::{FaultWindow, HARNESS, LEADER, Leader, NEMESIS, Phase};
 use crate::{Op, OpType, Process, Value};
 
 /// Jepsen's nemesis functions, as `(inject, heal, family)`. `start-F` and `stop-F` also work for
-/// any family F. Healing takes precedence, so `start` means "restart" while nodes are killed.
+/// any family F. `start` is ambiguous: it heals an active kill, and otherwise begins a new fault.
 const JEPSEN_PAIRS: [(&str, &str, &str); 7] = [
     ("kill", "start", "kill"),
     ("kill", "restart", "kill"),

@@ -140,7 +140,7 @@ proptest! {
             let next = client(index as u64, process, kind, ["read", "write"][f]);
             let last = taken.iter().rev().find(|op| op.process == next.process);
             let open = last.filter(|op| op.kind == OpType::Invoke);
-            // Every event starts a call, unless it completes a pending one.
+            // An event either completes a pending call or starts a new call.
             let new = call(calls.len(), process);
             let expected = match (open, kind) {
                 (None, OpType::Invoke) => Some(Paired::Invoked(new)),

@@ -1,8 +1,8 @@
 //! A compact representation of transactions.
 //!
-//! As nested lists, every transaction would allocate and free dozens of small values. Here, its
-//! micro-operations share one vector, and lists returned by reads stay unparsed. A checker can
-//! compare such a list as text with the key's known list and parse only the new elements.
+//! Storing a transaction as nested lists takes dozens of small allocations. This module stores all
+//! micro-operations in one vector and keeps the lists returned by reads as unparsed text. A checker
+//! can compare that text with an earlier read of the key and parse only the new elements.
 
 use crate::history::Value;
 
@@ -47,7 +47,7 @@ impl MicroF {
 pub enum MicroValue {
     Nil,
     Int(i64),
-    /// A list of natural numbers, as a range for [`MicroOps::digits`].
+    /// A list of natural numbers. Pass the two offsets to [`MicroOps::digits`] to get its text.
     List(u32, u32),
 }
 
@@ -62,9 +62,9 @@ pub struct MicroOp {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MicroOps {
     ops: Vec<MicroOp>,
-    /// The elements of all lists in decimal, space-separated within each list.
+    /// The concatenated text of all lists. Spaces separate the numbers within a list.
     digits: Vec<u8>,
-    /// Functions were written as keywords, not as strings.
+    /// Whether the file wrote function names as keywords rather than strings.
     pub keywords: bool,
 }
 

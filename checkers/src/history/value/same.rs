@@ -1,5 +1,5 @@
-//! Equality of values. Lists are ordered; sets and maps are not. As in EDN, 1 and 1.0 differ. JSON
-//! has a single number type, so its reader parses both as the integer 1.
+//! Equality of values. Order matters for lists but not for sets or maps. As in EDN, 1 and 1.0 are
+//! different values. JSON has only one number type, so the JSON reader converts 1.0 to 1.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;

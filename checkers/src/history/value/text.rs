@@ -1,7 +1,7 @@
-//! Short text without an allocation.
+//! A string type that stores short text without allocating.
 //!
-//! A history has millions of short names and keys, and allocating each would cost more than
-//! parsing. Up to 23 bytes are stored inline. Longer strings are reference-counted.
+//! A history has millions of short names and keys, so heap allocation would dominate parsing time.
+//! Strings of up to 23 bytes are stored inline. Longer strings are reference-counted.
 
 use std::borrow::{Borrow, Cow};
 use std::fmt;

@@ -105,7 +105,7 @@ fn levels_of_registers_are_decided_by_their_axioms() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(vec![micro("w", 1, 1), micro("w", 2, 1)]));
     recording.call(0, "txn", txn(vec![micro("w", 1, 2), micro("w", 2, 2)]));
-    // Read half of each transaction: read committed allows that, read atomic does not.
+    // Seeing half of each transaction violates read atomic but not read committed.
     recording.call(1, "txn", txn(vec![micro("r", 1, 1), micro("r", 2, 2)]));
     let claims = [Model::ReadCommitted, Model::ReadAtomic];
     let report = check(&recording, "rw-register", &claims);
@@ -116,7 +116,7 @@ fn levels_of_registers_are_decided_by_their_axioms() {
     assert_eq!(answers(&report), expected);
 }
 
-/// Axiom violations also get their lattice name, even in a history of completions only.
+/// An axiom violation is reported with its anomaly name, even if invocations are missing.
 #[test]
 fn cyclic_information_breaks_read_committed_by_its_name() {
     let mut recording = Recording::default();

@@ -1,4 +1,4 @@
-//! The exact wording of one finding of each familiar kind.
+//! Tests the exact wording of common findings.
 
 use crate::check::Params;
 use crate::consistency::Model;
@@ -8,8 +8,8 @@ use crate::{OpType, Process, Value};
 struct Case {
     checker: &'static str,
     claims: &'static [Model],
-    /// Process, function and JSON result of each operation. Operation `i` completes at index
-    /// `2i + 1`, and fails if its function starts with `!`.
+    /// The process, function and JSON result of each operation. Operation `i` completes at index
+    /// `2i + 1`. A `!` before the function name marks a failed operation.
     history: &'static [(i64, &'static str, &'static str)],
     title: &'static str,
     summary: &'static str,

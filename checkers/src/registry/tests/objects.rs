@@ -9,7 +9,7 @@ fn judge(events: &[Event], independent: Option<bool>) -> Validity {
     judged(&edn(events), "", independent, &Params::default()).validity
 }
 
-/// Operations on one object do not affect another of the same kind.
+/// Objects with different keys are checked independently.
 #[test]
 fn every_object_has_its_own_key() {
     let valid: &[&[Event]] = &[
@@ -39,7 +39,7 @@ fn every_object_has_its_own_key() {
             (1, "invoke", "read", "[3 nil]"),
             (1, "ok", "read", "[3 [1]]"),
         ],
-        // The answer may lack the key.
+        // A completion may omit the key.
         &[
             (0, "invoke", "acquire", "[3 nil]"),
             (0, "ok", "acquire", "nil"),
@@ -85,7 +85,7 @@ fn every_object_has_its_own_key() {
     }
 }
 
-/// A violation on one of several objects is reported with its key.
+/// If a history has several objects, a violation names the key of the affected object.
 #[test]
 fn violations_are_found_on_any_key() {
     let rows: &[Event] = &[
@@ -172,7 +172,7 @@ fn a_fencing_token_may_stand_in_a_map() {
     assert_eq!(answers([tokens[1], tokens[0]]), Validity::Invalid);
 }
 
-/// Each of two locks has its own increasing tokens.
+/// Fencing tokens only need to increase within each lock.
 #[test]
 fn a_named_lock_may_answer_with_a_token() {
     let judge = |tokens: [&'static str; 3], model| {
@@ -351,7 +351,7 @@ fn transfer() -> Value {
     )
 }
 
-/// It is a violation for two reads to see two increments in opposite orders.
+/// Two reads must agree on the order of two increments.
 #[test]
 fn counters_read_together_are_transactions() {
     let judge = |second: &str| {

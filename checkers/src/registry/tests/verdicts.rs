@@ -144,7 +144,7 @@ fn a_forked_set_is_not_linearizable() {
             Validity::Invalid
         );
     }
-    // Every element survives, and every session sees the elements that it must see.
+    // No element is lost, and no session misses one of its causal dependencies.
     assert_eq!(answer(&forked, "set", &[Model::Causal]), Validity::Valid);
 }
 
@@ -189,7 +189,7 @@ fn a_compare_and_set_that_answered_false_did_not_swap() {
     );
 }
 
-/// Some functions return their argument, and others the new value.
+/// In this history, `add` returns its argument and `increment` returns the new total.
 #[test]
 fn each_function_of_a_counter_answers_in_its_own_way() {
     let mixed = json(&[
@@ -218,8 +218,8 @@ fn an_element_may_be_a_list() {
     assert_eq!(answer(&missed, "linearizable-set", &[]), Validity::Invalid);
 }
 
-/// The write of y=2 ended before the write of y=3 began. So x=1, written before y=2, must be
-/// visible to the read of x after y=3.
+/// Process 0 writes x=1 and then y=2. Later, process 1 writes y=3 and then reads x. If writes are
+/// linearizable, the read must return 1.
 #[test]
 fn a_sequential_order_has_the_writes_in_time_where_these_are_linearizable() {
     let events = json(&[
@@ -274,7 +274,7 @@ fn zero_is_the_default_initial_value() {
     assert_eq!(answer(&reads("0", "0"), "register", &[]), Validity::Invalid);
 }
 
-/// Three increments, of which the last two both return 2.
+/// Two concurrent increments both return 2, so one increment was lost.
 #[test]
 fn an_increment_that_is_lost_is_reported() {
     let events = json(&[
@@ -292,7 +292,7 @@ fn an_increment_that_is_lost_is_reported() {
     assert_eq!(answer(&right, "counter-inc", &[]), Validity::Invalid);
 }
 
-/// With whole-collection reads, long histories are decided without a search.
+/// If reads return the whole collection, even a long history can be checked without a search.
 #[test]
 fn whole_reads_reveal_the_order() {
     for (model, add) in [
@@ -326,7 +326,7 @@ fn whole_reads_reveal_the_order() {
             judged.expect("a readable history").validity
         };
         assert_eq!(judge(&recording), Validity::Valid, "{model}");
-        // One read returns the next element but misses an acknowledged element.
+        // The read returns the second new element but misses the first.
         let last = recording.ops.len() as i64;
         recording.call(0, add, last);
         recording.call(0, add, last + 1);
@@ -366,7 +366,7 @@ fn a_retried_value_belongs_to_the_successful_transaction() {
     }
 }
 
-/// A history without reads is valid. If it has reads and all fail, the verdict is unknown.
+/// A history without reads is valid. If every attempted read failed, the verdict is unknown.
 #[test]
 fn a_history_without_reads_is_valid_and_says_so() {
     let mut recording = Recording::default();

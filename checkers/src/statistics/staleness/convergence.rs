@@ -1,4 +1,4 @@
-//! Whether replicas converged on each key after its last write and the last fault.
+//! Checks whether replicas agree on each key once writes and faults have stopped.
 
 use serde::Serialize;
 
@@ -12,11 +12,11 @@ pub struct Convergence {
     pub converged: u64,
     /// Keys on which the last reads from two nodes differ.
     pub diverged: u64,
-    /// Keys that could not be tested. Either a write has an unknown outcome, or fewer than two
-    /// nodes were read after the last write and fault.
+    /// Keys that could not be tested. A test requires a known outcome for every write. It also
+    /// requires reads from at least two nodes after writes and faults have stopped.
     pub untested: u64,
-    /// The longest time to converge, measured from the last write or fault, whichever is later.
-    /// `None` if it could not be measured for any key.
+    /// The longest time that a key took to converge after writes and faults stopped. `None` if no
+    /// measurement is available.
     pub slowest_ns: Option<u64>,
 }
 

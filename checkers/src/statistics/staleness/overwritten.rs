@@ -7,8 +7,8 @@ use super::{Lag, NEVER, Read, Write};
 use crate::history::intern::{NIL, ValueId};
 use crate::history::sorting::sort_ids;
 
-/// The lag of each read, or `None` if its value does not identify a write. `writes` and `reads`
-/// must belong to one key and be sorted by start.
+/// Computes the lag of each read. An entry is `None` if the read matches no unique write. `writes`
+/// and `reads` must belong to one key and be sorted by start time.
 pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
     let finished = finished(writes);
     // Indices into `writes`, in order of completion.
@@ -24,7 +24,7 @@ pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
         }
         let finished = match finished.get(&read.value) {
             Some(finished) => (*finished)?,
-            // Before the first write.
+            // The read returned the initial state.
             None if read.value == NIL => 0,
             None => return None,
         };
@@ -43,7 +43,7 @@ pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
     reads.iter().map(lag).collect()
 }
 
-/// Maps each value to the completion of its write, or to `None` if it was written repeatedly.
+/// Maps each value to the position where its write completed. Duplicate values map to `None`.
 fn finished(writes: &[Write]) -> FxHashMap<ValueId, Option<u32>> {
     let mut finished = FxHashMap::default();
     for write in writes {

@@ -1,4 +1,4 @@
-//! Tests staleness against examples and a brute-force definition, and convergence against examples.
+//! Tests of staleness and convergence, including a comparison with a brute-force implementation.
 
 use proptest::prelude::*;
 
@@ -25,7 +25,7 @@ fn staleness_counts_writes_completed_before_the_read() {
         recording.call(0, "write", value);
         at_node(&mut recording, "n1");
     }
-    // This read misses two writes. The first completed at event 3, and the read starts at event 6.
+    // This read starts at event 6 and misses two writes. The earlier write completed at event 3.
     recording.call(1, "read", 1);
     at_node(&mut recording, "n2");
     recording.call(1, "read", 3);
