@@ -52,7 +52,7 @@ pub struct Cluster {
     watch: Arc<dyn Network>,
 }
 
-/// Timeout for a status request; longer than any healthy node needs.
+/// Timeout for a status request. A healthy node always responds sooner.
 const STATUS_WITHIN: Duration = Duration::from_millis(300);
 
 impl Cluster {
@@ -99,7 +99,7 @@ impl Cluster {
         }
     }
 
-    /// The status each node reports, indexed by node; `None` if the node does not respond.
+    /// Asks every node for its status. A node's entry is `None` if the node does not respond.
     async fn statuses(&self) -> Vec<Option<NodeStatus>> {
         futures_util::future::join_all(self.all().map(|node| self.status(node))).await
     }
@@ -163,7 +163,7 @@ impl Cluster {
         ["stdout.log", "stderr.log"].map(|log| dir.join(format!("{prefix}{log}")))
     }
 
-    /// Names a process in messages: the node, plus the process name if it has one.
+    /// The name of a process in messages: `NAME of n1`, or just `n1` for an unnamed process.
     fn name(&self, node: NodeId, process: usize) -> String {
         match self.target.description.process[process].name.as_str() {
             "" => node.to_string(),
@@ -171,8 +171,8 @@ impl Cluster {
         }
     }
 
-    /// Records processes that exited unexpectedly. An exit during a disk or memory fault on that
-    /// node does not count as a crash.
+    /// Records unexpected process exits as crashes. An exit is only logged if a disk or memory
+    /// fault is active on the process's node.
     pub fn watch(&self) {
         for (node, crash) in self.ended() {
             if self.disks.is_sick(node) || self.members[node.0].lock().starved {
@@ -204,7 +204,6 @@ impl Cluster {
         crashes.collect::<Vec<_>>().concat()
     }
 
-    /// Stops every node.
     pub fn stop(&self) {
         // The cluster is shutting down, so ignore exits since the last poll.
         self.ended();

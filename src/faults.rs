@@ -1,8 +1,8 @@
 //! Faults. Each family's module defines how its faults are generated, injected and observed.
 //!
-//! A fault is an [`Action`] plus a [`NodeSelector`] for its nodes or links. It has the same syntax
-//! in `--nemesis`, schedules and plans. Faults act on nodes and links only through a [`Testbed`],
-//! never directly on processes or packets.
+//! A fault consists of an [`Action`] and a [`NodeSelector`], which picks the nodes or links to
+//! target. Faults have the same syntax in `--nemesis`, schedules and plans. A fault acts only
+//! through a [`Testbed`] and never touches processes or packets directly.
 
 pub mod choice;
 mod clock;
@@ -82,12 +82,12 @@ pub struct Family {
     pub name: &'static str,
     pub about: &'static str,
     pub strikes: Scope,
-    /// The variants, selected with `family:mode`. If there is only one, its name is empty.
+    /// The variants, selected with `family:mode`. A family without variants has one unnamed mode.
     pub modes: &'static [Mode],
-    /// Whether `--nemesis all` includes this family. Faults that a store cannot be expected to
-    /// tolerate must be requested by name.
+    /// Whether `--nemesis all` includes this family. It includes only the faults that stores are
+    /// expected to tolerate. Other faults must be requested by name.
     pub bearable: bool,
-    /// The default node choices, used in turn. Each is a name from [`choice::CHOICES`].
+    /// The node choices that the planner cycles through by default. See [`choice::CHOICES`].
     pub usual: &'static [&'static str],
 }
 
@@ -107,7 +107,7 @@ pub struct Mode {
 }
 
 impl Mode {
-    /// The only mode of a family.
+    /// Creates the mode for a family that has no variants.
     const fn unnamed(strength: Strength) -> Mode {
         Mode {
             name: "",
@@ -116,7 +116,7 @@ impl Mode {
         }
     }
 
-    /// The only mode of a family that takes no strength.
+    /// Creates the mode for a family that has no variants and takes no strength.
     const fn plain(outage: Outage, inject: Inject) -> Mode {
         Mode::unnamed(Strength::Plain { outage, inject })
     }
@@ -129,8 +129,8 @@ pub enum Strength {
     Only(fn() -> Arc<dyn Action>),
     /// No parameter. `inject` implements the fault.
     Plain { outage: Outage, inject: Inject },
-    /// The parameter sets the field of [`Conditions`](crate::link::conditions::Conditions) that is
-    /// named after the family.
+    /// The parameter sets one field of [`Conditions`](crate::link::conditions::Conditions). The
+    /// field has the same name as the family.
     OfPackets {
         draw: fn(&mut ChaCha8Rng) -> String,
         effect: Effect,
@@ -144,7 +144,7 @@ pub enum Strength {
     },
 }
 
-/// A fault without its target nodes. Displays in `--nemesis` syntax.
+/// The effect of a fault, regardless of which nodes it targets. Displays in `--nemesis` syntax.
 pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     fn family(&self) -> &'static Family;
 
@@ -153,12 +153,12 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
         Outage::Nothing
     }
 
-    /// This action at half strength; `None` if it has no strength or cannot be weakened further.
+    /// Returns this action at half strength, or `None` if the action cannot be weakened.
     fn milder(&self) -> Option<Arc<dyn Action>> {
         None
     }
 
-    /// Injects the fault on the selected nodes or links. Fails if that is currently impossible.
+    /// Injects the fault on the selected nodes or links. Can fail, for example if a node is down.
     fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
@@ -204,8 +204,8 @@ impl Fault {
         self.on.named()
     }
 
-    /// Resolves roles such as "leader" to the current nodes and injects the fault. Fails if either
-    /// step is currently impossible.
+    /// Resolves roles such as "leader" to nodes, then injects the fault. Fails if no node currently
+    /// has the role or the fault cannot be injected.
     pub async fn inject(
         &self,
         testbed: &Arc<dyn Testbed>,
@@ -230,7 +230,7 @@ fn aside<T>(work: impl FnOnce() -> T) -> T {
 pub struct Needs {
     pub clocks: bool,
     pub disks: bool,
-    /// A directory entry survives a power cut only if its directory was synced.
+    /// If true, a directory entry survives a power cut only if its directory was synced.
     pub strict_names: bool,
 }
 

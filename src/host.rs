@@ -3,7 +3,7 @@
 //! - `sandbox` ensures that no process outlives a run.
 //! - `fabric` is the network between nodes.
 //! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
-//! - `abilities` detects which of these the host supports, and `machine` describes the host.
+//! - `abilities` detects which features the host supports, and `machine` describes the host.
 
 pub mod abilities;
 mod bpf;

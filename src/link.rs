@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::node::NodeId;
 
-/// A directed link: packets `from` a node `to` another.
+/// A directed link, which carries packets from one node to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Link {
     pub from: NodeId,
@@ -54,7 +54,8 @@ pub fn between(a: &[NodeId], b: &[NodeId]) -> Vec<Link> {
     one_way(a, b).chain(one_way(b, a)).collect()
 }
 
-/// The largest connected component; `None` if there is only one. `connected` must be symmetric.
+/// The largest connected group of nodes; `None` if all nodes are connected. The `connected`
+/// predicate must be symmetric.
 pub fn largest_side(
     nodes: usize,
     connected: impl Fn(NodeId, NodeId) -> bool,

@@ -1,7 +1,7 @@
-//! The plan: a run as pure data, generated from a seed before anything starts.
+//! A plan describes a run as plain data. It is generated from a seed before the run starts.
 //!
-//! The same seed and options give the same plan, byte for byte, on every machine. A plan is a file:
-//! `faultbench plan` prints it, each run stores it, `faultbench replay` runs it again.
+//! The same seed and options give a byte-identical plan on every machine. `faultbench plan` prints
+//! a plan. Each run saves its plan to a file, which `faultbench replay` can run again.
 
 pub mod file;
 pub mod origin;
@@ -47,7 +47,7 @@ pub struct Setting {
     /// Paths that override the PATH lookup of the target's programs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub binaries: BTreeMap<String, PathBuf>,
-    /// Programs to upgrade to, keyed by the program they replace.
+    /// Maps each program's name to the binary that replaces it during an upgrade.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, PathBuf>,
     pub nodes: usize,
@@ -58,17 +58,18 @@ pub struct Setting {
     /// The consistency models to check. If empty, the workload's defaults apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consistency: Vec<String>,
-    /// The models that decide the verdict; `None` means all. `compare` also checks other models.
+    /// The models that decide the verdict; `None` means all checked models. `compare` sets this
+    /// field because it also checks models that the target does not promise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promised: Option<Vec<String>>,
     /// Conditions on every link between nodes, for the whole run.
     #[serde(default, skip_serializing_if = "Conditions::are_none")]
     pub network: Conditions,
     pub nemesis: Vec<Request>,
-    /// The faults are a random mix; none was requested by name.
+    /// True if the faults were picked at random rather than requested by name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mixed: bool,
-    /// Logical processes, spread over the nodes.
+    /// The number of concurrent clients, spread over the nodes.
     pub concurrency: usize,
     pub rate_per_s: u32,
     pub time_limit_ms: u64,
@@ -105,7 +106,8 @@ impl Setting {
         Duration::from_millis(self.recovery_deadline_ms)
     }
 
-    /// Whether the operations were generated to fill the time limit, rather than listed or shrunk.
+    /// Whether the operations were generated to fill the time limit. False for a shrunk plan or an
+    /// explicit list of calls.
     pub fn is_drawn(&self) -> bool {
         self.origin.is_none() && self.time_limit_ms < TIME_MS_MAX
     }
@@ -146,7 +148,7 @@ impl Setting {
     }
 }
 
-/// A call with the time it is due, in microseconds from the start of the load.
+/// A scheduled call. Its time is in microseconds from the start of the load phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedOp {
     pub at_us: u64,
@@ -211,7 +213,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Like [`Plan::draw`], but skips the operations, which take most of the time to generate.
+    /// Like [`Plan::draw`], but skips generating the operations, which is the slow part.
     pub fn outline(setting: Setting, timing: &Timing) -> Result<Plan, PlanError> {
         setting.validate()?;
         let seed = Seed(setting.seed);

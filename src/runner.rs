@@ -1,7 +1,7 @@
 //! The runner: drives clients and faults through the phases of a run, and records what happens.
 //!
-//! Setup → load with faults → heal → recover → final reads. The runner writes the history and
-//! returns [`RunFacts`]; checking happens elsewhere.
+//! The phases are setup, load with faults, heal, recover and final reads. The runner writes the
+//! history and returns [`RunFacts`]. It does not check the history.
 
 mod answers;
 pub mod client;
@@ -126,7 +126,7 @@ pub struct RunFacts {
     /// When the first operation was made.
     pub first_op: Option<std::time::Instant>,
     pub load: Duration,
-    /// The longest time during the load for which the runner got no CPU.
+    /// The longest stretch of the load phase in which the runner got no CPU time.
     pub standstill: Duration,
     /// The number of calls planned for the load, and the number actually made.
     pub planned: usize,
@@ -134,21 +134,21 @@ pub struct RunFacts {
     /// The load was stopped early.
     pub interrupted: bool,
     pub faults: Vec<FaultRecord>,
-    /// Why healing the faults failed.
+    /// The error from healing the faults, if any.
     pub heal_failure: Option<String>,
     /// Each node's recovery time after healing, or the reason it failed to recover.
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,
     /// Why the nodes failed to converge after healing, such as disagreement about the leader.
     pub unsettled: Option<String>,
-    /// Final reads that never succeeded, such as `read through n3`, each with the reason.
+    /// Each final read that never succeeded (such as `read through n3`), and why it failed.
     pub final_reads_missing: Vec<(String, Unserved)>,
 }
 
 /// How long each setup call and each final read may take, retries included.
 const MUST_SUCCEED_WITHIN: Duration = Duration::from_secs(15);
 
-/// How long to wait for a first response from every node. After that the load starts anyway, and
-/// the run itself shows whether the node serves.
+/// How long to wait for each node's first response. After this timeout the load starts anyway, and
+/// any unresponsive node shows up in the results.
 const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const PROGRESS_EVERY: Duration = Duration::from_millis(200);
@@ -216,8 +216,8 @@ async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
     Ok(())
 }
 
-/// Makes one call to every node through external client programs, before any fault. This
-/// distinguishes a broken client from an unavailable node.
+/// If the clients are external programs, makes one call to every node before any fault starts. The
+/// nodes are healthy at that point, so a broken client cannot be mistaken for an outage.
 async fn warm_up_clients(context: &Arc<RunContext>) {
     let mut clients = JoinSet::new();
     for node in NodeId::all(context.system.nodes()) {
@@ -280,7 +280,7 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
     facts.issued = queue.issued();
 }
 
-/// Probes each node until it serves.
+/// Probes each node until the node serves requests again.
 async fn recover(context: &Arc<RunContext>) -> Vec<(NodeId, Result<Duration, Unserved>)> {
     let start = Instant::now();
     let deadline = start + context.plan.setting.recovery_deadline();

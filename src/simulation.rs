@@ -1,8 +1,8 @@
-//! Runs of the embedded stores inside one process, on simulated time, network, disks and clocks.
+//! Runs the embedded stores inside one process, with simulated time, network, disks and clocks.
 //!
-//! The stores, plan, runner, clients, faults and checkers are the same code as in a real run. Only
-//! the `System` and `Testbed` behind them are simulated. A plan therefore always produces the same
-//! run, down to each message, which the [trace](Simulated::trace) verifies.
+//! A simulation uses the same stores, plan, runner, clients, faults and checkers as a real run.
+//! Only the `System` and `Testbed` are simulated. A plan therefore always produces the same run,
+//! down to each message. Comparing [traces](Simulated::trace) verifies that two runs are identical.
 //!
 //! A fault that the simulation cannot inject is skipped, and the reason is recorded as evidence.
 
@@ -41,12 +41,12 @@ pub struct Simulated {
     pub facts: RunFacts,
     /// Descriptions of node crashes.
     pub crashes: Vec<String>,
-    /// How long the cluster took to come up, in simulated time; `None` if it did not.
+    /// The cluster's startup time, in simulated time; `None` if startup failed.
     pub ready: Option<Duration>,
-    /// The history, in the format that runs are recorded in.
+    /// The history, in the same format as a real run's history file.
     pub history: Vec<u8>,
-    /// A digest of the history and of every message with its route and time. Identical runs have
-    /// the same digest.
+    /// A digest of the history and all messages, including their routes and times. Identical runs
+    /// have the same digest.
     pub trace: u64,
 }
 
@@ -75,7 +75,7 @@ pub fn check(plan: &Plan) -> Result<(), String> {
     }
 }
 
-/// Simulates a plan. Fails if [`check`] does, or if target or network options are invalid.
+/// Simulates a plan. Fails if [`check`] rejects the plan or the plan's options are invalid.
 pub fn simulate(plan: Plan) -> Result<Simulated, String> {
     check(&plan)?;
     simulate_store(store_of(&plan.setting.target)?, plan)

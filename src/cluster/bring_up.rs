@@ -12,8 +12,8 @@ use crate::targets::one_leads;
 
 const READY_POLL: Duration = Duration::from_millis(20);
 
-/// Timeout for creating the resources that clients need. The request is then retried, because the
-/// server may have lost it.
+/// Timeout for a request to create the resources that clients need. After a timeout we retry,
+/// because the server may have lost the request.
 const PREPARED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The time by which the whole cluster must be ready.
@@ -45,9 +45,9 @@ impl Deadline {
 impl Cluster {
     /// Starts the cluster and returns how long that took.
     ///
-    /// Processes start in the order of the target file. Each waits until the previous process is
-    /// ready on every node and its setup steps have run. Finally, all nodes must agree on a leader.
-    /// Fails with a log excerpt if a process exits or is not ready by the deadline.
+    /// Processes start in the order listed in the target file. Each process must be ready on every
+    /// node, and its setup steps must finish, before the next process starts. Finally, all nodes
+    /// must agree on a leader. If a process exits or misses the deadline, the error quotes its log.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
         let start = Instant::now();
         let deadline = Deadline { start, within };
@@ -58,9 +58,9 @@ impl Cluster {
                 self.start_process(node, process)?;
                 if in_order {
                     self.until_serves(node, process, deadline).await?;
-                    // A node may have copied data from earlier nodes, and that data must survive
-                    // the first power cut. Servers that start in parallel must sync their own
-                    // files.
+                    // The node may have copied data from nodes that started earlier. Sync the disk
+                    // so that the copy survives the first power cut. Servers that start in parallel
+                    // must sync their own files.
                     self.disks.sync(node)?;
                 }
             }
@@ -103,8 +103,8 @@ impl Cluster {
         }
     }
 
-    /// Waits until all of the node's processes are ready. If the target reports leaders, also waits
-    /// until all nodes agree on one.
+    /// Waits until all of the node's processes are ready. If the target reports its leader, also
+    /// waits until all nodes report the same leader.
     pub(super) async fn until_node_serves(
         &self,
         node: NodeId,

@@ -11,11 +11,11 @@ use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::targets::template::Template;
 
-/// A fake clock per node, or the reason they are unavailable.
+/// One fake clock per node, or an error that explains why the run has no fake clocks.
 pub struct Clocks(Result<Vec<Clock>, String>);
 
 impl Clocks {
-    /// Fake clocks slow down program startup slightly, so they are created only if `wanted`.
+    /// Creates fake clocks only if `wanted` is true, because they slow down program startup.
     pub fn new(nodes: usize, wanted: bool) -> Clocks {
         if !wanted {
             return Clocks(Err("the nodes of this run use the host's clock".to_owned()));
@@ -47,7 +47,7 @@ impl Clocks {
         Ok(())
     }
 
-    /// Each node's offset from the host's clock in nanoseconds; empty without fake clocks.
+    /// Each node's offset from the host's clock, in nanoseconds. Empty if clocks are not faked.
     pub fn ahead(&self) -> Vec<i64> {
         self.0.iter().flatten().map(Clock::offset_ns).collect()
     }
@@ -58,7 +58,7 @@ impl Clocks {
 }
 
 impl Cluster {
-    /// Reads the time from a new process on the node, and counts the processes using that clock.
+    /// Measures the offset of the node's clock and counts the processes that use the clock.
     pub(super) fn clock_seen(&self, node: NodeId) -> Result<ClockSeen, String> {
         let clock = self
             .clocks
@@ -72,8 +72,8 @@ impl Cluster {
         })
     }
 
-    /// Measures how far a process on the node is ahead of us, in nanoseconds. Both sides compare
-    /// against the shared monotonic clock, so response latency does not affect the result.
+    /// Measures how far the node's clock is ahead of the host's, in nanoseconds. Both clocks are
+    /// compared with the shared monotonic clock, so a slow response does not affect the result.
     fn measure_clock_offset(&self, node: NodeId) -> Result<i64, String> {
         let argv = ["{faultbench}", "time"].map(Template::of);
         let (mut process, output) = self.task(node, &argv)?.start_with_stdout()?;

@@ -37,7 +37,7 @@ impl From<String> for NotReady {
     }
 }
 
-/// A prepared command that any thread can run on its node.
+/// A command that is ready to run on a node. It can be started from any thread.
 pub struct NodeTask {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
@@ -52,7 +52,6 @@ pub struct NodeTask {
 }
 
 impl NodeTask {
-    /// Sets an environment variable for the command.
     pub fn set_env(&mut self, name: &str, value: &str) {
         self.command.env.push((name.into(), value.into()));
     }
@@ -122,7 +121,7 @@ impl NodeTask {
 }
 
 impl Cluster {
-    /// Prepares a command from the target file for a node. Its output goes to `commands.log`.
+    /// Prepares to run one of the target's commands on a node. Output goes to `commands.log`.
     pub(super) fn task(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
         let member = &self.members[node.0];
         let data = member.data();

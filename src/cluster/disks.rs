@@ -12,7 +12,7 @@ use crate::host::disk::{Disk, Forgotten};
 use crate::node::NodeId;
 use crate::trouble::DiskFault;
 
-/// A virtual disk per node, or the reason they are unavailable.
+/// One virtual disk per node, or an error that explains why the run has no virtual disks.
 pub struct Disks(Result<Vec<Disk>, String>);
 
 /// Name of a disk's backing directory, next to the node's data directory.
@@ -76,7 +76,7 @@ impl Disks {
     }
 }
 
-/// Deletes a directory's contents and adds the amount deleted to `removed`.
+/// Deletes a directory's contents. Counts the deleted files and bytes in `removed`.
 pub(super) fn empty(dir: &Path, removed: &mut Contents) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;

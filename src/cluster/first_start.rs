@@ -1,4 +1,4 @@
-//! Initializes a node before a process first starts on it, and again after it loses its disk.
+//! Initializes a node before its first start, and again after the node loses its disk.
 
 use std::fs;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::node::NodeId;
 const INIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Cluster {
-    /// Writes the process's files and runs its `init`, unless already done on this disk.
+    /// Writes the process's files and runs its `init` command. This happens once per disk.
     pub(super) fn make_ready_to_start(&self, node: NodeId, process: usize) -> Result<(), String> {
         let member = &self.members[node.0];
         let data = member.data();
@@ -43,7 +43,7 @@ impl Cluster {
             task.within = INIT_TIMEOUT;
             task.run().map_err(|failed| failed.why)?;
         }
-        // A real server does not lose power right after installation.
+        // Sync the new files, because a real server would not lose power right after installation.
         self.disks.sync(node)
     }
 }

@@ -37,7 +37,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks each other node in turn to replace `node`, until one succeeds.
+    /// Asks the other nodes, one at a time, to replace `node`. Stops at the first success.
     pub(super) async fn replace_by_others(&self, node: NodeId) -> Result<String, String> {
         let mut refusals = Vec::new();
         for other in self.all().filter(|other| *other != node) {

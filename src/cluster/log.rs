@@ -36,7 +36,7 @@ pub fn failure_excerpt(logs: &[PathBuf]) -> String {
         .collect()
 }
 
-/// The log to point the user to: stderr, unless only stdout has content.
+/// Chooses the log to mention in an error. Prefers stderr, unless all the output went to stdout.
 pub fn written(logs: &[PathBuf; 2]) -> &Path {
     let has_text = |log: &&PathBuf| log.metadata().is_ok_and(|log| log.len() > 0);
     logs.iter().rev().find(has_text).unwrap_or(&logs[1])

@@ -66,8 +66,8 @@ impl Member {
         self.state.lock().expect("no holder of this lock panics")
     }
 
-    /// Sends SIGTERM, then SIGKILL after `within`. Releases the node's mutex while waiting. Returns
-    /// `None` if the node was down or another fault killed it first.
+    /// Sends SIGTERM, then SIGKILL if the node outlasts the timeout `within`. Releases the mutex
+    /// while waiting. Returns `None` if the node was already down or another fault killed it first.
     pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
         let cannot = |error| format!("cannot stop {node}: {error}");
         let asked = Instant::now();
@@ -187,7 +187,6 @@ impl State {
         resumed.into_iter().try_for_each(|one| one.map(drop))
     }
 
-    /// Total CPU time of the node's processes.
     pub fn cpu_time(&self) -> Result<Duration, String> {
         let running = self.processes.iter().flatten();
         running
@@ -214,7 +213,7 @@ impl State {
             .map_err(|error| format!("cannot throttle {node}: {error}"))
     }
 
-    /// Caps the processes' memory at current usage, or removes the cap. Returns the usage in bytes.
+    /// Limits memory to the current usage, or removes the limit. Returns the usage in bytes.
     pub fn refuse_memory(&mut self, node: NodeId, refuse: bool) -> Result<u64, String> {
         if !refuse && !self.starved {
             return Ok(0);
@@ -245,8 +244,8 @@ impl State {
             .map_err(|error| error.to_string())
     }
 
-    /// Removes processes that exited unexpectedly and returns their indices and exit statuses.
-    /// Exits after SIGTERM are left to [`Member::stop`].
+    /// Removes the processes that exited unexpectedly. Returns the index and exit status of each.
+    /// Ignores exits after SIGTERM, because [`Member::stop`] handles them.
     pub fn ended(&mut self) -> Vec<(usize, String)> {
         let mut all = Vec::new();
         if self.ending {

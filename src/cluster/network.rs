@@ -1,4 +1,4 @@
-//! Connects clients, either from the client network or from their node's namespace.
+//! Opens client connections, either from the client network or from inside a node's namespace.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -16,7 +16,7 @@ use crate::targets::NodeCommand;
 use crate::targets::description::ClientPlacement;
 use crate::targets::seat::{Network, Pipes};
 
-/// The file in a node's directory that receives the stderr of its client programs.
+/// The log file for the stderr of client programs. Each node's directory has its own.
 pub const CLIENT_LOG: &str = "client.log";
 
 /// Connects a cluster's clients through its fabric.

@@ -11,7 +11,7 @@ use crate::targets::description::Probe;
 use crate::targets::http::Http;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How many bytes at the end of a log the log probe searches.
+/// The log probe searches this many bytes at the end of each log.
 const LOG_BYTES: u64 = 1 << 20;
 
 impl Cluster {

@@ -29,7 +29,7 @@ impl Testbed for Cluster {
         self.members.len()
     }
 
-    /// Uses the target's `leader` command if it has one, otherwise the leader of the newest term.
+    /// Runs the target's `leader` command, if any. Otherwise returns the leader of the newest term.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
         Box::pin(async {
             if !self.target.description.leader.is_empty() {

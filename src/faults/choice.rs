@@ -1,4 +1,4 @@
-//! Named ways to choose the nodes or links that a fault targets. All families share them.
+//! Named ways to choose the nodes or links that a fault targets. All fault families use them.
 
 use rand::Rng;
 use rand::seq::SliceRandom;
@@ -24,9 +24,9 @@ pub struct NodeChoice {
 enum Victims {
     /// Random nodes. The function takes the cluster size and returns how many to choose.
     Some(fn(usize) -> usize),
-    /// The nodes that have a role when the fault starts.
+    /// The nodes that have a given role, such as leader, when the fault starts.
     Role(NodeSelector),
-    /// Random links in a certain shape.
+    /// Random links that form a pattern, such as a ring or a bridge.
     Shape(fn(&[NodeId], &mut ChaCha8Rng) -> NodeSelector),
 }
 
@@ -118,7 +118,7 @@ pub fn choice_named(name: &str) -> Option<&'static NodeChoice> {
 }
 
 impl NodeChoice {
-    /// Whether this choice applies to that kind of fault. Shapes apply only to link faults.
+    /// Whether faults with the given scope can use this choice. Only link faults can use shapes.
     pub fn suits(&self, scope: Scope) -> bool {
         scope == Scope::Links || !matches!(self.victims, Victims::Shape(_))
     }

@@ -1,7 +1,7 @@
 //! Wall clock faults: jumps, drift and strobing. Monotonic clocks are not affected.
 //!
-//! Healing resets the clock to the host's time. The node sees this as another jump, as it would
-//! when a time service recovers.
+//! Healing resets the clock to the host's time. The node sees the reset as another jump, like the
+//! correction that a time service makes after an outage.
 
 use std::fmt;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ impl fmt::Display for ClockFault {
 }
 
 impl ClockFault {
-    /// The expected offset from the host's clock once the fault has lasted `since`.
+    /// The expected offset from the host's clock. `since` is the time since the fault started.
     fn offset_ns(self, since: Duration) -> i64 {
         let Skew { offset_ns, rate } = self.skew();
         offset_ns.saturating_add((since.as_nanos() as f64 * (rate - 1.0)) as i64)
@@ -251,7 +251,7 @@ fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> FaultTas
     let (testbed, nodes) = (Arc::clone(testbed), nodes.to_vec());
     let set_all = move |skew| {
         for &node in &nodes {
-            // A clock that cannot be set would already have failed the injection.
+            // Ignore errors: `inject` has already checked that this clock can be set.
             let _ = testbed.set_clock(node, skew);
         }
     };

@@ -1,4 +1,4 @@
-//! File corruption: kills a node and flips random bits in its files before it restarts.
+//! File corruption: kills a node, flips random bits in its files, and later restarts the node.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -70,7 +70,7 @@ impl Action for CorruptFile {
                 flip(&data, &mut rng).map_err(|error| format!("{}: {error}", data.display()))?;
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
         }
-        // Report the flipped bits as evidence instead of the kill.
+        // The evidence should describe the flipped bits rather than the kill.
         down.evidence = if flipped.is_empty() {
             Evidence::indeterminate("there were no non-empty files to corrupt")
         } else {

@@ -1,7 +1,7 @@
-//! CPU throttling. Like a container with a quota, a node runs until it has used its share of the
-//! period, and is then stopped until the next period.
+//! CPU throttling, modeled on container quotas. A node gets a fixed amount of CPU time per period.
+//! When the node has used that time, it is stopped until the next period.
 //!
-//! Unlike cgroups, this needs no privileges and leaves nothing behind if faultbench is killed.
+//! Unlike cgroups, this method needs no privileges, and needs no cleanup if faultbench is killed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "leader"],
 };
 
-/// The default quota period of the kernel and of container engines.
+/// The quota period. The kernel and container engines use the same value by default.
 const PERIOD: Duration = Duration::from_millis(100);
 /// The minimum interval between CPU usage polls.
 const POLL_MIN: Duration = Duration::from_millis(2);

@@ -113,7 +113,7 @@ impl Action for DiskAction {
 struct ActiveFault {
     testbed: Arc<dyn Testbed>,
     what: String,
-    /// Each node's count of affected file operations when the fault started.
+    /// For each node, the number of file operations that earlier faults had already hit.
     before: Vec<(NodeId, u64)>,
 }
 

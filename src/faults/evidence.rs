@@ -9,7 +9,7 @@ pub trait Injected: Send {
     /// Describes the fault, with roles such as "leader" resolved to nodes.
     fn what(&self) -> String;
 
-    /// The nodes that the fault stops completely. They cannot answer any request until it heals.
+    /// The nodes that the fault stops completely. They answer no requests until the fault heals.
     fn silenced(&self) -> Vec<NodeId> {
         Vec::new()
     }
@@ -40,7 +40,7 @@ impl Evidence {
         Evidence::Indeterminate { reason }
     }
 
-    /// The observed effect, or the reason there was none.
+    /// Describes the observed effect, or explains why no effect was observed.
     pub fn reason(&self) -> &str {
         match self {
             Evidence::Installed { observed: reason }

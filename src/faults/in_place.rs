@@ -8,11 +8,11 @@ use super::{Fault, Outage};
 use crate::link::{Link, largest_side};
 use crate::node::NodeId;
 
-/// The cluster a schedule is for.
+/// Describes the cluster that the faults are planned for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Members {
     pub nodes: usize,
-    /// The target reports no leader, so no fault may select nodes by role.
+    /// True if the target does not report its leader. Faults then cannot select nodes by role.
     pub leaderless: bool,
 }
 
@@ -23,7 +23,7 @@ pub struct InPlace {
 }
 
 impl InPlace {
-    /// A cluster of `nodes` with no active faults.
+    /// Starts with no active faults. `nodes` is the cluster size.
     pub fn nothing(nodes: usize) -> InPlace {
         InPlace {
             nodes,
@@ -53,7 +53,7 @@ impl InPlace {
             .map(|fault| &fault.on)
     }
 
-    /// All nodes except those that an active fault names explicitly and stops.
+    /// The nodes that are still running. Ignores faults that select their nodes by role.
     pub fn running(&self) -> Vec<NodeId> {
         let stopped: BTreeSet<NodeId> = self
             .selected(Outage::Nodes)

@@ -1,4 +1,4 @@
-//! Kills: SIGKILL, and a restart on the same disk when the fault ends.
+//! Kills nodes with SIGKILL, and restarts them on the same disk when the fault ends.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ fn inject(
     Ok(Box::new(Down::bring(FAMILY.name, testbed, selected, kill)?))
 }
 
-/// Nodes that were brought down, to be started when the fault ends.
+/// The nodes that a fault has stopped. Healing the fault restarts them.
 pub struct Down {
     testbed: Arc<dyn Testbed>,
     what: String,
@@ -38,8 +38,8 @@ pub struct Down {
 }
 
 impl Down {
-    /// Stops each selected node by calling `end`. `end` returns a description of the exit, or
-    /// `None` if the node was already down. Fails if all were down or a node cannot be stopped.
+    /// Stops each selected node with the `end` callback, which describes the exit or returns `None`
+    /// if the node was already down. Fails if every node was down or a node cannot be stopped.
     pub fn bring(
         family: &str,
         testbed: &Arc<dyn Testbed>,

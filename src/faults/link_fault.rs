@@ -32,9 +32,9 @@ pub struct LinkFault {
 pub struct Effect {
     /// Counts the affected packets.
     pub affected: fn(&LinkCounters) -> u64,
-    /// Describes what happened to those packets, such as "dropped".
+    /// Describes what happened to the affected packets, such as "dropped".
     pub describe: fn(&LinkCounters) -> String,
-    /// The fault affects every packet, so one probe packet proves that it is active.
+    /// True if the fault affects every packet. One probe is then enough to show that it works.
     pub spares_none: bool,
 }
 
@@ -58,7 +58,7 @@ impl LinkFault {
         }
     }
 
-    /// Parses `strength` as a value for the link condition named after the family.
+    /// Parses `strength` as the value of a link condition. The family's name selects the condition.
     pub fn of_strength(
         family: &'static Family,
         strength: &str,
@@ -152,8 +152,8 @@ impl Injected for ActiveFault {
                 spares_none,
             } = self.effect;
             let node_traffic: LinkCounters = self.counted().into_iter().sum();
-            // Send probes if the nodes did not use these links. That happens, for example, when the
-            // leader is the bridge between two sides.
+            // Send probes if the nodes sent nothing over these links. For example, the links
+            // between two sides stay idle when the bridge node is the leader.
             let probed = if affected(&node_traffic) == 0 && *spares_none {
                 self.probe().await
             } else {
@@ -200,7 +200,7 @@ impl ActiveFault {
         since.collect()
     }
 
-    /// Sends a probe over each link and waits until the fault has hit them all.
+    /// Sends a probe over each link and waits until the fault has affected every probe.
     async fn probe(&self) -> Result<(), String> {
         let sent = self.testbed.probe(&self.links);
         sent.map_err(|error| format!("probes could not be sent: {error}"))?;

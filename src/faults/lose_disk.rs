@@ -1,8 +1,8 @@
 //! Disk loss: kills a node and immediately restarts it with an empty disk, as if its machine had
 //! been replaced or its volume wiped.
 //!
-//! Quorums rely on members keeping their state, so a store is not expected to tolerate this without
-//! a membership change. However, the node must not take other nodes down.
+//! Quorums assume that members keep their state, so a store is not expected to tolerate disk loss
+//! without a membership change. However, the wiped node must not crash other nodes.
 
 use std::sync::Arc;
 

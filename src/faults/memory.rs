@@ -1,5 +1,5 @@
-//! Memory exhaustion: a node keeps its memory but cannot allocate more, as on a full machine
-//! without overcommit.
+//! Memory exhaustion: a node keeps its memory but cannot allocate more. This models a machine that
+//! is out of memory and has overcommit disabled.
 //!
 //! An exit during the fault does not count as a crash, and healing restarts the node.
 

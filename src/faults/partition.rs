@@ -1,6 +1,6 @@
-//! Partitions: some links drop all packets. The shapes follow Jepsen's nemesis and *Alquraan et
-//! al., An Analysis of Network-Partitioning Failures in Cloud Systems* (OSDI 2018): complete,
-//! partial and simplex.
+//! Partitions: some links drop all packets. A partition can be complete, partial or simplex. These
+//! shapes come from Jepsen's nemesis and from *Alquraan et al., An Analysis of Network-Partitioning
+//! Failures in Cloud Systems* (OSDI 2018).
 
 use std::sync::Arc;
 

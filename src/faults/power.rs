@@ -43,7 +43,8 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// A power cut that also loses unsynced directory entries. POSIX allows this; ext4 is more lenient.
+/// A power cut that also loses unsynced directory entries. POSIX allows this loss, although ext4
+/// usually keeps such entries.
 pub const STRICT: Family = Family {
     name: "strict-power",
     about: "like power, but a directory entry survives only if the directory was synced",

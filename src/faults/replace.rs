@@ -1,8 +1,8 @@
 //! Node replacement: kills a node and removes it from the cluster, then adds a new member with the
 //! same name and an empty disk.
 //!
-//! Unlike with [`lose_disk`](super::lose_disk), the other nodes know that the member has no state,
-//! so a store must tolerate this fault.
+//! A store must tolerate this fault, because the other nodes are told that the new member has no
+//! state. With [`lose_disk`](super::lose_disk), they are not told.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>) -> Result<String
                 agreed => break agreed,
             }
         };
-        // Join even if the membership change failed: a normal start would bootstrap a new cluster.
+        // Start in joining mode even after a failure. A normal start would bootstrap a new cluster.
         testbed.start_as(node, StartMode::Joining)?;
         observed.push(format!("{killed} with {lost} lost, then {}", agreed?));
         testbed.until_serves(node).await?;

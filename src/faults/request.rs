@@ -46,10 +46,12 @@ enum Asked {
 type Variant = (&'static Mode, Asked);
 
 impl Request {
-    /// Returns an endless generator of faults. It uses every variant once, in random order, before
-    /// repeating any. It yields `None` while all remaining variants conflict with active faults.
+    /// Returns an endless generator of faults. The generator works in rounds, and each round uses
+    /// every variant once, in random order. It yields `None` if all variants left in the round
+    /// conflict with active faults.
     ///
-    /// Fails if the cluster is too small, lacks a named node, or cannot report a required leader.
+    /// Fails if the cluster is too small or lacks a node that the request names. Also fails if the
+    /// request needs the leader and the target does not report its leader.
     pub fn faults(
         &self,
         members: Members,
@@ -97,7 +99,7 @@ impl Request {
         matches!(&self.on, Some(Asked::Choice(choice)) if choice.needs_partition())
     }
 
-    /// The action shared by all faults of this request; `None` if each gets a random strength.
+    /// The action that this request always generates; `None` if the strength is random.
     pub fn only_action(&self) -> Option<Arc<dyn Action>> {
         let asked = self.action.clone();
         asked.or_else(|| self.mode().only(self.family))

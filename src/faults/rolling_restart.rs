@@ -67,7 +67,7 @@ impl Rolling {
     }
 }
 
-/// Skips nodes that are down: the fault that stopped them will restart them.
+/// Restarts the nodes in order. Skips nodes that another fault has stopped and will restart.
 async fn roll(
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
@@ -95,7 +95,7 @@ async fn roll(
     }
 }
 
-/// Returns `now` without the prefix and suffix that it shares with `before`.
+/// The part of `now` that differs from `before`, found by removing their common prefix and suffix.
 fn changed<'a>(before: &[String], now: &'a [String]) -> &'a [String] {
     let same = |(a, b): &(&String, &String)| a == b;
     let begin = before.iter().zip(now).take_while(same).count();

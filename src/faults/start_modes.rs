@@ -59,8 +59,8 @@ impl Injected for RestartedWith {
         self.what.clone()
     }
 
-    /// The evidence is the change in the nodes' command lines. The fault does not count as injected
-    /// if the nodes cannot be restored.
+    /// Restores the nodes and reports how the fault changed their command lines. The evidence is
+    /// indeterminate if the nodes cannot be restored.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
         Box::pin(async move {
             let rollout = self.rollout.end().await;

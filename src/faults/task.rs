@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 /// A task that runs until the fault ends.
 pub struct FaultTask<T> {
-    /// Dropping this stops the task.
+    /// Dropping this sender stops the task.
     lasts: oneshot::Sender<()>,
     task: JoinHandle<T>,
 }
@@ -30,7 +30,7 @@ impl<T: Send + 'static> FaultTask<T> {
     }
 }
 
-/// Signals the end of the fault to the task.
+/// Notifies the task when the fault ends.
 pub struct FaultEnd(oneshot::Receiver<()>);
 
 impl FaultEnd {

@@ -43,7 +43,7 @@ pub trait Testbed: Send + Sync {
     /// Sends SIGKILL to the node's processes. Returns the evidence, or `None` if the node was down.
     fn kill(&self, node: NodeId) -> Result<Option<String>, String>;
 
-    /// Sends SIGTERM to the node's processes, then SIGKILL to any that keep running. Returns the
+    /// Sends SIGTERM to the node's processes, then SIGKILL if they do not exit in time. Returns the
     /// evidence, or `None` if the node was down.
     fn stop(&self, node: NodeId) -> Result<Option<String>, String>;
 
@@ -67,10 +67,10 @@ pub trait Testbed: Send + Sync {
     /// Requires a virtual disk.
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;
 
-    /// Starts any of the node's processes that are not running, on the existing disk.
+    /// Starts the node's stopped processes. The node keeps its existing disk.
     fn start(&self, node: NodeId) -> Result<(), String>;
 
-    /// Like [`Self::start`], but uses `manner` for this and all later starts.
+    /// Like [`Self::start`], but first sets the start mode. Later restarts use the same mode.
     fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String>;
 
     /// Asks the other nodes to remove a stopped node and re-add it as an empty member. Returns
@@ -83,7 +83,7 @@ pub trait Testbed: Send + Sync {
     /// Sends SIGSTOP to the node's processes. Returns `None` if the node is down or already paused.
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String>;
 
-    /// Whether `pause` is still in effect: the node has not been killed or resumed since.
+    /// Whether `pause` is still in effect. Killing or resuming the node ends a pause.
     fn is_paused(&self, node: NodeId, pause: &Pause) -> bool;
 
     /// Sends SIGCONT if `pause` is still in effect. Returns true if the node was resumed.
@@ -96,10 +96,10 @@ pub trait Testbed: Send + Sync {
     /// if the node is paused or down.
     fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String>;
 
-    /// Caps the node's memory at current usage, or removes the cap. Returns the usage in bytes.
+    /// Limits memory to the node's current usage, or removes the limit. Returns the usage in bytes.
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String>;
 
-    /// Adds conditions to the links. Fails if the network does not support them.
+    /// Adds conditions to the links. Fails if the network does not support a condition.
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String>;
 
     fn lift(&self, imposed: Imposed);
@@ -113,17 +113,17 @@ pub trait Testbed: Send + Sync {
     /// Sets the node's wall clock to the host's time plus `skew`. Requires a fake clock.
     fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String>;
 
-    /// Each node's offset from the host's clock in nanoseconds; empty without fake clocks.
+    /// Each node's offset from the host's clock, in nanoseconds. Empty if clocks are not faked.
     fn clocks_ahead(&self) -> Vec<i64>;
 
     /// Reads the wall clock from a process on the node.
     fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String>;
 
-    /// Heals every fault, planned or not, so that no link is cut and no node is paused or down.
-    /// Safe to call at any time.
+    /// Heals every fault, including unplanned crashes. Afterwards, all links work and all nodes are
+    /// running. Safe to call at any time.
     fn heal_all(&self) -> Result<(), String>;
 
-    /// Sends a probe packet over each link. The result shows only in the link's counters.
+    /// Sends a probe packet over each link. Read the link counters to see what happened to it.
     fn probe(&self, links: &[Link]) -> io::Result<()>;
 }
 
@@ -169,7 +169,6 @@ impl fmt::Display for Contents {
     }
 }
 
-/// The result of a power cut.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PowerCut {
     pub observed: String,
@@ -189,7 +188,7 @@ pub struct ClockSeen {
 /// Evidence that a node was paused.
 #[derive(Debug, Clone, Copy)]
 pub struct Pause {
-    /// The node's start count at the time of the pause, used to detect a restart.
+    /// How many times the node had started before the pause. Used to detect a later restart.
     pub incarnation: u64,
     pub processes: usize,
     pub threads: usize,

@@ -9,7 +9,7 @@ use super::testbed::Testbed;
 use crate::link::{Link, between, largest_side, one_way};
 use crate::node::{NodeId, names};
 
-/// Selects nodes or links. For a link fault, selecting nodes means their links to all other nodes.
+/// Selects nodes or links. Given nodes, a link fault targets their links to all other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeSelector {
@@ -27,7 +27,7 @@ pub enum NodeSelector {
         bridge: NodeId,
         sides: [Vec<NodeId>; 2],
     },
-    /// Links one way only.
+    /// Links in one direction only.
     OneWay {
         from: Vec<NodeId>,
         to: Vec<NodeId>,
@@ -47,7 +47,7 @@ pub struct SelectedNodes {
 }
 
 impl NodeSelector {
-    /// The explicitly named nodes; empty for roles.
+    /// The nodes that the selector names explicitly. Empty if the selector is a role.
     pub fn named(&self) -> Vec<NodeId> {
         match self {
             NodeSelector::Nodes(nodes) | NodeSelector::MajorityRing(nodes) => nodes.clone(),
@@ -100,7 +100,7 @@ impl NodeSelector {
         })
     }
 
-    /// Whether this selects by role, which can only be resolved at run time.
+    /// Whether the selector is a role, such as leader. Roles are resolved at run time.
     pub fn is_role(&self) -> bool {
         matches!(
             self,
@@ -108,7 +108,7 @@ impl NodeSelector {
         )
     }
 
-    /// The number of nodes a role selects in a cluster of `nodes`; zero if this is not a role.
+    /// How many nodes the role selects, given the cluster size. Zero for selectors without a role.
     pub fn by_role(&self, nodes: usize) -> usize {
         match self {
             NodeSelector::Leader => 1,
@@ -118,7 +118,7 @@ impl NodeSelector {
         }
     }
 
-    /// The targeted links in a cluster of `nodes`; empty for roles.
+    /// The targeted links, given the cluster size. Empty if the selector is a role.
     pub fn links(&self, nodes: usize) -> Vec<Link> {
         match self {
             NodeSelector::Nodes(selected) => border(selected, nodes),
@@ -185,7 +185,7 @@ async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
     leader.ok_or_else(|| "there is no leader".to_owned())
 }
 
-/// The nodes that partitions cut off from a majority.
+/// The nodes that cannot reach a majority because of a partition.
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
     let nodes = testbed.nodes();
     let majority = largest_side(nodes, |a, b| connected(testbed, a, b)).map(|side| {
@@ -203,11 +203,11 @@ fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
     one_way(&[a, b], &[a, b]).all(|link| !testbed.is_cut(link))
 }
 
-/// How long the larger side of a partition serves alone before a fault hits it.
+/// How long the larger side of a partition serves requests before the next fault hits that side.
 const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 
-/// Lets the larger side of a partition serve alone for a while, then returns its nodes. Without the
-/// wait, stopping these nodes would be equivalent to stopping the whole cluster.
+/// Returns the nodes on the larger side of a partition, after letting them serve requests for a
+/// while. Stopping these nodes immediately would be equivalent to stopping the whole cluster.
 async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
     let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b))
         .ok_or_else(|| "no partition divides the nodes".to_owned())?;
@@ -251,7 +251,7 @@ fn border(selected: &[NodeId], nodes: usize) -> Vec<Link> {
     between(&inside, &outside)
 }
 
-/// How many neighbours a node needs on each side of the ring to form a majority with them.
+/// How many neighbours a node must reach in each direction of the ring to form a majority.
 fn ring_reach(nodes: usize) -> usize {
     (nodes / 2).div_ceil(2)
 }

@@ -1,7 +1,7 @@
 //! Detects which features the host supports, without changing the host.
 //!
-//! Checks that would alter the calling process, such as entering namespaces or mounting, run in a
-//! short-lived child. The other checks read files.
+//! Some checks, such as entering a namespace or mounting, would alter the calling process. These
+//! checks run in a short-lived child process. The other checks only read files.
 
 mod read;
 mod trial;
@@ -26,7 +26,7 @@ pub struct Ability {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "can")]
 pub enum State {
-    /// Supported. `detail` is a version or quantity, or empty.
+    /// Supported. `detail` may give a version or a quantity.
     Yes {
         detail: String,
     },
@@ -80,7 +80,7 @@ impl Abilities {
     }
 }
 
-/// The reason a run cannot use namespaces, if any. Fails if the process is multi-threaded.
+/// Explains why namespaces are unusable; `None` if they work. Fails in a multi-threaded process.
 pub fn missing_for_namespaces() -> Result<Option<String>, SandboxError> {
     require_single_thread()?;
     Ok(trial::isolation().err())

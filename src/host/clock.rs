@@ -1,18 +1,18 @@
 //! Fake wall clocks. Each node's time of day can be offset, sped up or slowed down without touching
 //! the host's clock. This works on unmodified programs and needs no privileges.
 //!
-//! Programs read the time through the vDSO, whose address they find in the auxiliary vector
-//! (`vdso(7)`). On each exec, we point that entry at our copy of the vDSO. The copy reads the real
-//! clock and applies the skew stored in a shared memory page, so changing the clock takes one write
-//! to that page.
+//! Programs read the time through the vDSO, which they locate through an entry in the auxiliary
+//! vector (`vdso(7)`). On each exec, we point that entry at our copy of the vDSO. The copy reads
+//! the real clock and applies the skew stored in a shared memory page. Changing the clock therefore
+//! takes only one write to that page.
 //!
-//! A SIGSYS handler in the copy handles system calls that read the time or wait for a wall clock
-//! deadline. `image` and `shim` build the copy, `filter` selects the calls to trap, and `watch` and
-//! `execution` intercept every exec.
+//! Some system calls also read the time or wait for a wall clock deadline. We trap these calls to a
+//! SIGSYS handler in the copy. The `image` and `shim` modules build the copy, and `filter` selects
+//! the calls to trap. The `watch` and `execution` modules intercept every exec.
 //!
-//! These are not faked: file timestamps, the CPU's time stamp counter, CLOCK_MONOTONIC, deadlines
-//! of io_uring and POSIX message queues, `adjtimex(2)`, and 32-bit programs. A clock change does
-//! not affect waits that have already started.
+//! The fake clock does not apply to file timestamps, the CPU's time stamp counter, CLOCK_MONOTONIC,
+//! `adjtimex(2)` or 32-bit programs. It also does not apply to deadlines in io_uring and POSIX
+//! message queues. A wait that is already in progress ignores clock changes.
 //!
 //! `clone3(2)` fails with ENOSYS, so programs fall back to `clone(2)` as on older kernels.
 
@@ -56,8 +56,8 @@ use super::refused::Refused;
 use crate::skew::{RATE_MAX, Skew};
 use page::{Line, Page};
 
-/// Clocks are clamped to the years 1990 to 2200. Time arithmetic in programs and the kernel breaks
-/// not far outside that range.
+/// Clocks are clamped to the years 1990 to 2200. Much earlier or later dates break the time
+/// arithmetic of programs and of the kernel.
 const NODE_S_MIN: i64 = 631_152_000;
 const NODE_S_MAX: i64 = 7_258_118_400;
 const NS_PER_S: i64 = 1_000_000_000;
@@ -128,13 +128,13 @@ impl Clock {
         self.page.write(&line);
     }
 
-    /// Prepares to start a process with this clock. The same seccomp listener also handles
-    /// `diversion`.
+    /// Prepares to start a process with this clock. The clock and `diversion` share a seccomp
+    /// listener.
     pub(super) fn watch(&self, diversion: Option<Diversion>) -> Result<Watch, Refused> {
         Watch::begin(&self.page, &self.keeper.image, diversion)
     }
 
-    /// Whether a process uses this clock, that is, has the clock's page mapped.
+    /// Whether a process uses this clock. Looks for the clock's page in the process's memory map.
     pub(super) fn is_of(&self, pid: i32) -> bool {
         let maps = std::fs::read_to_string(format!("/proc/{pid}/maps")).unwrap_or_default();
         let inode = self.page.inode().to_string();
@@ -159,7 +159,7 @@ fn host_ns() -> i64 {
     since.map_or(0, |since| since.as_nanos() as i64)
 }
 
-/// This process's wall clock minus the monotonic clock, which all processes share.
+/// This process's wall clock time minus the system-wide monotonic time.
 pub fn lead_ns() -> i64 {
     let monotonic =
         clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(0, |time| time.num_nanoseconds());

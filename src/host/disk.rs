@@ -117,10 +117,10 @@ impl Disk {
     /// Discards unsynced changes and remounts the disk. If a `tear` seed is given, a random subset
     /// of the changes survives. The node must be down.
     ///
-    /// If the disk is still in use, this fails and leaves it mounted and unchanged. If restoring
-    /// the synced data fails, the disk stays unmounted, because its contents are inconsistent.
+    /// If the disk is still in use, the call fails and the disk stays mounted and unchanged. If the
+    /// rollback fails, the disk stays unmounted, because its contents are inconsistent.
     pub fn cut_power(&self, tear: Option<u64>) -> io::Result<Forgotten> {
-        // Unmounting flushes the page cache. Those writes also count as unsynced.
+        // Unmounting flushes the page cache, but the flushed writes still count as unsynced.
         let session = self.session().take();
         let unmounted = session.map_or(Ok(()), BackgroundSession::umount_and_join);
         if let Err(error) = unmounted {

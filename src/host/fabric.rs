@@ -1,9 +1,9 @@
 //! The network between nodes: a user-space switch that applies link conditions to every packet.
 //!
 //! Each node has an anonymous network namespace with one interface. The clients share another
-//! namespace, the hub. A forwarding thread reads each packet, applies the conditions of its
-//! directed link, and writes it to the destination interface when it is due. A change of conditions
-//! applies to the next packet read.
+//! namespace, called the hub. A forwarding thread reads each packet and applies the conditions of
+//! the packet's link. When the packet is due, the thread writes it to the destination interface.
+//! Links are directed, and new conditions take effect from the next packet.
 //!
 //! Node `n1` is 10.77.0.1, `n2` is 10.77.0.2, and the hub is 10.77.0.254. No route leaves this /24.
 //!
@@ -56,7 +56,7 @@ use loopback::Loopback;
 use netns::Namespace;
 use wire::Wiring;
 
-/// The maximum number of nodes, well within the capacity of one forwarding thread and one /24.
+/// The maximum number of nodes. One forwarding thread and a /24 subnet easily handle this many.
 pub const FABRIC_NODES_MAX: usize = 64;
 
 /// The fabric's interface in each namespace.
@@ -87,7 +87,7 @@ pub struct Fabric {
 /// The state of the backend in use.
 enum Carrier {
     Switch {
-        /// One per node, then the hub's.
+        /// The nodes' namespaces, followed by the hub's namespace.
         namespaces: Vec<Namespace>,
         forwarder: Option<JoinHandle<()>>,
     },
@@ -99,8 +99,8 @@ impl Fabric {
     /// Builds the network on TUN devices, falling back to packet sockets. `seed` determines which
     /// packets are affected by random faults such as loss.
     ///
-    /// Fails if `nodes` is out of range or the host denies a step, as it typically does for an
-    /// unprivileged caller outside the sandbox.
+    /// Fails if `nodes` is out of range or the host denies a system call. Outside the sandbox,
+    /// building a fabric usually requires privileges.
     pub fn build(nodes: usize, seed: u64) -> Result<Fabric, FabricError> {
         let choice = FabricChoice::of_host();
         match Fabric::build_on(nodes, seed, choice.clone()) {
@@ -168,8 +168,8 @@ impl Fabric {
         }
     }
 
-    /// Adds conditions to links, on top of any existing ones. The new conditions also apply to
-    /// packets that are waiting to be forwarded. A node's traffic to itself is never affected.
+    /// Adds conditions to links and keeps their existing conditions. The new conditions also apply
+    /// to packets that are waiting to be forwarded. A node's traffic to itself is never affected.
     ///
     /// Fails without changing anything if the backend or the host does not support the conditions.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
@@ -205,7 +205,7 @@ impl Fabric {
         self.apply()
     }
 
-    /// Pushes the current conditions to backends that do not look them up for each packet.
+    /// Sends the current conditions to the backend. The user-space switch fetches them itself.
     fn apply(&self) -> Result<(), String> {
         match &self.carrier {
             Carrier::Switch { .. } => Ok(()),
@@ -225,8 +225,8 @@ impl Fabric {
         self.conditions(link).cut
     }
 
-    /// The link's counters since the fabric was built. The difference between two readings is a
-    /// fault's evidence. The kernel fabric counts only while a link has conditions.
+    /// The link's packet totals since the fabric was built. A fault compares two readings to get
+    /// its evidence. The kernel fabric updates the totals only while the link has conditions.
     pub fn counters(&self, link: Link) -> LinkCounters {
         self.counters_between(Port::Node(link.from), Port::Node(link.to))
     }
@@ -243,8 +243,8 @@ impl Fabric {
         self.links.between(from, to).read()
     }
 
-    /// Creates an unconnected, non-blocking TCP socket on a node. Its traffic comes from that node
-    /// and is subject to the node's link faults. Connect it to the result of [`Fabric::route`].
+    /// Creates an unconnected, non-blocking TCP socket on a node. The node's link faults apply to
+    /// the socket's traffic. Use [`Fabric::route`] to get the address to connect to.
     pub fn tcp_socket(&self, node: NodeId) -> io::Result<TcpStream> {
         self.in_namespace(node, || {
             let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
@@ -285,7 +285,7 @@ impl Fabric {
         })
     }
 
-    /// Sends a probe packet over each link. A cut link drops and counts it.
+    /// Sends a probe packet over each link. A cut link drops the probe and counts the drop.
     pub fn probe(&self, links: &[Link]) -> io::Result<()> {
         links.iter().try_for_each(|link| self.send_probe(*link))
     }
@@ -301,8 +301,8 @@ impl Fabric {
         })
     }
 
-    /// Starts capturing all node and client traffic to a pcapng file of up to
-    /// [`CAPTURE_BYTES_MAX`], replacing any running capture. Fails on the kernel and loopback
+    /// Starts capturing all node and client traffic to a pcapng file, and stops any earlier
+    /// capture. The file size is limited to [`CAPTURE_BYTES_MAX`]. Fails on the kernel and loopback
     /// fabrics.
     pub fn capture(&self, path: &Path) -> io::Result<()> {
         let unseen = match self.carrier {
@@ -319,7 +319,7 @@ impl Fabric {
         Ok(())
     }
 
-    /// Counts of frames that belonged to no link. Only the user-space switch counts these.
+    /// Counters for frames that match no link. Only the user-space switch updates them.
     pub fn strays(&self) -> StrayCounters {
         self.links.strays()
     }
@@ -345,7 +345,7 @@ impl Fabric {
         }
     }
 
-    /// The diversion to start a node's processes with. Only the loopback fabric needs one.
+    /// Returns the [`Diversion`] for a node's processes. Only the loopback fabric uses diversions.
     pub fn diversion(&self, node: NodeId) -> Option<Diversion> {
         match &self.carrier {
             Carrier::Switch { .. } | Carrier::Kernel(_) => None,
@@ -353,8 +353,8 @@ impl Fabric {
         }
     }
 
-    /// Moves the calling thread into the clients' namespace, if any, so that its new connections
-    /// use the fabric. Call this from a runtime's `on_thread_start`.
+    /// Moves the calling thread into the clients' namespace, if any. The thread's new connections
+    /// then go through the fabric. Call this from a runtime's `on_thread_start`.
     pub fn enter_hub(&self) -> io::Result<()> {
         self.namespace_of(Port::Hub)
             .map_or(Ok(()), Namespace::enter)
@@ -372,7 +372,7 @@ impl Drop for Fabric {
     }
 }
 
-/// Runs `wire` on a temporary thread, because it switches namespaces.
+/// Runs `wire` on a temporary thread, because `wire` moves its thread into other namespaces.
 fn wire_in_thread<T: Send>(wire: impl FnOnce() -> Result<T, Refused> + Send) -> Result<T, Refused> {
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("fabric-wiring".to_owned());

@@ -1,7 +1,7 @@
 //! Intercepts system calls of a process tree with `seccomp_unotify(2)`. An inherited filter selects
 //! the calls, which then block until we respond.
 //!
-//! The kernel allows one listener per process, so fake clocks and connection diversion share it.
+//! Fake clocks and connection diversion share a listener, as the kernel allows one per process.
 
 use std::io::{self, IoSliceMut};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
@@ -35,7 +35,7 @@ pub(super) struct Installer {
     pub parent: RawFd,
 }
 
-/// Creates the socket pair over which a child sends us its listener: (our end, the child's end).
+/// Creates a socket pair for the child to send us its listener. Our end is returned first.
 pub(super) fn channel(meaning: &str) -> Result<(OwnedFd, OwnedFd), Refused> {
     let flags = SockFlag::SOCK_CLOEXEC;
     socketpair(AddressFamily::Unix, SockType::Stream, None, flags)
@@ -94,7 +94,7 @@ fn filter(program: &[sock_filter]) -> Result<RawFd, Errno> {
             let result = libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program);
             Errno::result(result).map(|number| number as i32)
         };
-        // Since Linux 5.19, this flag stops signals from interrupting a call that we have received.
+        // This flag (Linux 5.19+) stops signals from interrupting a call while we handle it.
         let any = || match seccomp(common | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV) {
             Err(Errno::EINVAL) => seccomp(common),
             result => result,
@@ -143,7 +143,7 @@ impl Listener {
         })
     }
 
-    /// Waits for the next call; `None` once no process of the tree is left.
+    /// Waits for the next call. Returns `None` once all processes in the tree have exited.
     pub(super) fn next(&self) -> Option<Call> {
         /// Leaves room for fields added by newer kernels.
         #[repr(C)]
@@ -161,7 +161,7 @@ impl Listener {
             if !fds[0].revents()?.contains(PollFlags::POLLIN) {
                 return None;
             }
-            // SAFETY: the structure holds only integers, so zero is valid. The ioctl requires zero.
+            // SAFETY: zero is valid for this all-integer structure, and the ioctl requires it.
             let mut call: Padded = unsafe { std::mem::zeroed() };
             // This fails if the caller has died or was interrupted by a signal.
             if self
@@ -194,7 +194,7 @@ impl Listener {
             .is_ok()
     }
 
-    /// Duplicates `fd` into the caller and returns the new descriptor as the call's result.
+    /// Duplicates `fd` into the calling process. The intercepted call returns the new descriptor.
     pub(super) fn give(&self, call: Call, fd: BorrowedFd<'_>) -> Result<(), Errno> {
         let mut request = seccomp_notif_addfd {
             id: call.id,
@@ -219,7 +219,7 @@ impl Listener {
     }
 
     fn control<T>(&self, request: libc::Ioctl, argument: &mut T) -> Result<i32, Errno> {
-        // SAFETY: each caller passes the structure its request asks for.
+        // SAFETY: every caller passes the structure type that `request` expects.
         Errno::result(unsafe { libc::ioctl(self.0.as_raw_fd(), request, &raw mut *argument) })
     }
 }

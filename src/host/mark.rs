@@ -1,5 +1,5 @@
-//! Identifies our processes on hosts without namespaces, using an environment variable that
-//! children inherit. A child started with a fresh environment is missed.
+//! Identifies our processes on hosts without namespaces. The mark is an environment variable that
+//! children inherit. A child that starts with a cleared environment has no mark.
 
 use std::fs;
 use std::path::Path;
@@ -30,13 +30,13 @@ fn is_living_child(process: &Path) -> bool {
     lives && field(process, 1) == Some(std::process::id().to_string())
 }
 
-/// Whether the process is in the session of `leader`. Some programs erase the mark when they set
-/// their process title, and this check still finds them.
+/// Whether the process is in the session of `leader`. This check finds programs that erase their
+/// mark when they set their process title.
 pub fn is_in_session(process: &Path, leader: i32) -> bool {
     field(process, 3) == Some(leader.to_string())
 }
 
-/// A field of `proc_pid_stat(5)`: 0 is the state, then parent, process group and session.
+/// Reads a `proc_pid_stat(5)` field: state (0), parent (1), process group (2) or session (3).
 fn field(process: &Path, place: usize) -> Option<String> {
     let stat = fs::read(process.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
@@ -59,8 +59,8 @@ impl Mark {
         }
     }
 
-    /// Whether the process at this /proc path has the mark. An unreadable process belongs to
-    /// another user.
+    /// Whether the process at this /proc path has the mark. Returns false if the environment is
+    /// unreadable, because the process then belongs to another user.
     pub fn is_on(&self, process: &Path) -> bool {
         let wanted = format!("{}={}", self.name, self.value);
         let environment = fs::read(process.join("environ")).unwrap_or_default();
@@ -68,8 +68,8 @@ impl Mark {
         words.any(|word| word == wanted.as_bytes())
     }
 
-    /// Kills all marked processes, repeating until none is left or the timeout expires. Also kills
-    /// our children and adopted orphans, because /proc shows their mark only after an exec.
+    /// Kills marked processes until none is left or the timeout expires. Also kills all our
+    /// children, including adopted orphans, because a child's mark is visible only after its exec.
     pub fn kill_all(&self) {
         let start = Instant::now();
         while self.kill_once() && start.elapsed() < GONE_WITHIN {

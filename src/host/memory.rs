@@ -18,7 +18,7 @@ pub struct Memory;
 // SAFETY: every method delegates to mimalloc, which upholds the contract. Null is never returned.
 unsafe impl GlobalAlloc for Memory {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the caller upholds the same method's contract.
+        // SAFETY: mimalloc's method has the same contract as ours, and the caller upholds it.
         exit_if_null(unsafe { MiMalloc.alloc(layout) })
     }
 

@@ -1,7 +1,7 @@
 //! Starts, kills, pauses and resumes a node's process, verifying each signal's effect in /proc. The
 //! process runs in the node's network namespace and in its own session.
 //!
-//! Signals go to all its descendants, even in other sessions or process groups.
+//! Each signal also goes to all descendants, even if they are in another session or process group.
 
 mod resources;
 mod tree;
@@ -27,8 +27,8 @@ use super::refused::Refused;
 use tree::{Member, Tree};
 pub use user::User;
 
-/// How long a signal may take to have an effect. Threads in uninterruptible sleep, such as disk
-/// I/O, handle it only when they wake.
+/// How long to wait for a signal to take effect. A thread in uninterruptible sleep, such as during
+/// disk I/O, handles signals only when it wakes.
 const SIGNAL_EFFECT_MAX: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
@@ -44,7 +44,7 @@ pub struct Spawn<'a> {
     pub cwd: Option<PathBuf>,
     /// Network namespace; the caller's if `None`.
     pub namespace: Option<BorrowedFd<'a>>,
-    /// Files to append stdout and stderr to (they may be the same); discarded if `None`.
+    /// Files to append stdout and stderr to. Both may name the same file. `None` discards output.
     pub stdout: Option<PathBuf>,
     pub stderr: Option<PathBuf>,
     /// The wall clock of the process and its descendants; the host's if `None`.
@@ -101,7 +101,7 @@ impl<'a> Spawn<'a> {
         self.execute(command)
     }
 
-    /// Like [`Spawn::start`], but also returns pipes to its stdin and from its stdout.
+    /// Like [`Spawn::start`], but also returns pipes for the process's stdin and stdout.
     pub fn start_piped(&self) -> Result<(Process, OwnedFd, OwnedFd), ProcessError> {
         let mut command = Command::new(&self.program);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -137,8 +137,8 @@ impl<'a> Spawn<'a> {
             user.as_ref().map_or(Ok(()), User::enter)?;
             installer.as_ref().map_or(Ok(()), Installer::install)
         };
-        // SAFETY: `prepare` only makes system calls, which is all that is safe between fork and
-        // exec in a threaded process; all descriptors are open until the child has executed.
+        // SAFETY: in a threaded process, only system calls are safe between fork and exec, and
+        // `prepare` does nothing else. All descriptors stay open until the child has called exec.
         unsafe { command.pre_exec(prepare) };
         let started = command.spawn().map(|child| Process {
             child,
@@ -180,7 +180,7 @@ fn log(path: Option<&Path>) -> Result<Stdio, ProcessError> {
     })
 }
 
-/// Runs in the child before exec: system calls only.
+/// Runs in the child between fork and exec, so it may only make system calls.
 fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
     // SAFETY: these calls do not access our memory. A bad descriptor only causes an error.
     unsafe {
@@ -201,17 +201,17 @@ fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
     }
 }
 
-/// Sets close-on-exec on all descriptors except stdin, stdout and stderr. They cannot be closed
-/// yet, because one of them reports a failed exec to the parent.
+/// Sets close-on-exec on all descriptors except stdin, stdout and stderr. We cannot close them yet,
+/// because the child needs one descriptor to report a failed exec to the parent.
 unsafe fn close_inherited() -> io::Result<()> {
     let first = 3;
-    // SAFETY: see `prepare`; a limit is plain integers.
+    // SAFETY: see `prepare`. An rlimit holds only integers, so zero is valid.
     unsafe {
         let flags = libc::CLOSE_RANGE_CLOEXEC as libc::c_int;
         if libc::close_range(first, libc::c_uint::MAX, flags) == 0 {
             return Ok(());
         }
-        // Before Linux 5.11.
+        // Fallback for kernels before Linux 5.11.
         let mut limit: libc::rlimit = std::mem::zeroed();
         Errno::result(libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit))?;
         for fd in first as libc::c_int..limit.rlim_cur.min(i32::MAX as u64) as libc::c_int {
@@ -246,14 +246,14 @@ pub struct Killed {
 /// Evidence of a pause or resume, as seen in /proc.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Observed {
-    /// Processes seen in the new state, and their threads.
+    /// The number of processes and threads that reached the new state.
     pub processes: usize,
     pub threads: usize,
     /// Time from the signal until all threads were in the new state.
     pub took: Duration,
 }
 
-/// Evidence of a fake clock: how many of the processes use it.
+/// Evidence of a fake clock: the number of processes that use the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clocked {
     pub clocked: usize,
@@ -261,7 +261,7 @@ pub struct Clocked {
 }
 
 impl Process {
-    /// The process id, which is the id of its process group and session too.
+    /// The process id, which is also the process group id and the session id.
     pub fn pid(&self) -> i32 {
         self.child.id() as i32
     }
@@ -286,7 +286,7 @@ impl Process {
         Ok(self.status)
     }
 
-    /// Kills the process and its descendants with SIGKILL. Fails unless all are gone within 5 s.
+    /// Kills the process and its descendants with SIGKILL. Fails if any process remains after 5 s.
     pub fn kill(&mut self) -> Result<Killed, ProcessError> {
         let start = Instant::now();
         let mut killed = BTreeSet::new();
@@ -330,8 +330,8 @@ impl Process {
         self.signal_and_observe(Signal::SIGCONT, Member::is_resumed)
     }
 
-    /// Repeatedly scans the tree and signals its processes. Stops once every process found has
-    /// reacted to an earlier signal. At that point, the scan cannot have missed a new child.
+    /// Repeatedly scans the tree and signals its processes. Stops when a scan finds only processes
+    /// that have already reacted to the signal. Such a scan cannot have missed a new child.
     fn signal_and_observe(
         &mut self,
         signal: Signal,
@@ -365,12 +365,12 @@ impl Process {
         }
     }
 
-    /// Whether the process has exited. Does not reap it, so that its pid is not reused. Calls libc
-    /// directly, because nix cannot represent death by a real-time signal.
+    /// Whether the process has exited. Leaves the process unreaped, so its pid stays reserved.
+    /// Calls libc directly, because nix cannot represent an exit caused by a real-time signal.
     pub fn has_ended(&self) -> Result<bool, ProcessError> {
         let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
-        // SAFETY: a siginfo_t is plain integers and pointers, for which zero is valid; waitid(2)
-        // fills it in, and leaves all zero when no child has ended.
+        // SAFETY: a siginfo_t holds only integers and pointers, so zero is valid. waitid(2) fills
+        // in the structure, or leaves it zeroed if the child is still running.
         let (result, ended) = unsafe {
             let mut info: libc::siginfo_t = std::mem::zeroed();
             let result = libc::waitid(libc::P_PID, self.child.id(), &raw mut info, flags);

@@ -3,7 +3,7 @@
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
 
-/// A failed system call. Serializable, because init and host checks send it between processes.
+/// A failed system call. It is serializable so that child processes can report it to their parent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{call} failed with {}: {meaning}; {way_round}", Errno::from_raw(*.errno))]
 pub struct Refused {
@@ -27,7 +27,7 @@ impl Refused {
         }
     }
 
-    /// For calls that need a namespace or a capability in one.
+    /// Creates an error for a call that needs namespaces or their capabilities.
     pub fn namespaces(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
             way_round: namespace_workaround(errno, sysctl),

@@ -7,12 +7,12 @@
 //!   └ nodes    children of the controller
 //! ```
 //!
-//! Init exits when the controller does. The kernel then kills everything left in the PID namespace
-//! (`pid_namespaces(7)`), which releases the run's mounts and network namespaces. Sending SIGKILL
-//! to outer, init or the controller has the same result at any time.
+//! Init exits when the controller exits. The kernel then kills every process left in the PID
+//! namespace (`pid_namespaces(7)`), which releases the run's mounts and network namespaces. The
+//! same cleanup happens whenever the outer process, init or the controller receives SIGKILL.
 //!
-//! On hosts without namespaces, a mark in the environment identifies the run's processes. If either
-//! outer or init dies, the other kills the marked processes.
+//! On hosts without namespaces, a mark in the environment identifies the run's processes. If the
+//! outer process or init dies, the survivor kills the marked processes.
 
 mod init;
 mod outer;
@@ -44,7 +44,7 @@ pub enum ProcessTracking {
     /// A PID namespace, which the kernel cleans up.
     #[default]
     Namespaces,
-    /// A mark in their environment, for hosts without namespaces.
+    /// A mark in each process's environment, for hosts without namespaces.
     Mark,
 }
 
@@ -57,10 +57,10 @@ pub enum UserNamespace {
     Always,
 }
 
-/// The calling process is now the controller.
+/// Returned in the controller once the sandbox is set up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entered {
-    /// The run is in a user namespace, where uid 0 is the user who started it.
+    /// True if the run is in a user namespace that maps the invoking user to root.
     pub rootless: bool,
 }
 
@@ -81,8 +81,8 @@ pub enum SandboxError {
 /// becomes the outer process and exits with the controller's status. If a signal kills the
 /// controller, the outer process prints a message and exits with 255.
 ///
-/// Errors are returned in the calling process. It may have changed namespaces and be unable to
-/// start processes, so it should print the error and exit.
+/// Errors are returned in the original process, which should print the error and exit. That process
+/// may have changed namespaces, and may therefore be unable to start children.
 pub fn enter(options: Options) -> Result<Entered, SandboxError> {
     require_single_thread()?;
     let mark = match options.kept_by {
@@ -149,8 +149,8 @@ fn adopt_orphans() -> Result<(), Refused> {
         .map_err(|errno| Refused::new("prctl(PR_SET_CHILD_SUBREAPER)", errno, meaning))
 }
 
-/// Forking a threaded process leaves locks held by threads that are gone, and the kernel lets only
-/// single-threaded processes into a new user namespace.
+/// Fails if the process has several threads. A forked child could inherit locks held by the other
+/// threads. Also, only a single-threaded process may enter a new user namespace.
 pub(crate) fn require_single_thread() -> Result<(), SandboxError> {
     let tasks = std::fs::read_dir("/proc/self/task")
         .map_err(|error| Refused::io("opendir(/proc/self/task)", &error, "/proc is not mounted"))?;

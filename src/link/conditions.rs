@@ -13,22 +13,22 @@ pub struct Conditions {
     pub cut: bool,
     /// Holds all packets and delivers them in order when the hold ends.
     pub hold: bool,
-    /// Jitter never reorders packets.
+    /// Delays every packet. Packets stay in order even with jitter.
     pub delay: Option<Delay>,
     pub loss: Option<Loss>,
-    /// Packets that arrive twice.
+    /// The share of packets that arrive twice.
     pub duplicate: Option<Share>,
-    /// Packets that arrive after the next one.
+    /// The share of packets that are overtaken by the next packet.
     pub reorder: Option<Share>,
-    /// Packets with a flipped bit. They fail the checksum, so the application sees packet loss.
+    /// The share of packets that get a flipped bit. They fail the checksum and appear to be lost.
     pub corrupt: Option<Share>,
-    /// Packets with a flipped payload bit and a valid checksum. The application receives bad data.
+    /// Like `corrupt`, but the checksum stays valid, so the application receives bad data.
     pub tamper: Option<Share>,
     /// The bandwidth limit. Excess packets are queued, and dropped if the queue is full.
     pub rate_bits_per_s: Option<u64>,
-    /// Larger IP packets are silently dropped (an MTU black hole, RFC 2923).
+    /// IP packets larger than this are silently dropped (an MTU black hole, RFC 2923).
     pub mtu_bytes: Option<u16>,
-    /// TCP segments that are replaced with a connection reset.
+    /// The share of TCP segments that are replaced with a connection reset.
     pub reset: Option<Share>,
 }
 
@@ -57,7 +57,7 @@ pub struct Loss {
     pub burst: u16,
 }
 
-/// Runs never saturate this rate, so a higher limit would make no difference.
+/// Runs never reach this rate, so a higher limit would make no difference.
 const FAST_BITS_PER_S: u64 = 1_000_000_000;
 
 impl Conditions {

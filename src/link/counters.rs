@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 /// Defines the snapshot struct and the atomic struct from one list of counters.
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// A snapshot of a link's counters since the fabric was built. The difference between two
-        /// snapshots is a fault's evidence.
+        /// A snapshot of a link's packet totals since the fabric was built. A fault compares two
+        /// snapshots to get its evidence.
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
         pub struct LinkCounters {
             $($(#[$doc])* pub $name: u64,)*
@@ -63,7 +63,7 @@ counters! {
     delayed_packets,
     /// The total wait of the delayed packets.
     delayed_us,
-    /// Packets throttled by a rate limit on the kernel fabric, which does not measure their wait.
+    /// Packets delayed by a rate limit on the kernel fabric, which cannot measure the delay.
     busy_packets,
     /// Packets that arrived twice.
     duplicated_packets,
@@ -73,13 +73,13 @@ counters! {
     corrupted_packets,
     /// Packets with a flipped bit and a valid checksum.
     tampered_packets,
-    /// Segments that became resets.
+    /// TCP segments that were replaced with resets.
     reset_packets,
     /// Packets held until the link was healed.
     held_packets,
     /// Packets dropped for exceeding the MTU.
     too_big_packets,
-    /// Packets dropped because the queue for a rate limit, delay or hold was full.
+    /// Packets dropped because the link's queue was full during a rate limit, delay or hold.
     queue_full_packets,
     /// Packets dropped because the receiving interface was full. This is congestion, not a fault.
     overrun_packets,

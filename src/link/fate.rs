@@ -1,7 +1,7 @@
 //! A packet's fate on a link: whether the packet is dropped, and when it arrives.
 //!
-//! The user-space fabric, the loopback proxies and the simulation share this code. They apply its
-//! decisions to packets, streams and messages, respectively.
+//! Three networks share this code. The user-space fabric applies it to packets, the loopback fabric
+//! to streams, and the simulation to messages.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +24,7 @@ impl Fate {
         }
     }
 
-    /// Decides whether the link drops a packet, and counts the reason.
+    /// Decides whether the link drops a packet. If so, increments the counter for the cause.
     pub fn drops(
         &mut self,
         link: &Conditions,
@@ -47,7 +47,7 @@ impl Fate {
         true
     }
 
-    /// Sends a packet and returns how long the rate limit and the delay hold it up.
+    /// Sends a packet and returns its total wait, including both the rate limit and the delay.
     pub fn send(
         &mut self,
         link: &Conditions,

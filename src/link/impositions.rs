@@ -67,7 +67,7 @@ impl ActiveConditions {
         &self.merged[self.index(link)]
     }
 
-    /// Every link between two nodes with its conditions.
+    /// Lists every link together with its conditions.
     pub fn all(&self) -> impl Iterator<Item = (Link, &Conditions)> {
         let link = |index| Link {
             from: NodeId(index / self.nodes),

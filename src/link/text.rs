@@ -1,4 +1,4 @@
-//! Parses and prints conditions as comma-separated components and presets, such as `wan,loss=1%`.
+//! Parses and prints conditions. The syntax is a list of presets and components: `wan,loss=1%`.
 //!
 //! Several presets combine like links in series. An explicit component overrides the presets.
 
@@ -13,7 +13,7 @@ use crate::names::{self, same};
 /// A longer delay would be indistinguishable from `cut` or `hold`.
 const DELAY_US_MAX: u32 = 60_000_000;
 
-/// From the IPv4 minimum (RFC 791) to just below the links' own MTU.
+/// Valid MTUs range from the IPv4 minimum (RFC 791) to just below the links' normal MTU.
 const MTU_BYTES: std::ops::Range<u16> = 68..1500;
 
 /// A kind of condition: its name, its expected syntax, and a parser for the text after `=`.

@@ -12,7 +12,7 @@ pub struct Share {
 }
 
 impl Share {
-    /// The probability of at least one of two independent events.
+    /// The probability that at least one of two independent events occurs.
     #[must_use]
     pub fn or(self, other: Share) -> Share {
         let [a, b] = [self.ppm, other.ppm].map(|ppm| u64::from(ppm.min(MILLION)));
@@ -34,7 +34,7 @@ impl Share {
     }
 }
 
-/// A percentage has this many decimals at most: a millionth is 0.0001 %.
+/// The maximum number of decimal places in a percentage. One millionth is 0.0001%.
 const PERCENT_DECIMALS: usize = 4;
 
 impl FromStr for Share {
@@ -61,7 +61,7 @@ impl fmt::Display for Share {
     }
 }
 
-/// A unit's name and its size in base units, as a power of ten.
+/// A unit's name and decimal exponent. For example, `ms` is 10^3 microseconds.
 type Unit = (&'static str, usize);
 
 /// `s` must come last, because it is a suffix of the other units. Both the micro sign and the Greek
@@ -109,8 +109,8 @@ fn with_unit(text: &str, units: &[Unit]) -> Option<u64> {
     scaled(number.trim_end(), decimals)
 }
 
-/// Parses a decimal and multiplies it by 10^`decimals`: `1.5` with 3 gives 1500. `None` if the text
-/// is malformed, too precise or too large.
+/// Parses a decimal number and multiplies it by 10^`decimals`. For example, `scaled("1.5", 3)` is
+/// 1500. Returns `None` if the number is malformed, too precise or too large.
 fn scaled(text: &str, decimals: usize) -> Option<u64> {
     let (whole, part) = text.split_once('.').unwrap_or((text, "0"));
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

@@ -71,7 +71,7 @@ pub enum PlanFileError {
 }
 
 impl Plan {
-    /// Writes the plan; equal plans give equal bytes.
+    /// Writes the plan. Equal plans produce identical output.
     pub fn write(&self, mut out: impl Write) -> io::Result<()> {
         write!(out, "{{\n\"setting\": ")?;
         serde_json::to_writer_pretty(&mut out, &self.setting)?;
@@ -141,7 +141,7 @@ impl<Fault> Document<Fault> {
     }
 }
 
-/// Replaces trailing commas with spaces. Deleting the last line of a list leaves such a comma.
+/// Replaces trailing commas with spaces, so that users can delete the last line of a list.
 fn without_trailing_commas(text: &str) -> String {
     let mut bytes = text.as_bytes().to_vec();
     let (mut comma, mut is_quoted, mut is_escaped) = (None, false, false);

@@ -15,7 +15,7 @@ pub struct Origin {
     /// The initial leader, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<NodeId>,
-    /// The number of calls in the original run, which determines the final reads.
+    /// The number of calls in the original run. The workload's final reads depend on this number.
     pub calls: u64,
 }
 

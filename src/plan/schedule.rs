@@ -18,7 +18,7 @@ pub struct PlannedFault {
     pub id: u32,
     pub start_ms: u64,
     pub end_ms: u64,
-    /// The request that produced this fault. If `None`, the fault counts toward its family.
+    /// The request that produced this fault. If `None`, reports use the family's name instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<Request>,
     #[serde(flatten)]
@@ -34,15 +34,15 @@ pub struct FaultTiming {
     pub calm: Duration,
     /// Give each nemesis its own timeline, so that faults overlap.
     pub overlap: bool,
-    /// The requests are a random mix, so any request that cannot be scheduled is dropped without an
-    /// error. This happens, for example, when other faults stop too many nodes.
+    /// True if the requests were picked at random. A request is then silently dropped if it cannot
+    /// be scheduled, for example because other faults stop too many nodes.
     pub mixed: bool,
 }
 
 /// Maximum deviation of a generated duration from its mean.
 const SPREAD_PERCENT: u64 = 40;
 
-/// No fault starts this close to the end of the load; it would be too short to matter.
+/// A fault must start at least this long before the load ends, or it would be too short to matter.
 const FAULT_MS_MIN: u64 = 500;
 
 /// Delay before retrying a fault that conflicts with the active faults.
@@ -100,7 +100,7 @@ struct Timeline<'a, Source> {
     sources: Vec<(&'a Request, Source)>,
     rhythm: FaultTiming,
     rng: ChaCha8Rng,
-    /// Faults so far.
+    /// The number of faults scheduled so far.
     count: usize,
     /// When the next fault is due.
     next_ms: u64,
@@ -121,7 +121,7 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
         }
     }
 
-    /// The fault that is due, or none if it cannot happen yet.
+    /// Generates the next fault. If the fault is not possible yet, postpones it and returns `None`.
     fn take(&mut self, in_place: &InPlace, load_ms: u64) -> Option<PlannedFault> {
         let turn = self.count % self.sources.len();
         let (request, source) = &mut self.sources[turn];
@@ -143,8 +143,8 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
     }
 }
 
-/// Generates the faults of all timelines in time order, so that each new fault is compatible with
-/// the faults active at its start.
+/// Generates the faults of all timelines in time order. Each new fault can then be checked against
+/// the faults that are active when it starts.
 fn lay_out<Source: FnMut(&InPlace) -> Option<Fault>>(
     timelines: &mut [Timeline<'_, Source>],
     nodes: usize,

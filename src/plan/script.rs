@@ -43,8 +43,8 @@ impl Script {
         entries.map(|entry| entry.request.clone()).collect()
     }
 
-    /// Expands the schedule, choosing nodes from the seed. Fails if a fault does not fit the
-    /// cluster, conflicts with an active fault, or starts after the load ends.
+    /// Expands the schedule into faults, using `seed` to choose nodes. Fails if a fault does not
+    /// fit the cluster, conflicts with an active fault, or starts after the load ends.
     pub fn faults(
         &self,
         members: Members,

@@ -8,10 +8,10 @@ use crate::faults::FAMILIES;
 use crate::faults::request::Request;
 use crate::seed::Seed;
 
-/// Limits the families per run, so that each gets enough time.
+/// The maximum number of fault families per run, so that each family gets enough time.
 const FAMILIES_MAX: usize = 5;
 
-/// Picks random fault families, excluding those in `cannot`.
+/// Picks random fault families. Skips the families listed in `cannot`.
 pub fn draw(cannot: &[&str], seed: Seed) -> Vec<Request> {
     let mut rng = seed.stream("swarm", 0);
     let bearable = FAMILIES.iter().filter(|family| family.bearable);

@@ -1,4 +1,4 @@
-//! Tracks successful calls, to detect a node that responds while a fault should have stopped it.
+//! Tracks successful calls, so that we notice if a supposedly stopped node still responds.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 

@@ -20,7 +20,7 @@ pub trait Client: Send {
         Box::pin(std::future::pending())
     }
 
-    /// Whether a node may reject this client because of its session state, yet accept a new client.
+    /// Whether this client's session state can make a node reject it while serving new clients.
     fn has_seen_more(&self) -> bool {
         false
     }
@@ -30,14 +30,14 @@ pub trait Client: Send {
         true
     }
 
-    /// Diagnoses a timeout: waits another `grace` for the response, then closes the client's input.
-    /// The client makes no further calls.
+    /// Finds out why a call timed out. Waits up to `grace` for a late response, then closes the
+    /// client's input. The client cannot make calls afterwards.
     fn silence(&mut self, _grace: Duration) -> BoxFuture<'_, Silence> {
         Box::pin(async { Silence::Lasting })
     }
 }
 
-/// The fate of a response that timed out.
+/// Describes what happened to the response after a call timed out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Silence {
     /// The response arrived late.
@@ -52,17 +52,17 @@ pub enum Silence {
 pub trait System: Send + Sync {
     fn nodes(&self) -> usize;
 
-    /// Creates a client that talks only to `node`. If the target's sessions move between nodes,
-    /// only the first call is sure to go there.
+    /// Creates a client for `node`. The client normally talks only to that node. If the target's
+    /// sessions move between nodes, the client starts at `node` and may move after the first call.
     fn connect(&self, node: NodeId) -> Box<dyn Client>;
 
-    /// The latest error output of a node's client programs, starting on a new line. `None` for
-    /// built-in clients.
+    /// The latest error output of a node's client programs, with a leading newline. Returns `None`
+    /// for built-in clients.
     fn complaints(&self, _node: NodeId) -> Option<String> {
         None
     }
 
-    /// Waits until all nodes agree on the leader. Until then nodes may serve different states, so
-    /// final reads would not be final. On timeout, the error lists each node's view.
+    /// Waits until all nodes agree on the leader. Before that, the final reads could see a state
+    /// that changes later. On timeout, the error lists the leader that each node reports.
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>>;
 }

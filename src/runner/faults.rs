@@ -1,7 +1,7 @@
 //! Executes a plan's fault schedule and records each fault.
 //!
 //! Injection can fail, for example if there is no leader yet or another fault has stopped the
-//! nodes. It is then retried until the fault's time window ends.
+//! nodes. The runner then retries until the fault's planned end time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::plan::schedule::PlannedFault;
 pub struct FaultRecord {
     pub id: u32,
     pub family: &'static str,
-    /// The request that produced this fault: a family, or a variant of one.
+    /// The request that produced this fault, such as `kill` or `kill:leader`.
     pub kind: String,
     /// Description of the planned fault.
     pub plan: String,
@@ -49,8 +49,8 @@ impl FaultRecord {
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// Runs the fault schedule until the last fault is healed or a stop is requested. Faults that were
-/// not yet due get no record.
+/// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
+/// result omits the faults that were scheduled for later.
 pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
     let mut running = JoinSet::new();
     for n in 0..context.plan.faults.len() {
@@ -153,7 +153,7 @@ async fn inject_by(
     }
 }
 
-/// Writes a fault's event to the history, the log and the progress; returns its time.
+/// Reports a fault event in the history, log and progress output. Returns the event's time.
 fn note(context: &RunContext, record: &FaultRecord, event: &'static str) -> i64 {
     let evidence = serde_json::to_string(&record.evidence).unwrap_or_default();
     tracing::info!(fault = record.id, event, what = record.what, evidence);

@@ -9,11 +9,11 @@ use crate::node::NodeId;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
 
-/// The planned calls, split into lanes in plan order. Each client named in the plan has its own
-/// lane. Unassigned calls share one lane, from which any free worker takes the next call.
+/// The planned calls, split into lanes that keep the plan's order. Each client named in the plan
+/// has its own lane. Unassigned calls go in a shared lane, which several workers consume.
 pub struct OpQueue {
     start: Instant,
-    /// When the load is over, even if calls are left.
+    /// The end of the load phase. Any remaining calls are dropped at this time.
     end: Instant,
     lanes: Vec<Lane>,
     left_out: AtomicUsize,
@@ -49,8 +49,8 @@ impl OpQueue {
         }
     }
 
-    /// Returns each worker's lane and node. The shared lane gets `sharing` workers, spread over the
-    /// nodes.
+    /// Returns each worker's lane and node. `sharing` is the number of workers for the shared lane.
+    /// These workers are spread over the nodes.
     pub fn workers(&self, sharing: usize, nodes: usize) -> Vec<(usize, NodeId)> {
         let of = |(lane, it): (usize, &Lane)| match it.by {
             Some(by) => vec![(lane, by.node)],

@@ -2,8 +2,8 @@
 //!
 //! Events are numbered and timestamped under one lock, so line order matches time order. Whole
 //! lines are written every [`FLUSH_EVERY`]. Written lines survive a SIGKILL of the controller, but
-//! not a power failure of the host. If the controller dies, buffered lines are lost. The nodes die
-//! with it, so no later operation can observe the unrecorded ones.
+//! not a power failure of the host. If the controller dies, buffered lines are lost. This is safe
+//! because the nodes die too, so no later operation can observe an unrecorded operation.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -51,7 +51,7 @@ pub struct Caller {
 }
 
 impl Recorder {
-    /// Creates the file; time starts now.
+    /// Creates the history file. Event times are relative to this call.
     pub fn create(path: &Path) -> io::Result<Recorder> {
         let file = File::create_new(path)?;
         let shared = Arc::new(Shared {

@@ -6,8 +6,8 @@ use std::time::Duration;
 /// Extra time for a client's first call. On a busy machine, starting an interpreter can take longer
 /// than the operation timeout.
 ///
-/// The allowance is measured before any fault. It is twice the slowest first response, and doubles
-/// whenever a first response times out.
+/// The allowance is calibrated before any fault starts. It is set to twice the latency of the
+/// slowest first call. It also doubles whenever a client's first call times out.
 #[derive(Debug, Default)]
 pub struct StartAllowance {
     milliseconds: AtomicU64,
@@ -22,14 +22,14 @@ impl StartAllowance {
         Duration::from_millis(self.milliseconds.load(Ordering::Relaxed))
     }
 
-    /// Records the latency of a first response.
+    /// Records the latency of a client's first call.
     pub fn learn(&self, took: Duration) {
         let twice = u64::try_from(2 * took.as_millis()).unwrap_or(MOST_MS);
         self.milliseconds
             .fetch_max(twice.min(MOST_MS), Ordering::Relaxed);
     }
 
-    /// Increases the allowance after a first response timed out.
+    /// Increases the allowance after a client's first call timed out.
     pub fn raise(&self) {
         let longer = |before: u64| Some((before * 2).clamp(LEAST_MS, MOST_MS));
         let _ = self

@@ -15,7 +15,7 @@ use crate::node::NodeId;
 #[derive(Default)]
 pub struct ClientTrouble {
     broken: SetOnce<String>,
-    /// Client exits per function: the count, and the node of the latest exit.
+    /// For each function, the number of client exits and the node of the latest exit.
     ended: Mutex<BTreeMap<&'static str, (u64, NodeId)>>,
     /// Whether any client has responded while its input was still open.
     answered: AtomicBool,
@@ -25,12 +25,12 @@ pub struct ClientTrouble {
     stuck: Mutex<BTreeMap<NodeId, u64>>,
 }
 
-/// Counts how often a client exited without responding to a given function.
+/// Counts how often a client exited while handling a call to the function `f`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
     pub f: &'static str,
     pub times: u64,
-    /// The clients' latest error output, starting on a new line.
+    /// The clients' latest error output, with a leading newline.
     pub complaints: String,
 }
 
@@ -62,7 +62,7 @@ impl ClientTrouble {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Rate-limits comparisons: returns true at most once per `every` for each node.
+    /// Limits how often a node's clients are compared. `every` is the minimum interval.
     pub fn may_compare(&self, node: NodeId, every: Duration) -> bool {
         let mut compared = lock(&self.compared);
         let is_due = compared
@@ -74,7 +74,7 @@ impl ClientTrouble {
         is_due
     }
 
-    /// Resets a node's rate limit.
+    /// Allows the node's next comparison to happen immediately.
     pub fn compare_at_once(&self, node: NodeId) {
         lock(&self.compared).remove(&node);
     }

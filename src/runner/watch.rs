@@ -12,10 +12,10 @@ use crate::faults::testbed::Testbed;
 use crate::node::NodeId;
 
 const CLOCKS_EVERY: Duration = Duration::from_millis(100);
-/// Smaller changes of a clock's offset are not recorded.
+/// The smallest change in a clock's offset that gets recorded.
 const CLOCK_CHANGE_NS: u64 = 1_000_000;
 
-/// Starts polling. Dropping the returned set stops it.
+/// Starts the polling tasks. They stop when the returned set is dropped.
 pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
     let mut watches = JoinSet::new();
     let Some(testbed) = &context.testbed else {

@@ -25,12 +25,12 @@ pub struct Worker {
     client: Box<dyn Client>,
     /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
-    /// Extra time to wait before suspecting that the client did not flush its output. The wait is
-    /// longer after the first such timeout.
+    /// Extra time to wait after a timeout, before checking whether the client failed to flush its
+    /// output. Starts at zero and increases once the client appears to hold back a response.
     grace: Duration,
     /// The client's current streak of failures.
     failing: Option<Failing>,
-    /// The lock that the client holds. A client holds at most one.
+    /// The lock that the client holds. A client never holds more than one lock.
     holds: Option<i64>,
 }
 
@@ -59,7 +59,7 @@ impl Unserved {
 }
 
 impl Worker {
-    /// A worker that speaks to `node` only.
+    /// Creates a worker whose client connects to `node`.
     pub fn new(node: NodeId, context: &Arc<RunContext>) -> Worker {
         Worker {
             caller: Caller {
@@ -168,8 +168,8 @@ impl Worker {
             || context.recorder.has_failed()
     }
 
-    /// Waits until `due`; returns false if the run is stopped first. If the client loses its lock
-    /// meanwhile, records a release, because the client stops relying on the lock.
+    /// Waits until `due`. Returns false if the run is stopped first. A lock that the client loses
+    /// during the wait is recorded as released, because the client stops relying on that lock.
     async fn until(&mut self, due: Instant) -> bool {
         let stop = self.context.stop.clone();
         while let Some(lock) = self.holds {
@@ -284,8 +284,8 @@ impl Worker {
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long to tolerate client exits before the first fault. A store may report that it is ready
-/// slightly too early.
+/// How long a client may keep exiting during setup before it counts as broken. Early exits are
+/// tolerated because a store may report that it is ready slightly too soon.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Minimum timeout for draining a queue.
@@ -294,6 +294,6 @@ const DRAINED_WITHIN: Duration = Duration::from_secs(10);
 const HELD_BACK: &str = "the client responded only after its input was closed: it must flush \
                          its output after every line";
 
-/// A node that is down refuses calls instantly. Without this pause, its workers would consume the
-/// calls meant for all other workers.
+/// A node that is down refuses calls instantly. Without this pause, that node's workers would take
+/// most of the calls from the shared queue.
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);

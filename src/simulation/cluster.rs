@@ -1,4 +1,4 @@
-//! A simulated cluster as clients and the runner see it.
+//! The interface that a simulated cluster presents to clients and the runner.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::net::Ipv4Addr;
@@ -78,7 +78,8 @@ impl Cluster {
         Ok(start.elapsed())
     }
 
-    /// Waits until every node serves and, if the store has a leader, all agree on it.
+    /// Waits until every node is ready. If the store has a leader, all nodes must report the same
+    /// leader.
     pub(super) async fn until_ready(&self, within: Duration) -> Result<(), String> {
         let ready = || async {
             let statuses = self.statuses().await;
@@ -105,7 +106,6 @@ impl Cluster {
             .collect()
     }
 
-    /// Describes each node crash.
     pub fn crashes(&self) -> Vec<String> {
         let describe =
             |(id, how)| format!("{} exited unexpectedly: {how}", NodeId(id as usize - 1));

@@ -21,7 +21,7 @@ use crate::trouble::DiskFault;
 
 const LEADER_POLL: Duration = Duration::from_millis(200);
 
-/// Why CPU and memory faults are skipped.
+/// The error message for CPU and memory faults.
 const NO_PROCESS: &str = "simulated nodes have no CPU time or memory of their own";
 
 impl Testbed for Cluster {

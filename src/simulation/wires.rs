@@ -1,4 +1,4 @@
-//! The simulated network. It applies the same link conditions as the fabric, to whole messages.
+//! The simulated network. It applies the fabric's link conditions to messages instead of packets.
 //!
 //! A message behaves like one TCP segment: losses are retransmitted with backoff, and duplicates
 //! are dropped. Random choices depend on the seed, the link and the time, rather than on earlier
@@ -36,14 +36,14 @@ const PACKET_BYTES_MAX: usize = 1500;
 /// Payload size of a probe packet.
 const PROBE_BYTES: usize = 0;
 
-/// How many packets per link and step get independent random choices.
+/// The maximum number of packets that get independent random values, per link and time step.
 const PACKETS_PER_STEP: u64 = 1 << 12;
 
 pub struct Wires {
     start: Instant,
     nodes: usize,
     links: Mutex<Links>,
-    /// Indexed by `from * nodes + to`. A node's link to itself stands for its link to clients.
+    /// Indexed by `from * nodes + to`. The entries with `from == to` are the links to clients.
     counters: Vec<LiveCounters>,
     /// Notified when the conditions change.
     changed: Notify,
@@ -57,7 +57,7 @@ struct Links {
 /// A link's random source and rate limiter.
 struct Chance {
     fate: Fate,
-    /// The step of the last packet, and the number of packets in that step.
+    /// The time step in which the last packet was sent, and the number of packets in that step.
     step: u64,
     packets: u64,
 }
@@ -70,7 +70,7 @@ enum Delivery {
 }
 
 impl Wires {
-    /// Creates links with baseline conditions. Fails if the simulation does not support them.
+    /// Creates links with baseline conditions. Fails if a condition cannot be simulated.
     pub fn new(nodes: usize, seed: u64, always: &Conditions) -> Result<Wires, String> {
         check(always)?;
         let mut conditions = ActiveConditions::new(nodes);
@@ -112,7 +112,7 @@ impl Wires {
         link.from.0 * self.nodes + link.to.0
     }
 
-    /// Applies conditions to links. Fails if the simulation does not support them.
+    /// Applies conditions to links. Fails if a condition cannot be simulated.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         check(conditions)?;
         let imposed = self.links().conditions.impose(links, conditions);

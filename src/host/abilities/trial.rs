@@ -24,7 +24,7 @@ pub(super) const FABRIC_PACKET: &str = "fabric-packet-socket";
 const FABRIC_KERNEL: &str = "fabric-kernel";
 pub(super) const FABRIC_LOOPBACK: &str = "fabric-loopback";
 
-/// SIGALRM kills a trial that hangs, for example on a mount whose file server is down.
+/// Timeout in seconds, enforced by SIGALRM. A trial can hang, for example on a dead network mount.
 const TRIAL_S_MAX: u32 = 5;
 
 type TrialResult = Result<(), Failure>;
@@ -212,15 +212,14 @@ fn clock() -> TrialResult {
     Ok(())
 }
 
-/// Runs a trial in a child and reads its result from a pipe. The sandbox forks again, so a
-/// descendant may write the result. EOF means that all these processes have exited.
+/// Runs a trial in a child process and reads the result from a pipe. Entering the sandbox forks
+/// again, so a descendant may write the result. EOF means that all these processes have exited.
 fn in_child(trial: fn() -> TrialResult) -> TrialResult {
     let broken = |call: &str, errno| Refused::new(call, errno, "cannot run the check");
     let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|errno| broken("pipe2", errno))?;
-    // Flush so that the child does not repeat buffered output. A failure does not affect the trial.
+    // Flush so that the child does not print our buffered output again. Errors are harmless.
     let _ = std::io::stdout().flush();
-    // SAFETY: the process is single-threaded (`probe` has made sure), so the child may run any
-    // code.
+    // SAFETY: `probe` checked that the process is single-threaded, so the child may run any code.
     let child = match unsafe { fork() }.map_err(|errno| broken("fork", errno))? {
         ForkResult::Child => {
             drop(reader);
@@ -257,6 +256,6 @@ fn run_and_report(trial: fn() -> TrialResult, writer: OwnedFd) -> ! {
     let text = serde_json::to_vec(&found).unwrap_or_default();
     // The write fails only if the parent is gone.
     let _ = File::from(writer).write_all(&text);
-    // SAFETY: _exit(2) has no preconditions. It skips the parent's exit handlers, as required.
+    // SAFETY: _exit(2) has no preconditions. We use it to skip the parent's exit handlers.
     unsafe { libc::_exit(0) }
 }

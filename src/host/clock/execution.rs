@@ -1,8 +1,9 @@
-//! Installs the fake clock in a program on exec, before its first instruction.
+//! Installs the fake clock in a newly executed program, before the program's first instruction.
 //!
-//! While seccomp blocks the calling thread, we attach with ptrace. The exec then proceeds, and the
-//! new program stops. We make it map the shim and the clock page and install the SIGSYS handler.
-//! Finally we point its vDSO entry at our copy and detach. The program's code is not modified.
+//! While seccomp blocks the thread that called exec, we attach with ptrace. The exec then proceeds,
+//! and the new program stops. We inject system calls that map the shim, map the clock page and
+//! install the SIGSYS handler. Finally, we point the program's vDSO entry at our copy and detach.
+//! The program's code is not modified.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
@@ -33,11 +34,11 @@ pub(super) enum Executed {
     Nothing,
 }
 
-/// Traces one exec, or several if the thread is searching `PATH`. `has_begun` is set once any
-/// process in the tree has completed an exec. The calling thread must have no children and must
-/// exit afterwards.
+/// Traces one exec, or several attempts if the tracee is searching `PATH`. Sets `has_begun` when an
+/// exec completes; the whole process tree shares that flag. Call this function from a thread that
+/// has no children and exits afterwards.
 ///
-/// If the clock cannot be installed, denies the exec or kills the process, and returns an error.
+/// Fails if the clock cannot be installed. The exec is then denied, or the process is killed.
 pub(super) fn follow(
     call: Call,
     listener: &Listener,
@@ -46,7 +47,7 @@ pub(super) fn follow(
 ) -> Result<Executed, Refused> {
     let mut tracee = match Tracee::seize(call.thread) {
         Ok(tracee) => tracee,
-        // Another of our threads is still attached after a failed exec and will trace this one too.
+        // The tracer of an earlier, failed exec is still attached and will also trace this exec.
         Err(_) if is_followed(call.thread) => {
             let _ = listener.let_pass(call);
             return Ok(Executed::Nothing);
@@ -60,8 +61,8 @@ pub(super) fn follow(
             };
         }
     };
-    // If the call is no longer pending, the caller has exited and we attached to an unrelated
-    // thread with the same id. The kernel detaches that thread when ours exits.
+    // If the call is no longer pending, the caller has exited and its thread id was reused. We are
+    // then attached to an unrelated thread, which the kernel detaches when our thread exits.
     if listener.let_pass(call).is_err() || !has_executed(&mut tracee, has_begun)? {
         return Ok(Executed::Nothing);
     }
@@ -94,9 +95,9 @@ fn is_followed(thread: i32) -> bool {
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
 /// before the new program starts.
 ///
-/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. We skip this
-/// for the root process before its first exec, because our thread that waits for the root would
-/// mistake the stop for an exit. The root exits soon anyway if no exec succeeds.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
+/// is the root process before its first exec. Another of our threads is waiting for that process
+/// and would mistake the stop for an exit. If every exec fails, the root exits soon anyway.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;
@@ -178,7 +179,7 @@ fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(
     let page = [PAGE, PAGE_BYTES as u64, readable, shared, fd, 0];
     call(by, "mmap", libc::SYS_mmap, page)?;
     call(by, "close", libc::SYS_close, [fd, 0, 0, 0, 0, 0])?;
-    // The filter allows only code in the shim to change the SIGSYS handler.
+    // Make this call from the shim, because the filter traps it anywhere else.
     let by = image.syscall_in_shim();
     let handler = [libc::SIGSYS as u64, shim::sigaction(), 0, 8, 0, 0];
     call(by, "rt_sigaction", libc::SYS_rt_sigaction, handler)?;

@@ -2,7 +2,8 @@
 //! exec, because the new program needs the clock installed again. It also turns wall clock system
 //! calls into SIGSYS for the shim to handle.
 //!
-//! Other calls are allowed by number alone. The kernel caches that decision, so they cost nothing.
+//! The filter allows all other calls based on their number alone. The kernel caches these
+//! decisions, so the calls have no overhead.
 
 use libc::{
     SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRAP, SECCOMP_RET_USER_NOTIF, sock_filter,
@@ -25,13 +26,13 @@ const I386_EXEC: [u32; 2] = [11, 358];
 /// Start of the x32 system call numbers, which would bypass the rules below.
 const X32: u32 = 0x4000_0000;
 
-/// Traps a system call to the shim if all conditions on its arguments hold.
+/// Redirects a system call to the shim if the call's arguments meet all the conditions.
 struct Rule {
     call: libc::c_long,
     when: &'static [(u32, ArgTest)],
 }
 
-/// A condition on an argument. All except `NotNull` test only the low 32 bits.
+/// A condition on an argument. `NotNull` checks all 64 bits. The others check the low 32 bits.
 #[derive(Clone, Copy)]
 enum ArgTest {
     Equal(u32),
@@ -116,8 +117,8 @@ pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
         program.push(jump(libc::BPF_JEQ, *call as u32, 0, 1));
         program.push(end(SECCOMP_RET_USER_NOTIF));
     }
-    // clone3 can clear the child's SIGSYS handler, and a filter cannot see its flags. Callers fall
-    // back to clone(2), because kernels before 5.3 lack clone3.
+    // Reject clone3: its flags can clear the child's SIGSYS handler, and a filter cannot read them.
+    // Callers fall back to clone(2), as they do on kernels before 5.3.
     program.push(jump(libc::BPF_JEQ, libc::SYS_clone3 as u32, 0, 1));
     program.push(end(refuse));
     RULES.iter().for_each(|rule| rule.append_to(&mut program));
@@ -126,7 +127,7 @@ pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
 }
 
 impl Rule {
-    /// Expects the system call number in the accumulator, and preserves it.
+    /// Emits code that expects the system call number in the accumulator and leaves it there.
     fn append_to(&self, program: &mut Vec<sock_filter>) {
         let mut body = Vec::new();
         // The jumps that leave the rule. They are patched once the rule's length is known.

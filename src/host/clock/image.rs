@@ -1,8 +1,8 @@
 //! The replacement vDSO: the shim, followed by a copy of the vDSO's ELF image. The copy's wall
 //! clock symbols point to the shim, and its other symbols point to the real vDSO.
 //!
-//! All 64-bit processes on a host have the same vDSO at different addresses. The image is therefore
-//! built once from our own vDSO and relocated for each process.
+//! All 64-bit processes on a host have the same vDSO, although its address varies. We therefore
+//! build the image once, from our own vDSO, and relocate it for each process.
 
 use nix::errno::Errno;
 
@@ -22,13 +22,14 @@ const SYSCALL: [u8; 2] = [0x0f, 0x05];
 
 #[derive(Debug)]
 pub(super) struct Image {
-    /// The shim, padded to whole pages, then the vDSO copy. The symbols in `others` are not yet
-    /// relocated.
+    /// The shim (padded to whole pages) followed by the vDSO copy. The symbols in `others` are not
+    /// yet relocated.
     bytes: Vec<u8>,
     /// Offset of the vDSO copy in `bytes`.
     copy: usize,
     vdso_length: u64,
-    /// Offsets in the vDSO: first the functions that the shim calls, then a `syscall` instruction.
+    /// The next three fields are vDSO offsets: two functions for the shim and a `syscall`
+    /// instruction.
     clock_gettime: u64,
     gettimeofday: u64,
     syscall: u64,
@@ -135,7 +136,7 @@ fn find_syscall(code: &[u8]) -> Option<u64> {
     Some(found? as u64)
 }
 
-/// Copies our own vDSO in whole pages. The section headers mark its end.
+/// Copies our own vDSO, rounded up to whole pages. The vDSO ends with its section headers.
 fn own_vdso() -> Option<Vec<u8>> {
     const HEADER_BYTES: usize = 64;
     // SAFETY: getauxval(3) has no preconditions.

@@ -64,7 +64,7 @@ struct Slot {
     inverse: AtomicI64,
 }
 
-/// The writer's side. Only one thread may write at a time.
+/// A writable mapping of the page. Only one thread may write at a time.
 #[derive(Debug)]
 pub(super) struct Page {
     layout: NonNull<Layout>,
@@ -105,9 +105,9 @@ impl Page {
         Ok(page)
     }
 
-    /// Publishes `line`. Every clock read that starts afterwards uses it.
+    /// Publishes `line`, so that all later clock reads use it.
     pub(super) fn write(&self, line: &Line) {
-        // SAFETY: the mapping is as large as a page, zeroed at first and lives as long as `self`.
+        // SAFETY: the mapping is one page long, starts out zeroed and lives as long as `self`.
         let layout = unsafe { self.layout.as_ref() };
         let next = layout.generation.load(Ordering::Relaxed).wrapping_add(1);
         // A slow reader may still be using this slot. It must see the updated generation before it
@@ -138,7 +138,7 @@ impl Page {
 
 fn map(memory: BorrowedFd<'_>) -> Result<NonNull<Layout>, Errno> {
     let access = libc::PROT_READ | libc::PROT_WRITE;
-    // SAFETY: the kernel chooses a free place, so no memory in use is touched.
+    // SAFETY: the kernel chooses an unused address, so existing memory is untouched.
     let address = unsafe {
         libc::mmap(
             std::ptr::null_mut(),

@@ -20,7 +20,7 @@ const SA_FLAGS: i32 = libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_NODEFER | S
 /// A kernel constant that libc does not export.
 const SA_RESTORER: i32 = 0x0400_0000;
 
-/// Blocks all signals during the handler, except those it can raise itself.
+/// Blocks signals while the handler runs, except for signals that the handler itself can raise.
 const SA_MASK: u64 = !(1 << (libc::SIGSYS - 1)
     | 1 << (libc::SIGSEGV - 1)
     | 1 << (libc::SIGBUS - 1)
@@ -29,8 +29,8 @@ const SA_MASK: u64 = !(1 << (libc::SIGSYS - 1)
 /// Only deadlines between 1987 and 2242 are treated as wall clock times.
 const DEADLINE_S_MIN: i64 = 1 << 29;
 const DEADLINE_S_MAX: i64 = 1 << 33;
-/// About two years. Even multiplied by the highest rate (16), this is less than the time since
-/// 1970, so converted deadlines are never negative.
+/// Deadlines are clamped to about two years from the clock's reference point. Conversion to host
+/// time multiplies that distance by at most 16, so a converted deadline is never before 1970.
 const DISTANCE_NS_MAX: i64 = 1 << 56;
 
 /// Offsets in the `ucontext_t` a signal handler gets.

@@ -36,7 +36,7 @@ impl Tracee {
         self.pid
     }
 
-    /// Stops the tracee, at the latest when its current system call returns.
+    /// Stops the tracee. A tracee in a system call may stop only when the call returns.
     pub(super) fn interrupt(&self) -> Result<(), Errno> {
         self.request(libc::PTRACE_INTERRUPT, 0, 0)
     }
@@ -47,7 +47,7 @@ impl Tracee {
         if code != libc::CLD_TRAPPED {
             return Err(Errno::ESRCH);
         }
-        // After an id change, the kernel rejects ptrace requests until we consume the event.
+        // If the thread id changed, the kernel rejects ptrace requests until we consume the event.
         event(libc::WSTOPPED | libc::WNOHANG)?;
         self.pid = pid;
         Ok(match (status & 0xff, status >> 8) {
@@ -57,7 +57,7 @@ impl Tracee {
         })
     }
 
-    /// Resumes the tracee with `signal`, or 0 for none. Any stop consumes a pending interrupt.
+    /// Resumes the tracee and delivers `signal` (0 for none). Each stop clears a pending interrupt.
     pub(super) fn resume(&self, signal: i32) -> Result<(), Errno> {
         self.request(libc::PTRACE_CONT, 0, signal as usize)
     }
@@ -68,7 +68,7 @@ impl Tracee {
     }
 
     pub(super) fn registers(&self) -> Result<libc::user_regs_struct, Errno> {
-        // SAFETY: the structure is plain integers, for which zero is valid.
+        // SAFETY: the structure holds only integers, so zero is valid.
         let mut registers: libc::user_regs_struct = unsafe { std::mem::zeroed() };
         self.request(
             libc::PTRACE_GETREGS,
@@ -104,8 +104,8 @@ impl Tracee {
     }
 
     fn request(&self, request: libc::c_uint, address: usize, data: usize) -> Result<(), Errno> {
-        // SAFETY: only the methods above pass pointers, and each points to live memory of the size
-        // that the request reads or writes.
+        // SAFETY: all pointers come from the methods above. Each pointer refers to live memory of
+        // the size that the request expects.
         Errno::result(unsafe { libc::ptrace(request, self.pid, address, data) }).map(drop)
     }
 }
@@ -115,8 +115,8 @@ impl Tracee {
 fn event(kinds: i32) -> Result<(i32, i32, i32), Errno> {
     let options = kinds | libc::__WALL | libc::__WNOTHREAD;
     loop {
-        // SAFETY: a siginfo_t is plain integers and pointers, for which zero is valid; waitid(2)
-        // fills it in.
+        // SAFETY: a siginfo_t holds only integers and pointers, so zero is valid. waitid(2) fills
+        // in the structure.
         let (result, event) = unsafe {
             let mut info: libc::siginfo_t = std::mem::zeroed();
             let result = libc::waitid(libc::P_ALL, 0, &raw mut info, options);

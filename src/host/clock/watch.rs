@@ -1,4 +1,4 @@
-//! Watches a process tree and installs the fake clock in every program that it executes.
+//! Watches a process tree and installs the fake clock in every program that the tree executes.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -27,7 +27,7 @@ const MEANING: &str = "cannot install the fake clock in a node's programs";
 /// The watcher of a process tree that is about to start.
 #[derive(Debug)]
 pub(in crate::host) struct Watch {
-    /// The root process reports its installed filter here.
+    /// The root process sends its seccomp listener over this socket.
     pipe: OwnedFd,
     /// The result of the first exec.
     first: Receiver<Result<(), Refused>>,
@@ -61,8 +61,8 @@ impl Watch {
         })
     }
 
-    /// Returns the filter installer. The child must run it last, because the filter applies to all
-    /// later system calls. Keep `self` alive until the installer has run.
+    /// Returns the filter installer. The child must run the installer just before exec, because the
+    /// filter applies to all later system calls. Keep `self` alive until the installer has run.
     pub(in crate::host) fn installer(&self) -> Installer {
         let others: &[_] = if self.diverts { &[libc::SYS_connect] } else { &[] };
         Installer {
@@ -71,8 +71,8 @@ impl Watch {
         }
     }
 
-    /// Waits until the first program has its clock or `has_ended` returns true. Fails if the clock
-    /// could not be installed, in which case the program does not run.
+    /// Waits until the clock is installed in the first program, or until `has_ended` returns true.
+    /// Fails if the clock could not be installed. The program does not run in that case.
     pub(in crate::host) fn first_program(
         self,
         has_ended: impl Fn() -> bool,
@@ -148,7 +148,7 @@ impl Tree {
         }
     }
 
-    /// Sends the result to `first_program`. Errors of later programs are only logged.
+    /// Sends the result to `first_program`. For later programs, logs any error instead.
     fn report(&self, what: Result<(), Refused>) {
         if let Err(unheard) = self.first.send(what)
             && let Err(refused) = unheard.0

@@ -1,8 +1,8 @@
 //! The FUSE file system. It forwards each operation to the backing directory and records changes in
 //! the undo log.
 //!
-//! The kernel handles caching and locks. `sync`, `syncfs` and `sync_file_range` never reach a FUSE
-//! file system, so they do not make data durable.
+//! The kernel handles caching and locks. Calls to `sync`, `syncfs` and `sync_file_range` never
+//! reach a FUSE file system, so they do not make data durable.
 
 mod calls;
 
@@ -70,7 +70,7 @@ impl Files {
         Ok(self.path(parent)?.join(name))
     }
 
-    /// Returns a file's attributes and records the kernel's lookup of it.
+    /// Returns a file's attributes and records that the kernel has looked up the file.
     fn entry(&self, path: PathBuf) -> io::Result<FileAttr> {
         let attr = attributes(&fs::symlink_metadata(&path)?)?;
         self.names().record_lookup(attr.ino, path);

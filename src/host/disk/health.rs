@@ -1,4 +1,4 @@
-//! Applies the active disk fault to file operations and counts the hits.
+//! Applies the active disk fault to file operations and counts the affected operations.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,6 @@ pub struct Health {
     met: AtomicU64,
 }
 
-/// A kind of file operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileOp {
     Read,
@@ -33,7 +32,7 @@ impl Health {
         self.now().is_none()
     }
 
-    /// The number of operations that faults have failed, delayed or ignored.
+    /// The number of file operations affected by faults so far.
     pub fn met(&self) -> u64 {
         self.met.load(Ordering::Relaxed)
     }

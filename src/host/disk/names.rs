@@ -13,7 +13,7 @@ pub struct Names {
 
 #[derive(Debug, Default)]
 struct Known {
-    /// Several paths for hard links; none if the file was unlinked while open.
+    /// One path per hard link. Empty if the file was unlinked while open.
     paths: Vec<PathBuf>,
     /// The FUSE lookup count.
     lookups: u64,

@@ -1,17 +1,17 @@
 //! An undo log of unsynced changes, which a power cut rolls back.
 //!
-//! Changes take effect immediately, as in the page cache. The old data is kept until the change is
-//! synced. Every state that a power cut produces is possible on both ext4 and XFS, according to
-//! their documentation:
+//! Changes take effect immediately, as in the page cache. The log keeps the old data until the
+//! change is synced. A power cut produces only states that the documentation of both ext4 and XFS
+//! allows:
 //!
-//! - Name and size changes are journaled and become durable in order. Syncing any file or directory
-//!   commits the whole journal (ext4 `data=ordered`). With *strict* names, only syncing the parent
-//!   directory commits a name, which is all that POSIX guarantees.
-//! - Each sector overwritten in place independently holds either the old or the new data.
-//! - Some prefix of appended data survives.
+//! - Changes to names and sizes are journaled and become durable in order. Syncing any file or
+//!   directory commits the whole journal (ext4 `data=ordered`). In *strict* mode, a name becomes
+//!   durable only when its directory is synced. This is the minimum that POSIX guarantees.
+//! - After an overwrite, each sector holds either the old or the new data, independently of others.
+//! - After an append, some prefix of the new data survives.
 //! - Writes after a truncation use new blocks, so the file never mixes old and new data.
-//! - Replacing a file by rename, or by truncate, write and close, leaves either the old or the new
-//!   file (ext4 `auto_da_alloc`; XFS flushes a truncated file on close).
+//! - Replacing a file is atomic, whether by a rename or by a truncate-write-close sequence. This
+//!   models `auto_da_alloc` in ext4. XFS also flushes a truncated file on close.
 
 mod changed;
 
@@ -53,7 +53,7 @@ enum Change {
     Renamed {
         from: PathBuf,
         to: PathBuf,
-        /// The removal of the old `to`, which is atomic with the rename.
+        /// If the rename overwrote `to`, the removal of that entry. Both commit together.
         replaced: Option<Box<Change>>,
     },
     /// A file was resized. Its [`Changed`] entry has the details.
@@ -63,11 +63,11 @@ enum Change {
 /// Totals of the changes that a power cut discarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Forgotten {
-    /// Files whose contents were rolled back.
+    /// The number of files whose contents were rolled back.
     pub files: u64,
     /// The number of bytes rolled back, counting both overwrites and appends.
     pub bytes: u64,
-    /// Creations, renames and removals that were undone.
+    /// The number of creations, renames and removals that were undone.
     pub names: u64,
 }
 
@@ -104,7 +104,6 @@ impl Unsynced {
         self.changed(file)?.before_resize(number, bytes)
     }
 
-    /// Records that a file was closed.
     pub fn closed(&mut self, file: &File) -> io::Result<()> {
         let metadata = file.metadata()?;
         if let Some(changed) = self.files.get_mut(&metadata.ino()) {
@@ -151,7 +150,6 @@ impl Unsynced {
         Ok(Change::Removed { path, aside })
     }
 
-    /// Removes an empty directory.
     pub fn remove_dir(&mut self, path: &Path) -> io::Result<()> {
         fs::remove_dir(path)?;
         self.note(Change::RemovedDir(path.to_owned()));
@@ -182,7 +180,7 @@ impl Unsynced {
         Ok(())
     }
 
-    /// Makes a file's contents durable. Also commits the journal, unless names are strict.
+    /// Makes a file's contents durable. Also commits the journal, unless `strict_names` is set.
     pub fn synced(&mut self, ino: u64) {
         self.files.remove(&ino);
         if !self.strict_names {
@@ -220,8 +218,8 @@ impl Unsynced {
         }
     }
 
-    /// Undoes all unsynced changes. With `tear`, undoes a random part, as if power failed during
-    /// writeback. Continues after an error and returns it at the end.
+    /// Undoes all unsynced changes. With `tear`, undoes only a random subset, as if power failed
+    /// during writeback. An error does not stop the rollback and is returned at the end.
     pub fn forget(&mut self, mut tear: Option<&mut ChaCha8Rng>) -> io::Result<Forgotten> {
         let mut forgotten = Forgotten::NOTHING;
         let mut result = Ok(());
@@ -283,7 +281,7 @@ impl Change {
         match self {
             Change::Made(path) => {
                 if path.is_dir() {
-                    // The directory's contents are lost with it.
+                    // Undoing the creation of a directory also discards its contents.
                     fs::remove_dir_all(path)
                 } else {
                     fs::remove_file(path)

@@ -1,4 +1,4 @@
-//! The fabric's backends, the link conditions each supports, and the default for this host.
+//! Lists the fabric's backends and their limitations, and picks the default backend for a host.
 
 use std::fmt;
 use std::fs::OpenOptions;
@@ -88,7 +88,7 @@ impl Backend {
     }
 }
 
-/// A backend and the reason for it.
+/// A backend and the reason it was chosen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FabricChoice {
     pub backend: Backend,

@@ -10,7 +10,7 @@ use crate::host::refused::Refused;
 use crate::link::impositions::ActiveConditions;
 
 /// State shared with the forwarding thread. The thread checks `version` before each packet and
-/// takes the locks only if it has changed.
+/// takes the locks only if the version has changed.
 pub(super) struct Control {
     version: AtomicU64,
     impositions: Mutex<ActiveConditions>,
@@ -43,7 +43,7 @@ impl Control {
         lock(&self.impositions)
     }
 
-    /// Changes all links atomically. The change applies to every packet read after this returns.
+    /// Changes all links atomically. Once this call returns, the change applies to all new packets.
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut ActiveConditions) -> T) -> T {
         let changed = change(&mut self.impositions());
         self.notify();

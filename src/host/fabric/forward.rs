@@ -24,13 +24,13 @@ use crate::link::conditions::Conditions;
 use crate::link::counters::count;
 use crate::link::dice::Dice;
 
-/// Frames taken from one port before the others get their turn.
+/// The maximum number of frames to read from one port before moving on to the next port.
 const TURN_FRAMES: usize = 64;
 
 /// Large enough for any frame at an MTU of 1500 bytes.
 const FRAME_BYTES_MAX: usize = 2048;
 
-/// epoll tokens. Ports use their index.
+/// Tokens for epoll events. A port's token is its index.
 const WAKE: u64 = u64::MAX;
 const TIMER: u64 = u64::MAX - 1;
 
@@ -38,13 +38,13 @@ pub(super) struct Switch {
     wires: Vec<Wire>,
     links: Arc<Links>,
     control: Arc<Control>,
-    /// The last applied version of `control`.
+    /// The version of `control` that the switch applied most recently.
     version: u64,
     seed: u64,
     /// Indexed by link; `None` for links without conditions.
     lanes: Vec<Option<Box<Lane>>>,
-    /// When each lane is next due, earliest first. An entry is stale if it differs from the lane's
-    /// `visit`.
+    /// The next due time of each lane, earliest first. An entry is stale if its time differs from
+    /// the lane's `visit` field.
     agenda: BinaryHeap<Reverse<(Instant, usize)>>,
     capture: Option<Capture>,
     epoll: Epoll,
@@ -204,7 +204,7 @@ impl Switch {
         }
     }
 
-    /// Writes a frame to the receiver. Both ends use the same backend, so it needs no conversion.
+    /// Writes a frame to the receiver unchanged, since all ports use the same frame format.
     fn deliver(&mut self, link: usize, frame: &[u8]) {
         let (_, to) = self.links.ends(link);
         let Wire { fd, header_bytes } = &self.wires[to];
@@ -238,7 +238,7 @@ impl Switch {
         }
     }
 
-    /// Delivers the link's due packets and schedules the next visit.
+    /// Delivers the link's packets that are due, and schedules the next delivery.
     fn forward_lane(&mut self, link: usize, now: Instant) {
         while let Some(lane) = &mut self.lanes[link] {
             match lane.next(now, self.links.counters(link)) {
@@ -255,7 +255,6 @@ impl Switch {
         }
     }
 
-    /// Applies any new updates from `control`.
     fn apply_updates(&mut self) {
         let version = self.control.version();
         if version == self.version {

@@ -1,9 +1,9 @@
 //! The kernel backend, for runs that need low latency and high throughput.
 //!
-//! Each port's veth peer is in a router namespace that forwards IP packets between the ports.
-//! There, link conditions become netfilter FORWARD rules (`rules`) and rate limits become queues on
-//! the receiver's port (`lines`). Nodes cannot access either. The kernel frees everything when the
-//! router's last descriptor is closed.
+//! Each port is one end of a veth pair. The other ends are in a router namespace, which forwards IP
+//! packets between the ports. The router implements link conditions as netfilter FORWARD rules
+//! (`rules`), and rate limits as queues on the receiver's port (`lines`). Nodes cannot access the
+//! rules or queues. The kernel frees everything when the router's last descriptor is closed.
 
 mod lines;
 mod rules;
@@ -27,7 +27,7 @@ use rules::Rules;
 const FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
 
 pub(super) struct Kernel {
-    /// One per node, then the hub's.
+    /// The nodes' namespaces, followed by the hub's namespace.
     pub namespaces: Vec<Namespace>,
     control: Arc<Control>,
     router: Mutex<Router>,
@@ -79,8 +79,8 @@ impl Kernel {
         router.lines.install(&impositions)
     }
 
-    /// Disables segmentation offload on senders with per-packet conditions. Otherwise about forty
-    /// TCP segments would pass the router as one packet.
+    /// Disables segmentation offload on nodes whose outgoing links have loss, MTU or rate limits.
+    /// With offload, the router would treat about forty TCP segments as a single packet.
     fn update_offloads(
         &self,
         offload_disabled: &mut [bool],

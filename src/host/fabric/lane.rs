@@ -1,4 +1,4 @@
-//! Applies a link's conditions to its packets and queues them until they are due.
+//! Applies a link's conditions to each packet and queues the packet until it is due.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -33,7 +33,7 @@ struct Waiting {
     frame: Box<[u8]>,
     sent: Instant,
     due: Instant,
-    /// The packet waits because of a delay or rate limit, as opposed to a hold or reordering.
+    /// True if a delay or rate limit caused the wait. False for a hold or a reordering.
     delayed: bool,
 }
 
@@ -87,7 +87,7 @@ impl Lane {
         self.conditions = conditions;
     }
 
-    /// Drops or queues a packet. If a reset fault hits it, returns the TCP reset for the sender.
+    /// Drops or queues a packet. If a reset fault hits the packet, returns the RST for the sender.
     pub(super) fn admit(&mut self, sent: &Sent<'_>, live: &LiveCounters) -> Option<Box<[u8]>> {
         let packet_bytes = sent.frame.len() - sent.header_bytes;
         let rolls = self.fate.dice.of_packet(sent.index);
@@ -169,7 +169,7 @@ impl Lane {
         }
     }
 
-    /// Appends a packet. It never overtakes earlier packets.
+    /// Queues a packet behind all earlier packets, even if it would be due sooner.
     fn enqueue(&mut self, mut waiting: Waiting) {
         if let Some(last) = self.queue.back() {
             waiting.due = waiting.due.max(last.due);

@@ -49,7 +49,7 @@ pub(super) enum Stray {
     NoDestination,
 }
 
-/// All links of a fabric, by the indices of their ports: node `i` is `i`, the hub comes last.
+/// All links of a fabric. Ports are identified by index: the nodes come first, then the hub.
 #[derive(Debug)]
 pub(super) struct Links {
     nodes: usize,

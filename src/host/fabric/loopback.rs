@@ -1,9 +1,9 @@
 //! The backend for hosts without namespaces. Nodes get loopback addresses, and we proxy the TCP
 //! connections between them.
 //!
-//! Node `n1` is 127.77.0.1. If another run uses that subnet, we take 127.78, and so on. Proxying is
-//! transparent. `diversion` intercepts `connect(2)` and redirects it to a listener for that link
-//! and port (`gate`). `lane` then forwards each direction under its link's conditions.
+//! Node `n1` is 127.77.0.1. If another run uses that subnet, we try 127.78, and so on. The proxy is
+//! transparent: `diversion` intercepts each `connect(2)` and redirects it to a gate. A gate is a
+//! listener for one link and port. `lane` then forwards the data and applies the link conditions.
 //!
 //! A cut link accepts no new connections. Data on existing connections arrives after the link
 //! heals, as it would with TCP retransmission.
@@ -35,14 +35,14 @@ use crate::link::counters::LiveCounters;
 use crate::node::NodeId;
 use gate::{ProxyListener, Way};
 
-/// Second octets of the available subnets. A run reserves a subnet by binding `NET_PORT` in it.
+/// Candidates for the subnet's second octet. A run reserves its subnet by binding `NET_PORT`.
 const NETS: std::ops::RangeInclusive<u8> = 77..=126;
 const NET_PORT: u16 = 7777;
 
 /// How long a probe connection stays open.
 const PROBE_MAX: Duration = Duration::from_secs(1);
 
-/// The network and its proxy runtime. Dropping this stops both.
+/// The network and the runtime that runs its proxies. Dropping this value stops the proxies.
 pub(super) struct Loopback {
     pub network: Arc<Network>,
     carriers: Option<Runtime>,
@@ -106,7 +106,7 @@ impl Drop for Loopback {
     }
 }
 
-/// Finds the first free subnet. The returned listener reserves it.
+/// Finds the first free subnet. The subnet stays reserved while the returned listener is open.
 fn free_net() -> io::Result<(u8, TcpListener)> {
     let mut taken = io::Error::from(io::ErrorKind::AddrInUse);
     for net in NETS {
@@ -147,8 +147,8 @@ impl Network {
         })
     }
 
-    /// The address that `from` should connect to: a gate if `to` is on another node, otherwise
-    /// `to`. `is_new` is false if a program repeats `connect(2)` on a socket to poll its progress.
+    /// Returns a gate's address if `to` is on another node, and `to` itself otherwise. `is_new` is
+    /// false when a program calls `connect(2)` again to poll a pending connection.
     ///
     /// Fails if the link is open but nothing listens at `to`, or if the gate cannot be created.
     pub(super) fn redirect(
@@ -191,7 +191,7 @@ impl Network {
         *self.control.impositions().of(link)
     }
 
-    /// The cut or hold, in either direction, that blocks new connections on the link.
+    /// Finds a cut or hold that blocks new connections on the link. Checks both directions.
     fn blocked(&self, link: Link) -> Option<Blocked> {
         let blocked = [link, reverse(link)].into_iter().filter_map(|link| {
             let Conditions { cut, hold, .. } = self.conditions(link);

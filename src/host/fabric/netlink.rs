@@ -54,8 +54,8 @@ struct Answer {
 }
 
 impl Batch {
-    /// Sends the batch and returns the first error, described by `meaning`. Whether the other
-    /// requests then take effect depends on the subsystem.
+    /// Sends the batch and returns the first error, with `meaning` as its description. Some kernel
+    /// subsystems still apply the other requests after an error.
     pub(super) fn send(self, socket: &OwnedFd, meaning: &str) -> Result<(), Refused> {
         let refused = |call: &str, errno| Refused::namespaces(call, errno, meaning);
         let answers = self
@@ -68,8 +68,8 @@ impl Batch {
         Ok(())
     }
 
-    /// Sends the requests and reads the replies. The kernel processes them before `send(2)`
-    /// returns. A request that only changes state gets a reply only if it fails.
+    /// Sends the requests and reads the replies, which are ready as soon as `send(2)` returns.
+    /// Queries always get a reply. Other requests get a reply only if they fail.
     fn ask(&self, socket: &OwnedFd) -> Result<Vec<Answer>, Errno> {
         send(socket.as_raw_fd(), &self.bytes, MsgFlags::empty())?;
         let mut message = vec![0; ANSWER_BYTES_MAX];
@@ -128,7 +128,7 @@ impl Batch {
     }
 }
 
-/// The `BYTES` bytes at offset `at`.
+/// Reads a fixed-size array at offset `at`.
 fn chunk<const BYTES: usize>(bytes: &[u8], at: usize) -> Option<[u8; BYTES]> {
     bytes.get(at..)?.first_chunk().copied()
 }
@@ -157,7 +157,7 @@ fn read_answers(mut messages: &[u8]) -> Vec<Answer> {
     answers
 }
 
-/// The value of the first attribute of that kind.
+/// The value of the first attribute of the given `kind`.
 fn find(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
     loop {
         let length = usize::from(u16::from_ne_bytes(chunk(attributes, 0)?));

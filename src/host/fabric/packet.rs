@@ -2,7 +2,7 @@
 
 use crate::link::dice::Roll;
 
-/// Without options (RFC 791).
+/// The size of a header without options (RFC 791).
 pub(super) const IPV4_HEADER_BYTES: usize = 20;
 const TCP_HEADER_BYTES: usize = 20;
 const UDP_HEADER_BYTES: usize = 8;
@@ -54,8 +54,8 @@ impl Segment {
     }
 }
 
-/// Flips one bit of the IP payload, which the Internet checksum always detects. Returns `false` if
-/// the payload is empty.
+/// Flips one bit of the IP payload. The receiver's checksum always detects the change. Returns
+/// `false` if the payload is empty.
 pub(super) fn corrupt(packet: &mut [u8], bit: Roll) -> bool {
     let header = packet
         .first()

@@ -1,5 +1,5 @@
-//! The AF_PACKET backend. Each port is a veth whose peer is in the switch's namespace, where a
-//! packet socket reads and writes its frames (`packet(7)`, `veth(4)`).
+//! The AF_PACKET backend. Each port is a veth whose peer is in the switch's namespace. The switch
+//! reads and writes frames through a packet socket on the peer (`packet(7)`, `veth(4)`).
 //!
 //! The peers have a different MAC address than the ports, so the network stack in the switch's
 //! namespace ignores the frames.
@@ -53,7 +53,7 @@ fn open_wire(switch: &Namespace, port: usize) -> Result<Wire, Refused> {
         .map_err(|errno| refused("setsockopt(PACKET_IGNORE_OUTGOING)", errno))?;
     set(libc::SOL_PACKET, libc::PACKET_QDISC_BYPASS)
         .map_err(|errno| refused("setsockopt(PACKET_QDISC_BYPASS)", errno))?;
-    // Exceed the host's limit if permitted. A smaller buffer works too, but drops packets sooner.
+    // Try to exceed the host's buffer limit. A smaller buffer works too, but drops packets sooner.
     set_option(
         &fd,
         libc::SOL_SOCKET,
@@ -72,7 +72,7 @@ fn open_wire(switch: &Namespace, port: usize) -> Result<Wire, Refused> {
 
 fn set_option(fd: &OwnedFd, level: i32, option: i32, value: libc::c_int) -> Result<(), Errno> {
     let bytes = size_of_val(&value) as libc::socklen_t;
-    // SAFETY: these options take an int, and `value` is one of the stated size.
+    // SAFETY: these options take an int, and we pass the address and size of an int.
     let result = unsafe {
         libc::setsockopt(
             fd.as_raw_fd(),
@@ -86,7 +86,7 @@ fn set_option(fd: &OwnedFd, level: i32, option: i32, value: libc::c_int) -> Resu
 }
 
 fn bind(fd: &OwnedFd, index: i32) -> Result<(), Errno> {
-    // SAFETY: a sockaddr_ll is plain integers, for which zero is valid.
+    // SAFETY: a sockaddr_ll holds only integers, so zero is valid.
     let mut address: libc::sockaddr_ll = unsafe { std::mem::zeroed() };
     address.sll_family = libc::AF_PACKET as u16;
     address.sll_protocol = (libc::ETH_P_ALL as u16).to_be();

@@ -21,7 +21,7 @@ pub(super) const PORT_MAC: Mac = [0x02, 0x66, 0x62, 0, 0, 1];
 const ETHTOOL_STXCSUM: u32 = 0x17;
 
 pub(super) struct Veths {
-    /// Nodes in order and the hub last.
+    /// The nodes' namespaces, followed by the hub's namespace.
     pub namespaces: Vec<Namespace>,
     pub middle: Namespace,
 }
@@ -65,9 +65,9 @@ pub(super) fn connect(nodes: usize, far_mac: Mac) -> Result<Veths, Refused> {
     Ok(Veths { namespaces, middle })
 }
 
-/// Disables transmit offloads if `as_on_a_wire`, and enables them otherwise. With offloads, a veth
-/// skips checksums and segmentation, so its packets can exceed the MTU. `socket` must be in the
-/// port's namespace.
+/// Disables transmit offloads if `as_on_a_wire` is true, and enables them otherwise. With offloads,
+/// a veth skips checksums and segmentation, so its packets can exceed the MTU. `socket` must be in
+/// the port's namespace.
 pub(super) fn send_as_on_a_wire(socket: &OwnedFd, as_on_a_wire: bool) -> Result<(), Refused> {
     #[repr(C)]
     struct EthtoolValue {
@@ -80,8 +80,8 @@ pub(super) fn send_as_on_a_wire(socket: &OwnedFd, as_on_a_wire: bool) -> Result<
     };
     let mut request = IfReq::named(INTERFACE);
     request.0.ifr_ifru.ifru_data = (&raw mut value).cast();
-    // SAFETY: SIOCETHTOOL reads an ifreq that points to the ethtool_value of this command; both
-    // outlive the call.
+    // SAFETY: SIOCETHTOOL reads `request`, an ifreq that points to the command's `value`. Both
+    // variables outlive the call.
     let result = unsafe {
         libc::ioctl(
             socket.as_raw_fd(),

@@ -1,4 +1,4 @@
-//! The per-port descriptors that the TUN and AF_PACKET backends give the forwarding thread.
+//! The file descriptors that the forwarding thread uses with the TUN and AF_PACKET backends.
 
 use std::os::fd::OwnedFd;
 
@@ -11,7 +11,7 @@ pub(super) struct Wire {
     pub header_bytes: usize,
 }
 
-/// A fabric's namespaces and wires, nodes in order and the hub last.
+/// A fabric's namespaces and wires. Both lists have the nodes first and the hub last.
 pub(super) struct Wiring {
     pub namespaces: Vec<Namespace>,
     pub wires: Vec<Wire>,

@@ -20,8 +20,8 @@ impl Process {
         Ok(times.map(Duration::from).sum())
     }
 
-    /// Caps each process's data segment at its current size, or restores the limit it inherited
-    /// from us. Returns the total size in bytes.
+    /// If `refuse` is true, limits each process's data segment to its current size. Otherwise,
+    /// restores the original limit. Returns the total size of the segments in bytes.
     pub fn refuse_memory(&self, refuse: bool) -> Result<u64, ProcessError> {
         let mut all = 0;
         for member in self.scan()? {

@@ -1,8 +1,8 @@
 //! Finds all descendants of a process, even if they changed session, group or parent.
 //!
-//! The root starts in a new UTS namespace (`uts_namespaces(7)`). Descendants inherit it, and /proc
-//! shows each process's namespace. Only processes that switch UTS namespace, such as containers,
-//! are missed. Hosts without namespaces use a mark in the environment instead.
+//! The root process starts in a new UTS namespace (`uts_namespaces(7)`), which its descendants
+//! inherit. We scan /proc for that namespace. The scan misses only processes that switch to another
+//! UTS namespace, such as containers. Without namespaces, we look for a mark in the environment.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -65,8 +65,8 @@ impl Tree {
         }
     }
 
-    /// Lists the live processes of the tree rooted at `first`, which may have exited. Processes
-    /// started during the scan may be missed. Fails if a process's namespace cannot be read.
+    /// Lists the tree's live processes. `first` is the root, which may have exited. The scan can
+    /// miss a process that starts meanwhile. Fails if a process's namespace cannot be read.
     pub(super) fn scan(&self, first: i32) -> io::Result<Vec<Member>> {
         let mut members = Vec::new();
         for entry in fs::read_dir("/proc")? {
@@ -94,7 +94,7 @@ impl Tree {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Ok(threads(process).any(|thread| is_in(&thread).unwrap_or(false)))
             }
-            // A process that has just exited also gives a permission error.
+            // Inspecting a process that has just exited also causes a permission error.
             Err(_) if living_threads(process).is_empty() => Ok(false),
             Err(error) => Err(io::Error::new(
                 error.kind(),
@@ -111,8 +111,8 @@ impl Tree {
 
 fn make_namespace() -> Result<Tree, Refused> {
     let meaning = "cannot track a node's processes";
-    // Without a PID namespace, /proc lists unrelated processes. Even root cannot read the
-    // namespaces of some of them.
+    // Without a PID namespace, /proc also lists unrelated processes. Some of their namespaces are
+    // unreadable even for root, so use a mark instead.
     let has_strangers = std::env::var_os(mark::RUN).is_some();
     if has_strangers || unshare(CloneFlags::CLONE_NEWUTS).is_err() {
         return Ok(Tree::Marked(Mark::new(mark::NODE)));
@@ -140,11 +140,11 @@ impl Member {
         })
     }
 
-    /// Whether SIGSTOP has taken effect: every thread is stopped, or will stop before it leaves the
-    /// kernel. A vfork(2) parent stays in the kernel for as long as its child is stopped.
+    /// Whether SIGSTOP has taken effect. A thread blocked in the kernel counts as stopped, because
+    /// it stops on return. For example, a vfork(2) parent stays blocked while its child is stopped.
     pub(super) fn is_stopped(&self) -> bool {
-        // The first thread to handle the signal stops the others, so require one stopped thread
-        // unless the process is single-threaded.
+        // The first thread to handle the signal stops all other threads. A multi-threaded process
+        // must therefore have at least one stopped thread.
         let taken = self.stopped > 0 || self.threads == 1;
         taken && self.stopped + self.waiting == self.threads
     }
@@ -153,7 +153,7 @@ impl Member {
         self.stopped == 0
     }
 
-    /// Sends a signal. It is not an error if the process has exited.
+    /// Sends a signal. Does nothing if the process has exited.
     pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
         match kill(Pid::from_raw(self.pid), signal) {
             Err(Errno::ESRCH) => Ok(()),
@@ -174,7 +174,7 @@ impl fmt::Display for Member {
     }
 }
 
-/// The directories of a process's threads; none if it is gone.
+/// The /proc directories of a process's threads. Empty if the process is gone.
 fn threads(process: &Path) -> impl Iterator<Item = PathBuf> {
     let threads = fs::read_dir(process.join("task")).into_iter().flatten();
     threads.filter_map(|thread| Some(thread.ok()?.path()))
@@ -195,7 +195,7 @@ fn state(thread: &Path) -> Option<char> {
     parse_state(&fs::read(thread.join("stat")).ok()?)
 }
 
-/// `pid (name) state …`; the name may contain anything, parentheses too.
+/// Parses `pid (name) state …`. The name may contain any character, including parentheses.
 fn parse_state(stat: &[u8]) -> Option<char> {
     let end_of_name = stat.iter().rposition(|&byte| byte == b')')?;
     Some(char::from(*stat.get(end_of_name + 2)?))

@@ -1,8 +1,8 @@
 //! Lets root start programs that refuse to run as root.
 //!
-//! The program runs in a user namespace that maps our uid to another user's (`user_namespaces(7)`).
-//! We still own its files, and it can access ours. This also works for an unprivileged user, who is
-//! root inside the sandbox.
+//! The program runs in a user namespace where our uid appears as another user's uid
+//! (`user_namespaces(7)`). We still own the program's files, and the program can access our files.
+//! This also works for an unprivileged user, who is root inside the sandbox.
 
 use std::io;
 
@@ -17,7 +17,7 @@ pub struct User {
 }
 
 impl User {
-    /// Looks up a user by name. Returns `None` if we are not root, because no mapping is needed.
+    /// Looks up a user by name. Only root needs to switch users, so other callers get `None`.
     pub fn named(name: &str) -> Result<Option<User>, String> {
         if !unistd::geteuid().is_root() {
             return Ok(None);

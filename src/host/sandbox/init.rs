@@ -16,8 +16,8 @@ use super::{Entered, adopt_orphans};
 use crate::host::mark::Mark;
 use crate::host::refused::Refused;
 
-/// Runs init, and returns only in its child, the controller. `alive` reaches EOF when the outer
-/// process exits. `mark` is set if namespaces are not used.
+/// Runs init. This function returns only in the controller, which is init's child. The `alive` pipe
+/// reaches EOF when the outer process exits. `mark` is set only for runs without namespaces.
 pub(super) fn run(
     entered: Entered,
     mark: Option<Mark>,
@@ -59,22 +59,23 @@ fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
     let meaning = "the run could outlive its command";
     prctl::set_pdeathsig(signal)
         .map_err(|errno| Refused::new("prctl(PR_SET_PDEATHSIG)", errno, meaning))?;
-    // The outer process may have died before the call above; getppid(2) is 0 here either way.
+    // The outer process may already be dead. Check the pipe, since getppid(2) is always 0 for PID
+    // 1.
     if at_end(alive) {
         exit(1);
     }
     let _ = prctl::set_name(c"faultbench-init");
-    // Start a new session. Terminal signals then reach only the outer process, which forwards them,
-    // and terminal output is not subject to job control.
+    // Start a new session, so that terminal signals reach only the outer process, which forwards
+    // them. The new session also exempts our terminal output from job control.
     setsid()
         .map_err(|errno| Refused::new("setsid", errno, "cannot create a session for the run"))?;
     Ok(())
 }
 
-/// Marks every process that the controller starts. The controller's own mark is invisible in /proc,
-/// so the controller relies on PDEATHSIG to be killed when init exits.
+/// Marks every process that the controller starts. The controller's own mark does not show in
+/// /proc, so we use PDEATHSIG to kill the controller when init exits.
 fn begin_marked(mark: &Mark) {
-    // It can only fail for a signal that does not exist.
+    // This call fails only for an invalid signal.
     let _ = prctl::set_pdeathsig(Signal::SIGKILL);
     // SAFETY: the process is single-threaded, so nothing reads the environment concurrently.
     unsafe { std::env::set_var(mark.name, &mark.value) };
@@ -135,8 +136,8 @@ fn supervise(
     }
 }
 
-/// Reaps exited children, and returns the controller's wait status if it has exited. Calls libc
-/// directly, because nix cannot represent death by a real-time signal.
+/// Reaps exited children. If the controller has exited, returns its wait status. Calls libc
+/// directly, because nix cannot represent an exit caused by a real-time signal.
 fn reap(controller: Pid) -> Option<i32> {
     loop {
         let mut status = 0;

@@ -13,7 +13,7 @@ use super::report::Report;
 use super::signals::Signals;
 use crate::host::mark::Mark;
 
-/// The exit status when the controller or init was killed by a signal: no verdict was reached.
+/// The exit status if a signal kills the controller or init, leaving the run without a verdict.
 const EXIT_KILLED: i32 = 255;
 
 /// Returns only if the sandbox could not be created. Otherwise exits the process.

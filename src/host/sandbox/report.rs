@@ -19,7 +19,7 @@ pub(super) enum Report {
 }
 
 impl Report {
-    /// Ignores errors, which mean that the outer process is gone and init is about to be killed.
+    /// Ignores write errors. They occur only if the outer process is gone, which also ends init.
     pub(super) fn send(&self, pipe: &OwnedFd) {
         let mut line = serde_json::to_vec(self).unwrap_or_default();
         line.push(b'\n');

@@ -1,13 +1,13 @@
-//! The signals that outer and init handle synchronously: SIGCHLD and the signals they forward to
-//! the controller.
+//! Synchronous signal handling for init and the outer process. Both wait for SIGCHLD and for the
+//! signals that they forward to the controller.
 
 use nix::errno::Errno;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 
 use crate::host::refused::Refused;
 
-/// These signals stop a run even if the parent process set them to be ignored. Shells do that for
-/// background commands, but users still expect to be able to stop the run.
+/// These signals stop a run even if faultbench was started with them ignored. Shells start
+/// background commands that way, but users still expect to be able to stop the run.
 const ALWAYS_FORWARDED: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT];
 
 /// Signals are blocked before the fork, so that none is lost during startup.
@@ -27,8 +27,8 @@ impl Signals {
         if !ignored(Signal::SIGHUP) {
             held.add(Signal::SIGHUP);
         }
-        // Reset ignored signals. An ignored SIGCHLD discards exit statuses, and the other signals
-        // would be lost until the controller installs its handlers.
+        // Restore the default actions. Ignoring SIGCHLD would discard exit statuses. Any other
+        // ignored signal would be lost if it arrived before the controller installs its handlers.
         for signal in &held {
             default_action(signal).map_err(refused)?;
         }
@@ -47,7 +47,7 @@ impl Signals {
 
     /// Restores the signal mask from before `hold`.
     pub(super) fn release(&self) {
-        // It can only fail for an invalid argument.
+        // This call fails only for an invalid argument.
         let _ = self.before.thread_set_mask();
     }
 }

@@ -1,5 +1,5 @@
-//! The user namespace, which gives an unprivileged user the capabilities that a run needs. They
-//! apply only to the run's own namespaces (`user_namespaces(7)`).
+//! The user namespace, which gives an unprivileged user the capabilities that a run needs. The
+//! capabilities apply only to the run's own namespaces (`user_namespaces(7)`).
 
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
@@ -32,7 +32,7 @@ pub(crate) fn enter() -> Result<(), Refused> {
     let meaning = "cannot create the user namespace needed to isolate a run without root";
     unshare(CloneFlags::CLONE_NEWUSER)
         .map_err(|errno| Refused::namespaces("unshare(CLONE_NEWUSER)", errno, meaning))?;
-    // The kernel lets an unprivileged process map its gid only after it gave up setgroups(2).
+    // An unprivileged process must disable setgroups(2) before it can map its gid.
     for (file, text) in [
         ("/proc/self/setgroups", "deny".to_owned()),
         ("/proc/self/uid_map", format!("0 {uid} 1")),

@@ -1,5 +1,5 @@
-//! Converts version 1 plans to the current format. Version 1 described a partition by its shape and
-//! a process fault by its target nodes. Every version 1 fault can be converted.
+//! Converts version 1 plans to the current format. In version 1, a partition had a shape, while
+//! kills and pauses listed their nodes. Every version 1 fault can be converted.
 
 use serde::Deserialize;
 
@@ -71,7 +71,7 @@ enum Partition {
 }
 
 impl OldFault {
-    /// Converts the fault to the current format, for a cluster of `nodes`.
+    /// Converts the fault to the current format. `nodes` is the cluster size.
     pub fn converted(self, nodes: usize) -> PlannedFault {
         let (family, on) = match self.fault {
             Family::Partition(partition) => ("partition", partition.links(nodes)),

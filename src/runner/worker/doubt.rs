@@ -1,7 +1,7 @@
 //! Detects clients that fail to reconnect, so that their failures are not blamed on the store.
 //!
-//! Failures alone do not show whether a client has reconnected. A client that keeps failing is
-//! therefore compared with a new client: both make the same call, one after the other.
+//! A failed call does not show whether the client or the store is at fault. If a client keeps
+//! failing, we create a new client, make the same call with both, and compare the results.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::{Unserved, Worker};
 
-/// A client is compared with a new one after failing for this long. This is also the minimum
-/// interval between comparisons on one node.
+/// How long a client must keep failing before it is compared with a new client. This is also the
+/// minimum interval between comparisons on one node.
 const COMPARE_AFTER: Duration = Duration::from_secs(1);
 
 /// A streak of failed calls.
@@ -41,7 +41,7 @@ impl Service {
 }
 
 impl Failing {
-    /// Updates the streak after a call. A success ends it.
+    /// Updates the streak after a call. A successful call ends the streak.
     pub fn after(before: Option<Failing>, served: &Result<(), Unserved>) -> Option<Failing> {
         let service = Service::of(served);
         let now = Failing {
@@ -58,12 +58,12 @@ impl Failing {
 }
 
 impl Worker {
-    /// Replaces and reports the client if it keeps failing while a new client is served.
+    /// Replaces the client and reports it as stuck if it keeps failing while a new client succeeds.
     pub(super) async fn replace_if_stuck(&mut self) {
         let Some(failing) = self.failing else {
             return;
         };
-        // A lagging node is right to refuse a session that has seen newer data.
+        // A lagging node may legitimately refuse a session that has seen newer data.
         if self.client.has_seen_more() {
             return;
         }
@@ -81,7 +81,7 @@ impl Worker {
         if before <= failing.service {
             return;
         }
-        // The node has just served a call, so its other clients can be compared immediately.
+        // The node has just served a call, so check its other failing clients without delay.
         self.context.trouble.compare_at_once(node);
         let process = self.caller.process;
         let own = Service::of(&self.call(&call).await);

@@ -20,7 +20,7 @@ use nix::sys::time::TimeSpec;
 
 use super::{FileOp, Files, attributes, open_for_writing, own};
 
-/// How long the kernel may cache replies. Nothing else modifies these files.
+/// How long the kernel may cache replies. Caching is safe because only we modify the files.
 const TTL: Duration = Duration::from_secs(3600);
 
 const GENERATION: Generation = Generation(0);

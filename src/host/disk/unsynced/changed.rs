@@ -19,14 +19,14 @@ pub struct Changed {
     /// Open for reading and writing. Stays valid if the file is renamed or unlinked.
     file: File,
     durable_bytes: u64,
-    /// Synced contents that were overwritten or truncated, by page number.
+    /// The last synced contents of each overwritten or truncated page, by page number.
     pages: BTreeMap<u64, Vec<u8>>,
     /// Explicit resizes, each with its journal number.
     resized: Vec<Size>,
-    /// The sizes that writes grew the file to, each paired with the next journal number at the
-    /// time. A size can survive a power cut only if all earlier journal entries survive.
+    /// The file's size after writes, each paired with the number of the following journal entry. A
+    /// size can survive a power cut only if all earlier journal entries survive.
     grown: Vec<Size>,
-    /// Each item means that the file is flushed up to a length before a journal entry commits.
+    /// Implicit flushes: the first `bytes` bytes reach disk before journal entry `number` commits.
     written: Vec<Size>,
 }
 
@@ -36,16 +36,16 @@ struct Size {
     bytes: u64,
 }
 
-/// The part of a file that survives a power cut, given a committed prefix of the journal.
+/// Describes the file after a power cut in which only a prefix of the journal was committed.
 #[derive(Debug, PartialEq, Eq)]
 struct Surviving {
-    /// Synced bytes that the file still has.
+    /// The number of synced bytes that remain in the file.
     durable: u64,
     /// Bounds on the file's length.
     least: u64,
     most: u64,
-    /// Data up to this offset was written in place. The rest was written after a truncation that
-    /// the power cut undoes.
+    /// Data before this offset was written in place. Data past this offset was written after a
+    /// truncation, and the power cut undoes that truncation.
     in_place: u64,
     /// All overwrites survive.
     is_new: bool,
@@ -79,15 +79,15 @@ impl Changed {
         Ok(())
     }
 
-    /// Prepares for a resize to `bytes`, which is journal entry `number`.
+    /// Prepares to resize the file to `bytes`. `number` identifies the resize in the journal.
     pub fn before_resize(&mut self, number: u64, bytes: u64) -> io::Result<()> {
         self.keep(bytes, u64::MAX)?;
         self.resized.push(Size { number, bytes });
         Ok(())
     }
 
-    /// Records a close at length `bytes`. A file that was truncated to zero is flushed before the
-    /// truncation commits.
+    /// Records that the file was closed with a length of `bytes`. If the file had been truncated to
+    /// zero, its new data is flushed before the truncation commits.
     pub fn closed(&mut self, bytes: u64) {
         if let Some(emptied) = self.resized.last().filter(|last| last.bytes == 0) {
             let number = emptied.number;
@@ -167,8 +167,8 @@ impl Changed {
         }
     }
 
-    /// Rolls the file back and returns the number of bytes restored or dropped. With `tear`,
-    /// journal entries before the given number commit, and a random part of the writes survives.
+    /// Rolls the file back and returns the number of bytes restored or dropped. If `tear` is set, a
+    /// random subset of the writes survives. The number in `tear` is the first lost journal entry.
     pub fn restore(self, tear: Option<(u64, &mut ChaCha8Rng)>) -> io::Result<u64> {
         let now = self.file.metadata()?.len();
         let Some((first_undone, rng)) = tear else {
@@ -176,7 +176,7 @@ impl Changed {
         };
         let surviving = self.surviving(first_undone);
         let length = rng.random_range(surviving.least..=surviving.most);
-        // Drop data written after an undone truncation.
+        // If a truncation is undone, drop the data that was written after it.
         self.file
             .set_len(now.min(surviving.durable.max(surviving.in_place)))?;
         self.file.set_len(length)?;
@@ -187,7 +187,7 @@ impl Changed {
             for (offset, sector) in offsets.zip(content.chunks(SECTOR_BYTES)) {
                 let end = offset + sector.len() as u64;
                 let kept = surviving.durable.min(end).saturating_sub(offset) as usize;
-                // If appended data in this sector survived, the whole sector was written.
+                // Sectors are atomic: if the appended part survived, the overwritten part did too.
                 let has_more = kept < SECTOR_BYTES && length > surviving.durable;
                 let may_be_new = is_in_place && end <= now;
                 if kept == 0 || may_be_new && (surviving.is_new || has_more || rng.random()) {

@@ -47,7 +47,7 @@ impl Disk {
         file.write_all_at(text.as_bytes(), offset).unwrap();
     }
 
-    /// Opens a file as `O_TRUNC` does, writes and closes it.
+    /// Truncates a file as `O_TRUNC` does, then writes `text` and closes the file.
     fn rewrite(&mut self, name: &str, text: &str) {
         let file = self.open(name);
         self.unsynced.before_resize(&file, 0).unwrap();
@@ -176,7 +176,7 @@ fn run_lengths(text: &str) -> String {
         .join(" ")
 }
 
-/// The distinct contents of a file after torn power cuts with many seeds.
+/// Runs a torn power cut with many seeds and returns every version of the file that results.
 fn torn(name: &str, change: impl Fn(&mut Disk)) -> BTreeSet<String> {
     let left = |seed| {
         let mut disk = Disk::new();
@@ -197,7 +197,7 @@ fn with_old(disk: &mut Disk) {
     disk.sync("file");
 }
 
-/// ext4's `auto_da_alloc`, "replace via truncate". XFS flushes a truncated file on close.
+/// ext4 guarantees this with `auto_da_alloc`. XFS flushes a truncated file on close.
 #[test]
 fn replace_via_truncate_is_atomic() {
     for length in [900, 3000] {
@@ -224,7 +224,7 @@ fn an_open_truncated_file_never_mixes_old_and_new_data() {
     assert!(left.len() > 3, "{left:?}");
 }
 
-/// ext4's `auto_da_alloc`, "replace via rename".
+/// ext4 guarantees this with `auto_da_alloc`.
 #[test]
 fn replace_via_rename_is_atomic() {
     let left = torn("file", |disk| {
@@ -236,7 +236,7 @@ fn replace_via_rename_is_atomic() {
     assert_eq!(left, ["A2000", "B700"].map(str::to_owned).into());
 }
 
-/// The on-disk size is updated after the data (ext4's delayed allocation; XFS's inode size).
+/// Both ext4 (with delayed allocation) and XFS write the data before they update the file size.
 #[test]
 fn a_prefix_of_appended_data_survives() {
     let left = torn("file", |disk| {

@@ -1,4 +1,4 @@
-//! Rate limits. Each limited link is an HTB class on its receiver's port.
+//! Rate limits. Each rate-limited link gets an HTB class on the receiver's port.
 //!
 //! Queues are never removed, because they may still hold packets when the limit ends.
 
@@ -17,7 +17,7 @@ use crate::link::conditions::Conditions;
 use crate::link::impositions::ActiveConditions;
 
 pub(super) struct Lines {
-    /// In the router's namespace.
+    /// A netlink socket in the router's namespace.
     socket: OwnedFd,
     /// The router's end of each node's port.
     interfaces: Vec<i32>,
@@ -43,7 +43,7 @@ impl Line {
         }
     }
 
-    /// The queue size; `None` for a cut link, which also drops its queued packets.
+    /// The queue size. Returns `None` for a cut link, so that its queued packets are dropped.
     fn waiting_bytes_max(self) -> Option<u32> {
         let bits = rate_queue_bits(u64::from(self.bytes_per_s) * 8);
         (!self.is_cut).then_some((bits / 8) as u32)

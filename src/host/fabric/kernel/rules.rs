@@ -23,7 +23,7 @@ use crate::node::NodeId;
 const TABLE: &str = "faultbench";
 const FORWARD: &str = "forward";
 
-/// All rules are sent in one batch, which can take several megabytes for the largest cluster.
+/// The send buffer size. All rules go in one batch, which can reach several megabytes.
 const RULES_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Rules {
@@ -35,8 +35,8 @@ impl Rules {
     /// Creates the table in the calling thread's namespace.
     pub(super) fn new(links: &Links) -> Result<Rules, Refused> {
         let socket = netlink::socket(SockProtocol::NetlinkNetFilter)?;
-        // Try to raise the buffer above the host's limit. If that is denied, a batch can still hold
-        // the rules for a few hundred links.
+        // Try to enlarge the buffer beyond the host's limit. Without permission we get a smaller
+        // buffer, which still holds the rules for a few hundred links.
         let _ = setsockopt(&socket, sockopt::SndBufForce, &RULES_BYTES_MAX)
             .or_else(|_| setsockopt(&socket, sockopt::SndBuf, &RULES_BYTES_MAX));
         let nodes = links.nodes();
@@ -80,7 +80,7 @@ impl Rules {
         replace.send(&self.socket, "cannot apply the link conditions")
     }
 
-    /// Adds a link's rules, in the order in which the user-space fabric applies conditions.
+    /// Adds a link's rules. They apply the conditions in the same order as the user-space fabric.
     fn add_link_rules(&self, batch: &mut Batch, link: Link, conditions: &Conditions) {
         let chain = link.from.to_string();
         let mut rule = |steps: &[Step<'_>]| {
@@ -121,8 +121,8 @@ impl Rules {
     }
 }
 
-/// Burst lengths must be powers of two. Adjacent bursts merge, so the length is scaled down to
-/// compensate.
+/// Builds the match for packet loss. Adjacent bursts merge into longer bursts, so we shorten the
+/// burst length to compensate. The length is then rounded to a power of two.
 fn chance(loss: Loss) -> Step<'static> {
     let share = loss.share.fraction();
     let row = f64::from(loss.burst) * (1.0 - share);

@@ -35,7 +35,7 @@ impl Bench {
         self.lane.change(conditions, now, &self.live);
     }
 
-    /// Sends packets of 1250 bytes that carry their number.
+    /// Sends 1250-byte packets. Each packet contains its sequence number.
     fn send(&mut self, ms: u64, packets: u64) {
         for _ in 0..packets {
             let mut frame = [0; 1250];
@@ -51,7 +51,7 @@ impl Bench {
         }
     }
 
-    /// The numbers of the packets delivered since the last call.
+    /// The sequence numbers of the packets delivered since the last call.
     fn arrived(&mut self, ms: u64) -> Vec<u64> {
         let now = self.at(ms);
         let next = || self.lane.next(now, &self.live);

@@ -23,7 +23,7 @@ use crate::node::NodeId;
 
 const MEANING: &str = "cannot redirect a node's connections through the fabric";
 
-/// Redirects the connections of processes that are started with it.
+/// Redirects the connections of a node's processes through the fabric.
 #[derive(Clone)]
 pub struct Diversion {
     pub(super) network: Arc<Network>,
@@ -98,7 +98,7 @@ impl Diversion {
 }
 
 impl Diverted {
-    /// Returns the filter installer, which the child must run last. Keep `self` alive until then.
+    /// Returns the installer for the child to run just before exec. Keep `self` alive until then.
     pub(in crate::host) fn installer(&self) -> Installer {
         Installer {
             program: PROGRAM.to_vec(),
@@ -107,7 +107,7 @@ impl Diverted {
     }
 
     /// Starts handling the tree's connections. Call this after spawning, even if spawning failed.
-    /// Fails if the child could not install the filter, in which case its program did not start.
+    /// Fails if the child could not install the filter. The program has not started in that case.
     pub(in crate::host) fn answer_for(self) -> Result<(), Refused> {
         let Diverted {
             diversion,
@@ -137,7 +137,7 @@ const ARCHITECTURE: u32 = 0xc000_003e;
 #[cfg(target_arch = "aarch64")]
 const ARCHITECTURE: u32 = 0xc000_00b7;
 
-/// Intercepts `connect(2)`. Skips other architectures, whose system call numbers differ.
+/// Intercepts `connect(2)`. Ignores non-native programs, whose system call numbers differ.
 const PROGRAM: [sock_filter; 6] = [
     load(4),
     jump(libc::BPF_JEQ, ARCHITECTURE, 0, 2),
@@ -147,7 +147,7 @@ const PROGRAM: [sock_filter; 6] = [
     end(SECCOMP_RET_USER_NOTIF),
 ];
 
-/// Gates handle only TCP. UDP sockets connect too: `getaddrinfo(3)` uses them to test reachability.
+/// Gates handle only TCP, but UDP sockets also call `connect(2)`, as in `getaddrinfo(3)`.
 fn is_tcp(thread: i32, fd: u64) -> bool {
     let path = format!("/proc/{thread}/fd/{fd}\0");
     let mut name = [0_u8; 16];
@@ -175,7 +175,7 @@ struct Address {
 const PORT: usize = 2;
 
 impl Address {
-    /// `None` for all other addresses.
+    /// Returns `None` if the address is neither IPv4 nor IPv4-mapped.
     fn read(memory: &File, place: u64, length: u64) -> io::Result<Option<Address>> {
         let mut bytes = [0; size_of::<libc::sockaddr_in6>()];
         let length = bytes.len().min(length as usize);

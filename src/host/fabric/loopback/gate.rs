@@ -1,8 +1,8 @@
 //! A gate is the proxy listener for one link and destination port.
 //!
-//! We connect to the server before accepting the node's connection, so that the node sees any
-//! refusal. While the link is cut, the node's SYNs are dropped. A retransmitted SYN succeeds after
-//! the link heals.
+//! We connect to the server before accepting the node's connection. If the server refuses, we can
+//! then refuse the node too. While the link is cut, the node's SYNs are dropped. A retransmitted
+//! SYN succeeds after the link heals.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -31,8 +31,8 @@ const ANSWER_MS_MAX: u16 = 50;
 /// Backoff after `accept` fails, for example because of too many open files.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// From `asm-generic/socket.h`; libc lacks it. The last word of the result is the drop count
-/// (`linux/sock_diag.h`).
+/// A socket option from `asm-generic/socket.h` that libc does not export. The last word of its
+/// value is the number of dropped packets (`linux/sock_diag.h`).
 const SO_MEMINFO: libc::c_int = 55;
 const MEMINFO_WORDS: usize = 9;
 
@@ -47,7 +47,7 @@ pub(super) struct ProxyListener {
     way: Way,
     pub address: SocketAddrV4,
     listener: TcpListener,
-    /// Server connections opened in advance for incoming connections.
+    /// Open connections to the server, each waiting to be paired with an incoming connection.
     expecting: Mutex<VecDeque<net::TcpStream>>,
     state: Mutex<State>,
 }
@@ -135,7 +135,7 @@ impl ProxyListener {
         let mut changes = network.changed.subscribe();
         let filler = network.address(Port::Hub);
         loop {
-            // Do not accept while the gate is closed: the filler must stay in the backlog.
+            // While the gate is closed, accept nothing, so that the backlog stays full.
             let accept = poll_fn(|context| match lock(&self.state).shut {
                 Some(_) => Poll::Pending,
                 None => self.listener.poll_accept(context),
@@ -178,7 +178,7 @@ impl ProxyListener {
         }
     }
 
-    /// Connects to the server, which sees the node as its client.
+    /// Connects to the server, using the client node's address as the source address.
     fn reach(&self, network: &Network) -> io::Result<net::TcpStream> {
         let Way { link, port } = self.way;
         let to = match port {
@@ -189,7 +189,7 @@ impl ProxyListener {
     }
 }
 
-/// Connects to a local address, waiting briefly for it to accept or refuse.
+/// Connects to a local address and waits briefly for the server to accept or refuse.
 fn connect_from(from: Ipv4Addr, to: SocketAddrV4) -> io::Result<net::TcpStream> {
     let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
     let socket = socket(AddressFamily::Inet, SockType::Stream, flags, None)?;

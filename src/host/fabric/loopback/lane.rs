@@ -19,7 +19,7 @@ use crate::link::counters::count;
 use crate::link::dice::{Dice, Rolls};
 use crate::link::fate::Fate;
 
-/// Read sizes: large without conditions, and one packet at a time with conditions.
+/// A healthy link reads large chunks. A link with conditions reads one packet's worth at a time.
 const READ_BYTES: usize = 64 << 10;
 const PACKET_BYTES: usize = 1448;
 /// The queue size at which the sender gets backpressure.
@@ -44,7 +44,7 @@ struct Waiting {
     delayed: bool,
 }
 
-/// Forwards both directions until both reach EOF or either fails.
+/// Forwards data in both directions. Stops when both reach EOF, or at the first error.
 pub(super) async fn carry(ends: [TcpStream; 2], link: Link, network: Arc<Network>) {
     let [client, server] = &ends;
     for end in &ends {
@@ -74,7 +74,7 @@ impl<'a> Lane<'a> {
         }
     }
 
-    /// Forwards data until EOF. Fails if either end or a reset fault aborts the connection.
+    /// Forwards data until EOF. Fails if the connection is aborted by a peer or by a reset fault.
     async fn run(mut self) -> io::Result<()> {
         let mut changes = self.network.changed.subscribe();
         let mut buffer = vec![0; READ_BYTES];

@@ -1,4 +1,4 @@
-//! Interfaces, their addresses and the routes over them (`rtnetlink(7)`).
+//! Configures interfaces, addresses and routes (`rtnetlink(7)`).
 
 use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
@@ -11,7 +11,7 @@ use crate::host::refused::Refused;
 /// The Ethernet MTU, so that targets see realistic packet sizes.
 const MTU_BYTES: u32 = 1500;
 
-/// `struct veth_info` has one attribute, the other end (linux/veth.h).
+/// The attribute that describes the other end of a veth pair (linux/veth.h).
 const VETH_INFO_PEER: u16 = 1;
 /// The fabric's network is a /24.
 const PREFIX_BITS: u8 = 24;
@@ -29,7 +29,7 @@ impl IfReq {
             name.len() < libc::IFNAMSIZ,
             "interface names have at most 15 bytes: {name}"
         );
-        // SAFETY: an ifreq is plain integers and pointers, for which zero is valid.
+        // SAFETY: an ifreq holds only integers and pointers, so zero is valid.
         let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
         for (to, byte) in request.ifr_name.iter_mut().zip(name.bytes()) {
             *to = byte as libc::c_char;
@@ -66,7 +66,7 @@ fn interface(index: i32, flags: libc::c_int) -> [u8; 16] {
 }
 
 impl Batch {
-    /// Brings an interface up. With `queue`, also sets its queue length and the fabric's MTU.
+    /// Brings an interface up. If `queue` is given, also sets the queue length and the MTU.
     pub(in super::super) fn link_up(&mut self, index: i32, flags: libc::c_int, queue: Option<u32>) {
         let header = interface(index, libc::IFF_UP | flags);
         let kind = (libc::RTM_NEWLINK, 0);
@@ -90,8 +90,8 @@ impl Batch {
     }
 
     pub(in super::super) fn route(&mut self, address: Ipv4Addr, index: i32) {
-        // struct rtmsg: family, bits of the destination and of the source, type of service; table,
-        // protocol, scope, type; flags.
+        // struct rtmsg: family, destination prefix length, source prefix length, type of service,
+        // table, protocol, scope, type, flags.
         let mut header = vec![libc::AF_INET as u8, HOST_BITS, 0, 0];
         let (table, protocol) = (libc::RT_TABLE_MAIN, libc::RTPROT_STATIC);
         header.extend([table, protocol, libc::RT_SCOPE_LINK, libc::RTN_UNICAST]);
@@ -103,8 +103,8 @@ impl Batch {
         });
     }
 
-    /// Creates a veth pair with the peer in `namespace`. Both ends start down, because creating the
-    /// peer in the up state fails with ENOTCONN.
+    /// Creates a veth pair with the peer in `namespace`. Both ends are initially down, because
+    /// creating the peer in the up state fails with ENOTCONN.
     pub(in super::super) fn veth(
         &mut self,
         here: &VethEnd<'_>,

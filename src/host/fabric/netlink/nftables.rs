@@ -1,7 +1,7 @@
 //! Encodes nftables tables, chains, rules and counters, as `nft(8)` does.
 //!
-//! Messages and expressions follow linux/netfilter/nf_tables.h. That header numbers attribute types
-//! from 1, and this module writes attributes in the same order.
+//! Messages and expressions follow linux/netfilter/nf_tables.h. The attribute types in this module
+//! are the values of that header's enums, which start at 1.
 
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
@@ -47,7 +47,6 @@ pub(in super::super) enum Step<'a> {
     Count(&'a str),
     /// Assigns the packet to a class of the outgoing queue (`tc-htb(8)`).
     Class(u32),
-    /// Jumps to another chain.
     Jump(&'a str),
     Drop,
 }
@@ -135,7 +134,7 @@ impl Batch {
         });
     }
 
-    /// Reads the named counters. Fails if one does not exist.
+    /// Reads the named counters. Fails if any counter is missing.
     pub(in super::super) fn read_counters<const COUNTERS: usize>(
         socket: &OwnedFd,
         table: &str,
@@ -210,7 +209,7 @@ impl Batch {
         });
     }
 
-    /// Ends the rule unless the register matches `value`, compared as big-endian numbers.
+    /// Compares the register with `value` as big-endian numbers. A failed comparison ends the rule.
     fn compare(&mut self, how: libc::c_int, value: &[u8]) {
         self.expression("cmp", |to| {
             to.numbers(1, &[REGISTER, how as u32]);
@@ -229,7 +228,7 @@ impl Batch {
             to.nested(4, |mask| mask.attribute(1, &row.to_ne_bytes()));
             to.nested(5, |xor| xor.attribute(1, &[0; 4]));
         });
-        // Without a seed the kernel chooses one for each rule.
+        // We pass no seed, so the kernel picks a seed for each rule.
         self.expression("hash", |to| {
             to.numbers(1, &[REGISTER, REGISTER, 4, RANDOM_END]);
         });

@@ -18,7 +18,7 @@ const HTB_VERSION: u32 = 3;
 /// linux/gen_stats.h
 const TCA_STATS_QUEUE: u16 = 3;
 
-/// The handle of an interface's root qdisc. Its classes add their number in the low 16 bits.
+/// The handle of the root qdisc. A class's handle also has the class number in the low 16 bits.
 const ROOT: u32 = 1 << 16;
 
 /// Competing classes take turns sending one packet each.
@@ -67,8 +67,8 @@ impl Batch {
         });
     }
 
-    /// Creates or updates a class with `rate` in bytes per second. Up to `waiting` bytes may queue.
-    /// With `None`, all queued packets are dropped.
+    /// Creates or updates a class. `rate` is in bytes per second, and `waiting` is the queue size
+    /// in bytes. If `waiting` is `None`, all queued packets are dropped.
     pub(in super::super) fn line(
         &mut self,
         interface: i32,
@@ -118,7 +118,7 @@ impl Batch {
 
 fn read_passed(body: &[u8]) -> Option<Passed> {
     let statistics = find(body.get(HEADER_BYTES..)?, libc::TCA_STATS2)?;
-    // struct gnet_stats_queue: packets and bytes that wait, drops, requeues, overlimits.
+    // struct gnet_stats_queue: queued packets, queued bytes, drops, requeues, overlimits.
     let queue = find(statistics, TCA_STATS_QUEUE)?;
     Some(Passed {
         busy: u32::from_ne_bytes(chunk(queue, 16)?),
