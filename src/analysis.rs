@@ -39,13 +39,13 @@ pub struct Request {
     pub is_drawn: bool,
     /// Called once a violation is found, before its examples are shrunk.
     pub on_violation: Box<dyn Fn() + Send + Sync>,
-    /// The maximum number of threads. The number of cores is also a limit.
+    /// The maximum number of threads. The analysis also uses at most one thread per core.
     pub threads_max: usize,
     pub budget: Limits,
 }
 
 impl Request {
-    /// The request for a run. Fails if the setting names an unknown workload, model or target.
+    /// Builds the request for a run. Fails on an unknown workload, model or target.
     pub fn of_run(setting: &Setting, limits: Limits) -> Result<Request, String> {
         let workload = setting.workload().map_err(|error| error.to_string())?;
         let claim = workload.claim();
@@ -149,7 +149,7 @@ pub struct Analysis {
     pub model: &'static ModelKind,
     /// Notes on how ambiguous input was interpreted.
     pub notes: Vec<String>,
-    /// The translation from the history's conventions to the model's.
+    /// Translates operations from the history's conventions to the model's conventions.
     pub words: Words,
     pub report: Report,
     pub statistics: Statistics,
@@ -192,7 +192,7 @@ pub enum AnalysisError {
     },
 }
 
-/// One worker thread per core, and a time limit for shrinking examples.
+/// Provides one worker thread per core, and limits the time spent shrinking examples.
 struct Cores<'a> {
     count: usize,
     request: &'a Request,
@@ -201,7 +201,7 @@ struct Cores<'a> {
 }
 
 impl Cores<'_> {
-    /// Counts the cores once, because doing so reads system files.
+    /// Caches the number of cores, because looking it up reads system files.
     fn new(request: &Request) -> Cores<'_> {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         Cores {
@@ -235,7 +235,7 @@ impl Workers for Cores<'_> {
     }
 }
 
-/// The intended use of a violation's examples. It determines the time limit for shrinking.
+/// How a violation's examples will be used. Each use has its own time limit for shrinking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Examples {
     /// Saved for other programs and for report pages.
@@ -259,11 +259,11 @@ impl Limits {
     }
 }
 
-/// The number of client operations used to detect the model. Each micro-operation counts
-/// separately, because this look-ahead cannot use the fast path for transactions.
+/// The number of client operations to read ahead to detect the model. A transaction counts once per
+/// micro-operation, because reading ahead cannot use the fast parser for transactions.
 const AHEAD_OPS: usize = 1000;
 
-/// Reads and checks one history. `source` names it in messages.
+/// Reads and checks one history. `source` is the history's name in messages.
 pub fn analyse(
     input: Box<dyn BufRead>,
     source: &str,

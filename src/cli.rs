@@ -130,7 +130,7 @@ pub fn command() -> clap::Command {
     Cli::command()
 }
 
-/// Parses `args`, which start with the program name, and runs the subcommand.
+/// Parses `args` and runs the subcommand. The first argument is the program name.
 pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
     let args: Vec<OsString> = args.collect();
     if let Some(args) = elle_cli::asked(&args) {

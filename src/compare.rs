@@ -33,7 +33,7 @@ pub struct Row {
     pub undecided: Vec<&'static str>,
     /// Register reads that missed previously acknowledged writes.
     pub stale: Option<Stale>,
-    /// Statistics of the load phase, in the order of [`Situation`].
+    /// Statistics of the load phase, with one entry per [`Situation`], in declaration order.
     pub calls: [Calls; 3],
     /// Liveness, harness and coverage problems.
     pub problems: Vec<String>,
@@ -48,8 +48,8 @@ pub struct Calls {
     pub functions: Vec<FunctionStatistics>,
 }
 
-/// The state of a node when it was called. A call is ignored if faults were active but none of them
-/// had an observed effect.
+/// The state of a node at the time of a call. If the only active faults had no observed effect, the
+/// call belongs to no situation and is ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Situation {
@@ -85,7 +85,8 @@ impl Situation {
 }
 
 impl Row {
-    /// Summarizes a run that checked all applicable models. Fails if its history is unreadable.
+    /// Summarizes a run that was checked against all applicable models. Fails if the history cannot
+    /// be read.
     pub fn of(results: &Results) -> Result<Row, String> {
         let claims = results.report.iter().flat_map(|report| &report.claims);
         let judged = |validity| -> ModelSet {
@@ -123,7 +124,7 @@ fn names(models: &[Model]) -> Vec<&'static str> {
     models.iter().map(|model| model.name()).collect()
 }
 
-/// Counts the calls of the load by situation.
+/// Computes statistics for the calls of the load phase, grouped by situation.
 fn calls(results: &Results) -> Result<[Calls; 3], String> {
     let phases = results.statistics.iter().flat_map(|all| &all.phases);
     let load = phases
@@ -177,7 +178,7 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
 /// The share of client time in which a store was available, by situation and function.
 struct Service<'a> {
     faults: &'a [FaultRecord],
-    /// When a fault began or ended, in order.
+    /// The start and end times of all faults, sorted.
     changes: Vec<i64>,
     clients: ClientTime,
     /// The total client time and the time during which clients were served, in nanoseconds.
@@ -199,7 +200,7 @@ impl Service<'_> {
         }
     }
 
-    /// Returns the start of the client time attributed to this call.
+    /// Records an invocation. Returns the point from which the client's time counts for this call.
     fn begin(&mut self, op: &Op, process: i64) -> i64 {
         let time = op.time.unwrap_or_default();
         self.clients.begin(process, time, number(op))

@@ -13,7 +13,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
         return time
             .map_err(|error| format!("{error}; expected a time such as 90, 250ms or 1m 30s"));
     }
-    // Parse before lowercasing, because `1M` is a month and `1m` is a minute.
+    // Try the original case first, because `1M` is a month and `1m` is a minute.
     humantime::parse_duration(text)
         .or_else(|error| humantime::parse_duration(&text.to_lowercase()).map_err(|_| error))
         .map_err(|error| error.to_string())
@@ -37,7 +37,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration
     parse(&text).map(Some).map_err(D::Error::custom)
 }
 
-/// Parses a duration with an optional sign into nanoseconds. Fails beyond 292 years.
+/// Parses an optionally signed duration into nanoseconds. The limit is 292 years.
 pub fn parse_signed(text: &str) -> Result<i64, String> {
     let (sign, size) = match text.strip_prefix('-') {
         Some(size) => (-1, size),

@@ -59,7 +59,7 @@ pub fn execute(plan: Plan, options: &Options) -> Result<Results, String> {
     let started = SystemTime::now();
     let setting = plan.setting.clone();
     let dir = outcome::begin(&options.store, &plan, started)?;
-    // Without file locking, the run is listed as killed until it ends.
+    // If locking fails, the run continues, but listings show it as killed until it finishes.
     let _held = dir.hold();
     options
         .log
@@ -228,7 +228,7 @@ async fn interrupts(stopper: Stopper) {
 
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
 
-/// Creates a runtime in the clients' network namespace, so their connections use the fabric.
+/// Creates a runtime in the clients' network namespace, so that client traffic uses the fabric.
 fn runtime_in_hub(fabric: &Arc<Fabric>) -> Result<Runtime, String> {
     let fabric = Arc::clone(fabric);
     tokio::runtime::Builder::new_multi_thread()

@@ -1,6 +1,6 @@
 //! Human-readable findings: the checker's message plus the nodes, fault and operations involved.
 //!
-//! Checkers keep neither nodes nor faults, so this module looks both up after the check.
+//! Checkers do not track nodes or faults, so this module looks them up after the check.
 
 mod fault;
 pub mod operations;
@@ -16,24 +16,24 @@ use crate::analysis::Analysis;
 use crate::glossary;
 use crate::runner::faults::FaultRecord;
 
-/// Events of a finding that are looked up, besides the wrong answers.
+/// The maximum number of events to look up per finding. Wrong answers are counted separately.
 const EVENTS_MAX: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Explanation {
     pub anomaly: String,
-    /// The everyday name and the nodes that answered wrongly: "Stale read on n3".
+    /// The anomaly's common name and the nodes that gave a wrong answer, as in "Stale read on n3".
     pub title: String,
-    /// The finding's summary, followed by the fault at that time.
+    /// The finding's summary, followed by a sentence about the faults at that time.
     pub text: String,
     pub operations: Vec<Operation>,
 }
 
-/// The facts around a history that explanations draw on.
+/// Information about a history that is needed to explain its findings.
 pub struct Context<'a> {
     pub words: &'a Words,
     pub statistics: &'a Statistics,
-    /// Empty for a history without its run.
+    /// The run's fault records. Empty if only the history is available.
     pub faults: &'a [FaultRecord],
 }
 
@@ -87,7 +87,7 @@ impl Context<'_> {
 }
 
 impl Explanation {
-    /// A finding whose operations were not looked up.
+    /// Explains a finding without looking up its operations.
     pub fn bare(finding: &Finding) -> Explanation {
         let usual = || glossary::anomaly(finding.anomaly).map(|entry| entry.title);
         Explanation {
@@ -102,7 +102,7 @@ impl Explanation {
         }
     }
 
-    /// Pairs each finding with its explanation. `known` explains the first findings, or none.
+    /// Pairs findings with the explanations in `known`. Remaining findings get a bare explanation.
     pub fn of_each<'a>(
         findings: &'a [Finding],
         known: &'a [Explanation],
@@ -119,7 +119,7 @@ impl Explanation {
     }
 }
 
-/// Folds away a transaction's steps on keys that the finding does not name.
+/// Keeps a transaction's steps on keys that the finding mentions, and collapses the other steps.
 fn relevant_steps(operation: &Operation, finding: &Finding) -> Vec<(String, String)> {
     let text = format!(
         "{} {}",
@@ -154,7 +154,7 @@ fn events(finding: &Finding) -> Vec<u64> {
         .collect()
 }
 
-/// The nodes of some operations, as in "n1, n2 and n4"; `None` if the history names no nodes.
+/// Lists the operations' nodes, as in "n1, n2 and n4". Returns `None` if no nodes were recorded.
 fn nodes<'a>(operations: impl Iterator<Item = &'a Operation>) -> Option<String> {
     let mut nodes: Vec<&str> = operations.filter_map(|op| op.node.as_deref()).collect();
     nodes.sort_by_key(|node| (node.len(), *node));

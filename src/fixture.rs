@@ -23,7 +23,7 @@ use crate::store::RunDir;
 use crate::verdict::{VerdictInputs, judge};
 use part::SplitHistory;
 
-/// Time limit for shrinking. The smallest history found by then is kept.
+/// The time limit for shrinking. When it expires, the smallest history found so far is kept.
 pub const SHRINK_FOR_MAX: Duration = Duration::from_secs(60);
 
 /// Time limit for checking one candidate history.
@@ -106,7 +106,7 @@ pub fn make(
         is_in_time
             .then(|| check(kept, &tried).is_ok_and(|found| Signature::of(&found.report) == shown))
     };
-    // The operations cited by the findings are almost always a sufficient starting point.
+    // Start from the operations that the findings cite. They almost always show the violation.
     let mut kept = parts.story(&named(&whole));
     if shows(&kept) != Some(true) {
         kept = all.clone();
@@ -127,7 +127,7 @@ pub fn make(
     })
 }
 
-/// The events cited by the first finding of each anomaly, including its minimal example.
+/// Collects the events of each anomaly's first finding and of that finding's minimal example.
 fn named(report: &Report) -> BTreeSet<u64> {
     let mut seen = BTreeSet::new();
     let first = report

@@ -2,9 +2,9 @@
 //!
 //! A gate [file](file) expands to [cases](file::Case). Each case has `faultbench run` options,
 //! seeds and an [expectation](expect::Expectation). Every run appends a [`record`] to a
-//! [`journal`]. The verdict is computed from the journals alone, so a stopped gate can be resumed,
-//! and shards that ran locally or on an [`engine`] can be [merged](merge). Any unexpected result
-//! fails the gate, including a known anomaly that stops occurring.
+//! [`journal`]. The verdict depends only on the journals, so a stopped gate can be resumed and
+//! shards can be [merged](merge). Shards run locally or on an [`engine`]. Any unexpected result
+//! fails the gate. The gate also fails if a known anomaly stops occurring.
 //!
 //! Two gates are built in: [`selftest`] for the embedded stores, [`findings`] for real databases.
 

@@ -15,7 +15,7 @@ pub const NOTATION: &str = "Capital letters are clients, and keys start at 0. St
 #[derive(Debug, Clone, Copy)]
 pub struct Entry {
     pub name: &'static str,
-    /// The everyday name of the anomaly in the example, such as "Stale read".
+    /// The anomaly's common name, such as "Stale read". A model uses the anomaly in its example.
     pub title: &'static str,
     pub definition: &'static str,
     example: &'static str,
@@ -51,7 +51,7 @@ pub fn anomaly_name(typed: &str) -> Result<String, String> {
     found.ok_or_else(|| names::missing("anomaly", typed, known()))
 }
 
-/// Where to look first, for the most common everyday names.
+/// The usual cause of the finding with this title. Only the most common findings have an entry.
 pub fn usual_cause(title: &str) -> Option<&'static str> {
     rows("finding").find_map(|[name, cause]| (name == title).then_some(cause))
 }

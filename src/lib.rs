@@ -1,8 +1,8 @@
 //! faultbench: property-based fault injection for distributed stores.
 //!
-//! A seed generates a [`plan`]. The [`runner`] applies the plan's operations and faults to a
-//! cluster of real processes and records a history. Checkers turn the history into a [`verdict`],
-//! which a [`report`] presents. See `ARCHITECTURE.md` for a map of the modules.
+//! A [`plan`] is generated from a seed. The [`runner`] applies the plan's operations and faults to
+//! a cluster of real processes and records a history. Checkers turn the history into a [`verdict`].
+//! A [`report`] presents the result. See `ARCHITECTURE.md` for a map of the modules.
 //!
 //! Modules that start processes require Linux. Plans, the runner and history analysis are portable.
 #![deny(unsafe_code)]

@@ -1,4 +1,4 @@
-//! Sets up logging: the requested level goes to standard error, and debug output to the run's log.
+//! Logs to standard error at the requested level, and to the run's log file at debug level.
 
 use std::env;
 use std::fs::File;
@@ -46,10 +46,10 @@ impl<'a> MakeWriter<'a> for RunLog {
     }
 }
 
-/// Starts logging. `RUST_LOG` filters standard error. If it is unset, `verbose` applies: 0 shows
-/// warnings, 1 adds run events, and 2 or more adds debug output.
+/// Starts logging. `RUST_LOG` sets the level for standard error. Without `RUST_LOG`, `verbose` sets
+/// the level: 0 shows warnings, 1 adds run events, and 2 or more adds debug output.
 pub fn init(verbose: u8) -> RunLog {
-    // fuser logs every unimplemented call and every call that a power cut aborts.
+    // Silence fuser, which logs every unimplemented call and every call aborted by a power cut.
     let level = match verbose {
         0 => "warn,fuser=off",
         1 => "faultbench=info,warn,fuser=off",

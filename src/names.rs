@@ -3,7 +3,7 @@
 /// Minimum Jaro similarity, from 0 to 1, for a "did you mean" suggestion.
 const SIMILARITY_MIN: f64 = 0.8;
 
-/// Compares names, ignoring case, surrounding spaces, and the choice of `-`, `_` or space.
+/// Compares names, ignoring case and surrounding spaces. Treats `-`, `_` and a space as equal.
 pub fn same(typed: &str, name: &str) -> bool {
     typed == name || plain(typed) == plain(name)
 }
@@ -13,7 +13,7 @@ pub fn find<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option
     known.into_iter().find(|name| same(typed, name))
 }
 
-/// Normalizes a name to the form `list-append`.
+/// Normalizes a name to lowercase with hyphens, such as `list-append`.
 fn plain(typed: &str) -> String {
     typed.trim().to_lowercase().replace(['_', ' '], "-")
 }

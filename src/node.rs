@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A member of the cluster, by its index from 0. Written and parsed as `n1`, `n2`, ….
+/// The zero-based index of a cluster member. Its text form is `n1`, `n2`, and so on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct NodeId(pub usize);

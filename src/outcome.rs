@@ -165,7 +165,7 @@ pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, S
     Ok(results)
 }
 
-/// Adds nodes, faults and operations to the findings. Also lists weaker models that still hold.
+/// Adds nodes, faults and operations to the findings. Also records which weaker models still hold.
 fn explain(dir: &RunDir, results: &mut Results) {
     let verdict_bytes = results.sentence.len() - sentence::evidence(results).len();
     let (Some(report), Some(statistics)) = (&mut results.report, &results.statistics) else {
@@ -193,10 +193,10 @@ fn explain(dir: &RunDir, results: &mut Results) {
     results.sentence += &sentence::evidence(results);
 }
 
-/// Finds the models weaker than linearizability that a register history satisfies. Transaction
-/// checkers already include this information in their reports.
+/// Checks a register history against each model weaker than linearizability, and returns the models
+/// that hold. Transaction checkers already include this information in their reports.
 fn models_that_hold(dir: &RunDir, setting: &Setting) -> Option<ModelSet> {
-    /// A model is omitted from the report if checking it takes longer than this.
+    /// The time limit for these checks. Models that remain undecided are omitted from the report.
     const BUDGET: Duration = Duration::from_millis(500);
     let weaker = ModelSet::all()
         .iter()

@@ -20,7 +20,6 @@ pub struct Probed {
     pub sentence: String,
     pub problems: Vec<String>,
     pub calls: Vec<Exchange>,
-    /// The run directory.
     pub dir: String,
 }
 
@@ -29,7 +28,7 @@ pub struct Probed {
 pub struct Exchange {
     pub node: String,
     pub question: Json,
-    /// Null if the run ended first.
+    /// Null if the run ended before the response arrived.
     pub answer: Json,
     #[serde(skip)]
     process: Process,
@@ -98,7 +97,7 @@ fn note(calls: &mut Vec<Exchange>, op: &Op) {
 fn answer(op: &Op, asked: &Json) -> Json {
     let mut answer = json!({ "type": op.kind.name() });
     let value = json::of(&op.value);
-    // A completion without a result repeats the arguments; omit them.
+    // A completion that has no result echoes the call's arguments. Omit the echo.
     if op.kind == OpType::Ok && (value != *asked || value.is_null()) {
         answer["value"] = value;
     }

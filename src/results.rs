@@ -21,7 +21,7 @@ pub struct Results {
     pub version: u32,
     /// The version of faultbench that wrote these results.
     pub faultbench: &'static str,
-    /// The commit, target and features of that faultbench binary.
+    /// The commit, target platform and features of the faultbench binary.
     pub build: &'static str,
     /// When the run began, RFC 3339 in UTC.
     pub started: String,
@@ -58,7 +58,7 @@ pub struct Times {
     /// From node startup until all nodes agreed on the leader.
     pub ready: Option<u64>,
     pub load: u64,
-    /// Time for all nodes to recover after the last fault healed. `None` if a node never did.
+    /// The time until all nodes recovered from the last fault. `None` if a node never recovered.
     pub recovery: Option<u64>,
     pub analysis: u64,
 }

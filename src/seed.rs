@@ -1,7 +1,7 @@
-//! The seed tree: everything random in a run comes from here.
+//! Derives all of a run's random number streams from one seed.
 //!
-//! Each stream is identified by a label and a position, and is never shared. Removing one random
-//! choice from a plan therefore does not change the others.
+//! Each random choice uses its own stream, which is identified by a label and a position. Removing
+//! one choice from a plan therefore leaves all other choices unchanged.
 
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rand_chacha::ChaCha8Rng;
@@ -39,8 +39,8 @@ impl Seed {
     }
 }
 
-/// The finaliser of SplitMix64 (Steele, Lea, Flood, *Fast Splittable Pseudorandom Number
-/// Generators*, OOPSLA 2014) after one step of its counter.
+/// One step of SplitMix64: advances the counter, then applies the finaliser. See Steele, Lea and
+/// Flood, *Fast Splittable Pseudorandom Number Generators*, OOPSLA 2014.
 fn mix(state: u64) -> u64 {
     let mut z = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,8 +1,8 @@
 //! Serves the runs in a store directory over HTTP.
 //!
-//! Nodes control log contents and file names, so the report page is the only file of a run that is
-//! served as HTML. To prevent DNS rebinding, a server on a loopback address accepts only loopback
-//! names in the `Host` header.
+//! Log contents and file names come from the nodes and cannot be trusted. Of a run's files, only
+//! the report page is served as HTML. To prevent DNS rebinding, a server on a loopback address
+//! accepts only loopback names in the `Host` header.
 
 mod archive;
 mod files;

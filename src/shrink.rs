@@ -1,10 +1,10 @@
 //! Minimizes a failing plan.
 //!
-//! Times are absolute and each call carries its own value, so removing one event leaves the others
-//! unchanged. The search first finds the shortest failing prefix. It then removes faults, chunks of
-//! calls, transaction steps and nodes (delta debugging: Zeller & Hildebrandt, *Simplifying and
-//! isolating failure-inducing input*, IEEE TSE 2002), and shortens and weakens the remaining
-//! faults. One removal can enable another, so these passes repeat until nothing changes.
+//! In a plan, times are absolute and each call carries its own value, so events can be removed
+//! independently. The search first finds the shortest failing prefix. It then removes faults,
+//! calls, transaction steps and nodes by delta debugging (Zeller & Hildebrandt, *Simplifying and
+//! isolating failure-inducing input*, IEEE TSE 2002). Finally, it shortens and weakens the
+//! remaining faults. One removal can enable another, so these passes repeat until nothing changes.
 //!
 //! A [`Trial`] runs each candidate and decides whether it fails.
 
@@ -32,13 +32,13 @@ use faultbench_checkers::check::shrink::least;
 use crate::node::NodeId;
 use crate::plan::Plan;
 
-/// The gaps between events to try, in order. The first is long enough for a call to finish. The
-/// second lets nodes detect a fault. The third keeps the original gaps.
+/// Limits on the gap between events, tried in order. 200 ms is enough for a call to finish. 1500 ms
+/// is enough for nodes to detect a fault. `u64::MAX` keeps the original gaps.
 const GAPS_MS: [u64; 3] = [200, 1500, u64::MAX];
 
 /// Runs candidate plans.
 pub trait Trial {
-    /// Whether the plan reproduces the failure. `None` stops the search at the best plan so far.
+    /// Returns whether the plan reproduces the failure, or `None` to stop the search.
     fn still_fails(&mut self, plan: &Plan) -> Option<bool>;
 }
 
@@ -60,8 +60,8 @@ pub struct Smallest {
 /// Shrinks the first failing plan in `starts`. Returns `None` if the trial stops before any plan
 /// fails.
 ///
-/// The last plan in `starts` is the original. The others are smaller guesses, such as a plan with
-/// only the calls cited by a finding. A correct guess saves most of the search.
+/// The last plan in `starts` is the original. The earlier plans are guesses at a smaller plan, for
+/// example just the calls that a finding cites. A correct guess skips most of the search.
 pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
     let mut starts = starts.iter();
     let start = loop {
@@ -86,7 +86,7 @@ pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
 struct Search<'a> {
     /// The smallest plan that failed so far.
     best: Plan,
-    /// Hashes of plans that did not fail, so that none is tried again.
+    /// Hashes of the plans that passed. The search does not retry these plans.
     rejected: HashSet<u64>,
     trial: &'a mut dyn Trial,
 }
@@ -172,7 +172,7 @@ impl Search<'_> {
         self.fewer(self.best.ops.clone(), smaller::with_ops)
     }
 
-    /// Removes transaction steps, regardless of key.
+    /// Removes individual steps from transactions.
     fn fewer_steps(&mut self) -> Option<()> {
         self.fewer(smaller::steps(&self.best), smaller::with_steps)
     }

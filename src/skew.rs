@@ -1,4 +1,4 @@
-//! How a wall clock differs from the host's.
+//! Clock skew: the difference between a node's wall clock and the host's clock.
 
 /// A clock's offset and speed relative to the host's clock.
 #[derive(Debug, Clone, Copy, PartialEq)]

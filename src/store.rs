@@ -75,13 +75,11 @@ impl RunDir {
         self.path.join("results.json")
     }
 
-    /// Reads the whole history into memory.
     pub fn read_history(&self) -> Result<Vec<Op>, String> {
         let ops: Result<Vec<Op>, _> = self.history_reader()?.collect();
         ops.map_err(|error| error.to_string())
     }
 
-    /// Opens the history for streaming.
     pub fn history_reader(&self) -> Result<OpReader, String> {
         let path = self.history();
         let source = path.display().to_string();
@@ -116,7 +114,7 @@ impl RunDir {
         self.path.join("nodes")
     }
 
-    /// Marks the run as active for as long as the returned file stays open.
+    /// Marks the run as active until the returned file is closed.
     pub fn hold(&self) -> io::Result<File> {
         let plan = File::open(self.plan())?;
         plan.lock()?;
@@ -147,12 +145,12 @@ impl RunDir {
         copy_dir(&self.path, to)
     }
 
-    /// Removes the run, and the store's `latest` link if it points to this run.
+    /// Removes the run. If the store's `latest` link points to this run, removes the link too.
     pub fn remove(&self, store: &Path) -> io::Result<()> {
         let latest = store.join("latest");
         if fs::canonicalize(&latest).is_ok_and(|run| run == self.path) {
             match fs::remove_file(latest) {
-                // A concurrent run replaced the link and has already been removed.
+                // A concurrent run took over the link and then removed it.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed?,
             }
@@ -206,7 +204,7 @@ fn is_race(error: &io::Error) -> bool {
     )
 }
 
-/// Replaces the link atomically, so that it always points to a run.
+/// Replaces the `latest` link atomically, so that the link always points to a run.
 fn point_latest(store: &Path, run: &Path) -> io::Result<()> {
     // Create the temporary link inside the run directory, where its name cannot collide.
     let fresh = run.join("latest");

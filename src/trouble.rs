@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::link::units::Share;
 
-/// A disk fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskFault {
     /// There is no space for new data or files.

@@ -1,4 +1,4 @@
-//! Lenient deserializers that accept quoted numbers, and strings in place of lists.
+//! Lenient deserializers. A number may be quoted, and a list may be a comma-separated string.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};

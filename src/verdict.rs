@@ -1,9 +1,9 @@
 //! The verdict has four parts, and a run must pass all of them:
 //!
 //! - Safety: did the store keep its guarantees?
-//! - Liveness: did the store serve at the start, and again after the faults?
+//! - Liveness: did the store serve requests at the start, and again after the faults?
 //! - Harness: did faultbench itself work?
-//! - Coverage: did enough of the plan happen? An unobserved kind of fault fails this part.
+//! - Coverage: did enough of the plan happen? Each requested kind of fault must be observed.
 
 pub mod clients;
 pub mod coverage;
@@ -87,9 +87,9 @@ impl Exit {
         named.find(|exit| exit.code() == code)
     }
 
-    /// Returns the more severe exit. A violation is always the most severe. The other exits rank
-    /// causes above their effects: a harness failure comes first, then an unavailable store, then
-    /// low coverage, then an undecided check.
+    /// Returns the more severe exit. A violation is always the most severe. Among the other exits,
+    /// a likely cause outranks its effects. The order is: harness failure, unavailable store, low
+    /// coverage, undecided check.
     pub fn worse(self, other: Exit) -> Exit {
         if self.rank() <= other.rank() { self } else { other }
     }
@@ -130,7 +130,6 @@ pub struct Verdict {
     pub exit_code: u8,
 }
 
-/// The inputs to a verdict.
 #[derive(Debug, Default)]
 pub struct VerdictInputs<'a> {
     /// `None` if there was nothing to check.
@@ -145,7 +144,6 @@ pub struct VerdictInputs<'a> {
     pub harness: &'a [String],
 }
 
-/// Computes the verdict.
 pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let safety = findings
         .report
@@ -185,7 +183,7 @@ impl Verdict {
     }
 }
 
-/// `compare` checks extra models, but only the models that the store promises affect safety.
+/// Bases safety only on the models that the store promises. `compare` also checks other models.
 fn safety(report: &Report, setting: Option<&Setting>) -> Validity {
     let promised = setting.and_then(|setting| setting.promised.as_ref());
     let Some(promised) = promised.filter(|_| !report.claims.is_empty()) else {
@@ -221,7 +219,7 @@ fn liveness(findings: &VerdictInputs<'_>) -> Vec<String> {
 }
 
 /// Lists failed recovery probes and failed final reads. Each entry says whether the client is to
-/// blame, meaning that it exited during a run without faults or crashes.
+/// blame. A client is blamed if it exited although the run had no faults and no crashes.
 fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, String)> + use<'a> {
     let facts = findings.facts.into_iter();
     let silent = facts.clone().flat_map(|facts| &facts.recovery);

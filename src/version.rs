@@ -1,6 +1,6 @@
 //! Identifies this build, for `--version` and `results.json`.
 
-/// The commit and its date, the target, and the enabled features.
+/// The commit and its date, the target platform, and the enabled features.
 pub const BUILD: &str = env!("FAULTBENCH_BUILD");
 
 /// The version number followed by [`BUILD`].

@@ -1,4 +1,4 @@
-//! Feeds a history to its checker: translates and counts operations, and reports skipped ones.
+//! Translates and counts a history's operations, and feeds them to the checker.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use super::{AnalysisError, Line};
 
 pub(super) struct Intake<'a> {
     pub checker: Check,
-    /// The translation from the history's conventions to the model's.
+    /// Translates operations from the history's conventions to the model's conventions.
     words: Words,
     pub statistics: Collector,
     pub ok_ops: u64,
     pub outcomes: Outcomes,
-    /// Lines and operations that could not be used.
+    /// The number of lines and operations that were skipped.
     pub left_out: u64,
     pub warnings: Vec<String>,
     /// Skip unusable operations instead of failing.
@@ -58,8 +58,8 @@ impl<'a> Intake<'a> {
 
     /// Feeds the operations in `ahead`, then the rest of `reader`.
     ///
-    /// If `is_first_keyed` is set, the whole history is read first to infer the initial values of
-    /// registers. The flag says whether values are `[key value]` pairs.
+    /// If `is_first_keyed` is `Some`, the whole history is read first to infer the initial values
+    /// of registers. `Some(true)` means that values are `[key value]` pairs.
     pub fn take_all(
         &mut self,
         mut reader: OpReader,
@@ -156,7 +156,7 @@ impl<'a> Intake<'a> {
 pub(super) struct Outcomes {
     begun: u64,
     ended: u64,
-    /// How often each of the first few errors was seen.
+    /// The number of occurrences of each error, for up to `ERRORS_MAX` distinct errors.
     errors: BTreeMap<String, u64>,
 }
 

@@ -1,10 +1,10 @@
-//! Stops reading a history before memory runs out. Otherwise the kernel would kill this process, or
-//! another one, with no explanation.
+//! Stops reading a history before memory runs out. Without this guard, the kernel would kill
+//! faultbench or some other process with no explanation.
 
 use std::fs;
 use std::io::{self, Read};
 
-/// The percentage of initially available memory that a history may use. Checking needs the rest.
+/// The percentage of available memory that a history may use. The rest is reserved for the checker.
 pub const MEMORY_PERCENT_MAX: u64 = 75;
 
 /// The number of reads between memory checks.

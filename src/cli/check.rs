@@ -171,7 +171,8 @@ pub fn main(args: &CheckArgs) -> CommandResult {
     })
 }
 
-/// Checks one history and prints the result. Adds page and diagram errors to `failures`.
+/// Checks one history and prints the result. If the report page or a diagram cannot be written, the
+/// error is added to `failures`.
 fn check(
     args: &CheckArgs,
     file: &Path,
@@ -198,14 +199,14 @@ fn check(
         failures.extend(draw(path, &source, &analysis, &explanations, collector).err());
     }
     if !args.witness {
-        // Only the report page needed the witness.
+        // The witness was computed only for the report page, so do not print it.
         analysis.report.witness.clear();
     }
     print_analysis(args, &source, &analysis, &explanations, &verdict);
     Ok(verdict.exit())
 }
 
-/// Rereads the history to look up the operations that the displayed findings cite.
+/// Explains the findings that will be displayed. Rereads the history to look up their operations.
 fn explain(
     args: &CheckArgs,
     file: &Path,
@@ -318,7 +319,7 @@ fn draw(
         .map_err(|error| format!("{}: cannot write the page: {error}", path.display()))
 }
 
-/// Writes the diagrams, or notes on standard error that there are none.
+/// Writes the diagrams. If there is nothing to draw, prints a note to standard error.
 fn pictures(dir: &Path, analysis: &Analysis) -> Result<(), String> {
     let written = diagram::write(dir, &analysis.report);
     let written = written.map_err(|error| format!("cannot write the pictures: {error}"))?;

@@ -1,4 +1,4 @@
-//! `faultbench compare`: the same run against several stores.
+//! `faultbench compare`: runs the same workload and faults against several stores.
 
 use std::fs;
 use std::path::PathBuf;

@@ -111,8 +111,8 @@ impl ConvertArgs {
         })
     }
 
-    /// Writes to a temporary file and renames it. A partial history is thus never mistaken for a
-    /// complete one, and a file can be converted in place.
+    /// Writes to a temporary file and then renames it. A failed conversion therefore leaves no
+    /// partial history, and the output path may be the same as the input path.
     fn copy_to_file(&self, reader: &mut OpReader, format: &'static Format) -> Result<(), Failure> {
         let mut partial = self.output.clone().into_os_string();
         partial.push(".partial");
@@ -186,7 +186,6 @@ fn copy(
     out.flush().map_err(Stopped::Write)
 }
 
-/// Warns about skipped or truncated lines, as `check` does.
 fn warn_about_skipped_lines(reader: &OpReader) {
     if let Some(torn) = reader.torn_line() {
         errln!("faultbench: skipped the last line: {torn}");

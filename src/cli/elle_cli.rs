@@ -23,7 +23,7 @@ use super::input::open;
 use crate::analysis::{AnalysisError, Examples, Limits, Request, analyse};
 use crate::verdict::Exit;
 
-/// Maps elle-cli's model names to ours.
+/// Maps elle-cli's model names to faultbench's model names.
 const MODELS: [(&str, &str); 11] = [
     ("rw-register", "rw-register"),
     ("list-append", "list-append"),

@@ -1,4 +1,4 @@
-//! `faultbench explain`: one entry of the glossary.
+//! `faultbench explain`: prints an entry of the glossary.
 
 use clap::Args;
 use faultbench_checkers::consistency::{Anomaly, MODELS, Model, ruled_out};

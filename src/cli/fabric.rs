@@ -16,7 +16,7 @@ pub enum FabricArg {
     Loopback,
 }
 
-/// Excludes no faults, because a plan generated on this system will run on another.
+/// Allows all faults. This system cannot run plans, so they will run on a different machine.
 #[cfg(not(can_run))]
 pub fn cannot(_: Option<Wanted>) -> Vec<&'static str> {
     Vec::new()
@@ -32,8 +32,8 @@ mod linux {
     use crate::host::fabric::{Backend, FabricChoice};
     use crate::host::sandbox::{self, ProcessTracking};
 
-    /// Enters the sandbox and returns the fabric, or `None` for the host's default. Must be called
-    /// while the process is still single-threaded.
+    /// Enters the sandbox and returns the chosen fabric. `None` stands for the host's default
+    /// fabric. Call this function while the process is still single-threaded.
     pub fn enter_sandbox(wanted: Option<FabricArg>) -> Result<Option<FabricChoice>, Failure> {
         let (kept_by, fabric) = choose(wanted)?;
         let options = sandbox::Options {

@@ -1,4 +1,4 @@
-//! `faultbench fixture`: histories kept as regression tests.
+//! `faultbench fixture`: saves histories as regression tests.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -9,7 +9,7 @@ use crate::analysis::{Analysis, AnalysisError, Request, analyse};
 use crate::report::folder::{self, Row};
 use crate::verdict::Exit;
 
-/// Checks one history per core. Prints a line as each check finishes, then a summary table.
+/// Checks the histories in parallel. Prints a line for each history, and then a summary table.
 pub fn judge_all(histories: &[PathBuf], mut request: Request) -> Exit {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     request.threads_max = 1;

@@ -15,7 +15,7 @@ type Input = Box<dyn BufRead>;
 
 /// History files in a Jepsen run directory, in order of preference.
 const JEPSEN_HISTORIES: [&str; 4] = ["history.edn", "history.edn.gz", "history.txt", "jepsen.log"];
-/// Other files in a Jepsen run directory, which cannot be read as histories.
+/// Files in a Jepsen run directory that cannot be read as histories.
 const OTHERS: [&str; 3] = ["results.edn", "test.jepsen", "test.fressian"];
 /// Extensions of files that may be histories.
 const EXTENSIONS: [&str; 9] = [
@@ -47,8 +47,8 @@ pub fn open(path: &Path, progress: Option<&Reading>) -> Result<Input, AnalysisEr
     Ok(cobra::sessions(logs?))
 }
 
-/// Expands a directory into all histories below it, sorted by name. A file or a single run's
-/// directory expands to itself.
+/// Finds all histories below a directory, sorted by name. If `path` is a file or the directory of a
+/// single run, returns just `path`.
 pub fn histories(path: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     if path.is_dir() && !is_run(path) {
@@ -108,7 +108,7 @@ fn no_history(dir: &Path) -> AnalysisError {
     }
 }
 
-/// The client files of an etcd robustness test: all requests, then all watches.
+/// Lists the client files of an etcd robustness test. Request files come before watch files.
 fn etcd_clients(dir: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut clients: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();

@@ -105,7 +105,7 @@ fn rows<'a>(kind: &'static str, named: impl Iterator<Item = (&'a str, &'a str)>)
         .collect()
 }
 
-/// Families, each followed by its modes.
+/// Returns a row for the fault family, followed by a row for each of its modes.
 fn nemesis_rows(family: &&Family) -> Vec<Row> {
     let named = family.modes.iter().filter(|mode| !mode.name.is_empty());
     let modes = named.map(|mode| {
@@ -151,7 +151,7 @@ fn option_rows(target: &TargetKind) -> Vec<Row> {
     options.into_iter().map(row).collect()
 }
 
-/// Lists the target's promises that override a workload's default.
+/// Lists the consistency models that the target promises in place of the workloads' defaults.
 fn promise_rows(target: &TargetKind) -> Vec<Row> {
     let description = targets::describe(target.name);
     let promises = description.map_or_else(|_| Default::default(), |target| target.promises);

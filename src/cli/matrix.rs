@@ -71,7 +71,7 @@ pub struct Files {
 
 /// A command's formatters for progress and summary.
 pub struct Formatters {
-    /// Formats a finished run or case. `None` prints nothing.
+    /// Formats a finished run or case. Returns `None` if there is nothing to print.
     pub ended: fn(&conduct::GateEvent<'_>) -> Option<String>,
     pub summary: fn(&Summary) -> String,
 }
@@ -191,7 +191,7 @@ impl MatrixOptions {
         }
     }
 
-    /// The arguments for a worker that runs a shard of this matrix, except `--store`.
+    /// The command-line arguments for a worker that runs one shard. `--store` is not included.
     pub fn worker_args(&self) -> Vec<String> {
         let limit = self.time_limit.map(humantime::format_duration);
         let limit = limit.map(|limit| format!("--time-limit={limit}"));

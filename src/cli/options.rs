@@ -31,7 +31,7 @@ use timing::TimingOptions;
 /// What to run.
 #[derive(Args, Clone)]
 pub struct PlanOptions {
-    // Must stay first: the fields below remove their arguments from the matches.
+    // This field must stay first, because parsing the other fields consumes their clap matches.
     #[command(flatten)]
     asked: GivenArgs,
 
@@ -186,7 +186,7 @@ pub struct TargetOptions {
     recovery_deadline: Option<Duration>,
 }
 
-/// Applies if neither the user nor the target sets a deadline.
+/// The default deadline, used if neither the user nor the target sets one.
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 /// An entry of `--nemesis`.
@@ -227,7 +227,7 @@ fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
         .map_err(|_| "expected a number such as 10, or a number per node such as 2n".into())
 }
 
-/// `name=value`.
+/// Parses `name=value`.
 fn parse_pair<T: From<String>>(text: &str) -> Result<(String, T), String> {
     match text.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned().into())),
@@ -299,7 +299,7 @@ impl PlanOptions {
         self.workload.as_deref().unwrap_or("bank")
     }
 
-    /// Whether `--nemesis` includes `all`. If so, faults overlap so that each kind occurs often.
+    /// Whether `--nemesis` includes `all`. With `all`, faults overlap so that more fit in a run.
     fn is_swarm(&self) -> bool {
         self.nemesis
             .iter()
@@ -311,7 +311,7 @@ impl PlanOptions {
         self.is_swarm() && self.nemesis.len() == 1
     }
 
-    /// Fault families to exclude from a random mix because the host or fabric lacks them.
+    /// The fault families that a random mix must exclude, given the host and the fabric.
     pub fn cannot(&self, on: Option<FabricArg>) -> Vec<&'static str> {
         if self.is_swarm() { fabric::cannot(on) } else { Vec::new() }
     }
@@ -324,7 +324,7 @@ impl PlanOptions {
         entries.collect()
     }
 
-    /// Rejects a run with no consistency model to check, because it would always pass.
+    /// Rejects a run that has no consistency model to check, because such a run would always pass.
     fn check_promised(&self, setting: &Setting, description: &Description) -> Result<(), Failure> {
         let nothing = description.promised(self.workload()) == Some(&[]);
         if nothing && setting.consistency.is_empty() {
@@ -394,7 +394,7 @@ impl PlanOptions {
     }
 }
 
-/// Saturates on overflow. Plan validation rejects such a value later.
+/// Returns `u64::MAX` on overflow. Plan validation rejects that value later.
 fn millis(time: Duration) -> u64 {
     time.as_millis().try_into().unwrap_or(u64::MAX)
 }

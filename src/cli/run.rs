@@ -123,7 +123,7 @@ pub fn main(args: &RunArgs) -> CommandResult {
 }
 
 impl OutputOptions {
-    /// These options as arguments for a worker process, except `--store`.
+    /// Formats these options as arguments for a worker process. `--store` is not included.
     pub fn args(&self) -> Vec<String> {
         let fabric = self.fabric.and_then(|fabric| fabric.to_possible_value());
         let fabric = fabric.map(|value| format!("--fabric={}", value.get_name()));
@@ -157,7 +157,7 @@ impl OutputOptions {
     }
 }
 
-/// Reports a missing program before anything starts.
+/// Checks that the programs needed by the plans are installed.
 pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
     for plan in plans {
         let target = targets::build(&plan.setting).map_err(Failure::usage)?;
@@ -176,7 +176,7 @@ impl Series {
         }
     }
 
-    /// With `--shrink`, minimizes the plan of the run in the directory `broken`.
+    /// If `--shrink` was given, minimizes the failing run's plan. `broken` is that run's directory.
     pub fn shrink(&self, broken: Option<&str>, how: impl FnOnce(Duration) -> ShrinkOptions) {
         let Some((within, run)) = self.shrink.zip(broken) else {
             return;

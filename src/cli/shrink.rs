@@ -20,7 +20,7 @@ use crate::shrink::reruns::Settings;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// More than one run fits on a core because small plans are mostly idle.
+/// Several runs can share a core, because a run with a small plan is mostly idle.
 const RUNS_PER_CORE: usize = 2;
 
 /// Find the smallest plan that reproduces a run's violation
@@ -104,7 +104,7 @@ impl ShrinkOptions {
         Ok(Exit::Valid)
     }
 
-    /// Shrinks and updates the report page without printing the result.
+    /// Shrinks a run's plan, then updates the run's report page. Does not print the result.
     pub fn find(&self, run: &Path) -> Result<Shrunk, Failure> {
         let missing = |error| {
             let run = run.display();

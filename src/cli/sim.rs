@@ -1,4 +1,4 @@
-//! `faultbench sim`: runs of the embedded stores on simulated time.
+//! `faultbench sim`: runs the embedded stores in simulated time.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -21,7 +21,7 @@ use crate::simulation::judged::Judged;
 use crate::simulation::{self, pool};
 use crate::verdict::Exit;
 
-/// Maximum number of failing runs to save per series. Others can be reproduced from their seeds.
+/// A series saves at most this many failing runs. Unsaved runs can be reproduced from their seeds.
 const KEPT_MAX: usize = 10;
 
 /// Run an embedded store in a fast, deterministic simulation
@@ -108,7 +108,6 @@ pub fn main(args: &SimArgs) -> CommandResult {
     Ok(tally.into_iter().fold(Exit::Valid, Exit::worse))
 }
 
-/// Simulates a plan again.
 pub fn replay(plan: &Plan, store: &Path, json: bool, verbose: bool) -> CommandResult {
     let summary = if verbose { text::summary_in_full } else { text::summary };
     let judged = simulate_checked(plan, Limits::default(), true)?;
@@ -155,7 +154,7 @@ struct SeriesResults<'a> {
 }
 
 impl SeriesResults<'_> {
-    /// Counts a run, saves and prints it if needed, and decides whether to continue.
+    /// Records the result of a run and decides whether the series continues.
     fn take(&mut self, judged: Result<Judged, Failure>) -> ControlFlow<()> {
         self.bar.inc(1);
         match (
@@ -272,7 +271,7 @@ mod tests {
             assert_eq!(results.verdict.exit(), Exit::Safety, "{}", results.sentence);
             results
         };
-        // Covers setup: the accounts are opened first, and the load starts at the same instant.
+        // This bug exercises the setup phase, which opens the accounts just as the load starts.
         smallest("split-transfer");
         let results = smallest("lost-on-restart");
         // The fault is reported even though it was not requested by name.

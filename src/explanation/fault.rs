@@ -1,4 +1,4 @@
-//! The sentence that relates a finding to the faults. It states timing and never claims a cause.
+//! Describes when a finding occurred relative to the faults. The text never claims a cause.
 
 use faultbench_checkers::history::events::FaultWindow;
 use faultbench_checkers::statistics::Statistics;
@@ -6,11 +6,12 @@ use faultbench_checkers::statistics::Statistics;
 use super::operations::{Operation, cell};
 use crate::runner::faults::FaultRecord;
 
-/// Faults named in one sentence.
+/// The maximum number of faults to name in one sentence.
 const FAULTS_MAX: usize = 2;
 
-/// Names the faults during the wrong answers; else those between the operations; else the last
-/// earlier fault. `None` if the history has no faults or no times.
+/// Names the faults that were active during the wrong answers. If no fault was active, names the
+/// faults between the operations, or failing that, the most recent earlier fault. Returns `None` if
+/// the history lacks faults or timestamps.
 pub fn sentence(
     operations: &[Operation],
     statistics: &Statistics,
@@ -78,7 +79,7 @@ fn overlaps(window: &FaultWindow, (begin, end): (i64, i64)) -> bool {
     window.begin <= end && window.end.is_none_or(|healed| begin <= healed)
 }
 
-/// "n3 was cut off from the leader", if the fault left the operation's node without a majority.
+/// Describes how a partition cut the operation's node off from the majority, if it did.
 fn cut_off(
     op: &Operation,
     window: &FaultWindow,

@@ -6,14 +6,14 @@ use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
 use serde::{Deserialize, Serialize};
 
-/// Characters shown of a value; a list may have thousands of elements.
+/// The maximum number of characters to show per value. A list may have thousands of elements.
 const VALUE_CHARS_MAX: usize = 64;
-/// Steps shown of one transaction.
+/// The maximum number of steps to show per transaction.
 const STEPS_MAX: usize = 10;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// The indices of the invocation and the completion; equal if the history has only one of them.
+    /// The indices of the invocation and the completion. If an event is missing, both are the same.
     pub indices: [u64; 2],
     pub begin_ns: Option<i64>,
     pub end_ns: Option<i64>,
@@ -26,8 +26,8 @@ pub struct Operation {
     pub wrong: bool,
 }
 
-/// Finds the operations that have an event with one of the `wanted` indices, in order of
-/// invocation. Reads no more of the history than needed.
+/// Finds the operations whose invocation or completion index is in `wanted`. Returns them in
+/// invocation order. Stops reading the history once all are found.
 pub fn find(
     mut history: impl Iterator<Item = Op>,
     words: &Words,
@@ -72,7 +72,7 @@ impl Operation {
     }
 }
 
-/// A call in words: `write 17 to key 3`.
+/// Formats a call, as in `write 17 to key 3`.
 fn call(f: &str, key: Option<&Value>, argument: &Value) -> String {
     let (f, value) = (cell(f), cell(argument));
     let key = key.map_or_else(String::new, |key| format!(" key {}", cell(key)));
@@ -137,8 +137,8 @@ fn answer(last: &Op, result: Option<&Value>) -> String {
     }
 }
 
-/// Text from a history, without control characters. Long text loses its middle, because the newest
-/// elements of a list are at the end.
+/// Formats text from a history, escaping control characters. Long text is shortened in the middle,
+/// so that the newest elements at the end of a list stay visible.
 pub(super) fn cell(text: impl ToString) -> String {
     let mut text = text.to_string();
     if text.contains(char::is_control) {

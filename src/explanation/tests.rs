@@ -1,4 +1,4 @@
-//! Nodes, faults and answers are looked up correctly.
+//! Tests the lookup of nodes, faults and answers.
 
 use std::io::Cursor;
 
@@ -20,7 +20,7 @@ const HISTORY: &str = r#"
 {:time 6000000000 :process 1 :node "n3" :type :invoke :f :read :value nil}
 {:time 7000000000 :process 1 :node "n3" :type :ok :f :read :value nil}"#;
 
-/// Explains the stale read under one partition, which cuts off n`minority` while n1 leads.
+/// Explains the stale read, given a partition that isolates node `minority`. The leader is n1.
 fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
     let mut statistics = Collector::new().finish();
     statistics.leaders.push(Leader {

@@ -10,8 +10,8 @@ use crate::verdict::Exit;
 /// Maximum number of additional seeds to list per class.
 const SEEDS_SHOWN: usize = 5;
 
-/// The key by which runs are grouped. This is the run's first anomaly if it has one, and otherwise
-/// its problem message with digits removed. `None` if the run went as expected.
+/// Returns the key for grouping a run, or `None` if the run went as expected. For a violation, the
+/// key is the first anomaly. For other problems, the key is the message without its digits.
 pub fn kind(run: &RunOutcome) -> Option<String> {
     let surprise = run.surprise.as_ref()?;
     let anomaly = run.record.anomalies.first();
@@ -26,7 +26,7 @@ pub struct Class<'a> {
     kind: String,
     /// The run with the smallest seed.
     pub first: &'a RunOutcome,
-    /// In the order of the runs.
+    /// The seeds of all runs in the class, in run order.
     pub seeds: Vec<u64>,
     /// Start time of the earliest run; empty if it was not recorded.
     pub since: &'a str,
@@ -35,7 +35,8 @@ pub struct Class<'a> {
 }
 
 impl Class<'_> {
-    /// Describes the other seeds, the first occurrence and the versions. `None` for a single run.
+    /// Lists the class's other seeds, its first occurrence and the affected versions. Returns
+    /// `None` if the class has only one run.
     pub fn others(&self) -> Option<String> {
         let first = self.first.record.seed;
         let mut others: Vec<u64> = self.seeds.clone();

@@ -19,7 +19,6 @@ const SHRINKING_MAX: Duration = Duration::from_secs(180);
 /// An open-ended case keeps at most this many runs with the same unexpected result.
 const KEPT_OF_A_KIND_MAX: usize = 3;
 
-/// A finished run.
 pub struct Ran {
     pub record: Record,
     /// The user stopped the run, so the record is incomplete.
@@ -28,7 +27,7 @@ pub struct Ran {
 
 /// A progress event.
 pub enum GateEvent<'a> {
-    /// A run finished. `again` means that its record came from a journal.
+    /// A run finished. If `again` is true, the run finished earlier and was read from a journal.
     Run { run: &'a RunOutcome, again: bool },
     /// All runs of a case finished.
     Case(&'a CaseOutcome),
@@ -120,8 +119,8 @@ impl GateRun<'_> {
         Ok(())
     }
 
-    /// Runs one seed, or reuses its outcome from the journal. `None` if time ran out or the user
-    /// stopped the gate.
+    /// Runs the case with one seed, unless the journal already has the outcome. Returns `None` if
+    /// time ran out or the user stopped the gate.
     fn run(
         &mut self,
         case: &Case,
@@ -176,7 +175,7 @@ impl GateRun<'_> {
     }
 
     /// Deletes the runs that went as expected. If an expected anomaly occurred too rarely, the runs
-    /// without it are kept as evidence.
+    /// that lack the anomaly are kept as evidence.
     fn remove_expected(&self, case: &CaseOutcome) -> Result<(), String> {
         let missing = case.missing.is_some();
         let is_suspect = |run: &&RunOutcome| missing && run.record.exit() != Exit::Safety;

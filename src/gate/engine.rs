@@ -1,7 +1,7 @@
 //! Engines: cluster schedulers that run a gate's shards on other machines.
 //!
-//! The engine handles placement, queueing, and retries after a machine is lost. It sees a gate as
-//! an array of tasks, one per `--shard`. The submitting machine computes the verdict.
+//! The engine places and queues tasks, and retries them if a machine is lost. Each task runs one
+//! `--shard` of the gate. The machine that submitted the job computes the verdict.
 
 pub mod kubernetes;
 pub mod slurm;
@@ -18,7 +18,7 @@ pub struct Job {
     /// The gate file's path and contents.
     pub file: String,
     pub text: String,
-    /// The local faultbench binary. The worker arguments below omit the gate file and the shard.
+    /// The local faultbench binary and its arguments. The engine adds the gate file and the shard.
     pub program: String,
     pub args: Vec<String>,
     /// The local `--store` directory.
@@ -40,10 +40,10 @@ pub trait Engine {
     /// Submits the job and returns its id.
     fn submit(&self, described: &str) -> Result<String, String>;
 
-    /// Whether the job has no running or queued tasks.
+    /// Whether all of the job's tasks have ended.
     fn is_over(&self, id: &str) -> Result<bool, String>;
 
-    /// Downloads the journals of workers that share no directory with this machine.
+    /// Downloads the workers' journals, unless they are already in a shared directory.
     fn fetch(&self, id: &str, folder: &Folder) -> Result<(), String>;
 
     /// The output of a shard's workers, including retries. Shards are numbered from 1.

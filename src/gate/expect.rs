@@ -30,7 +30,7 @@ pub struct Minimum {
     /// Leader changes.
     #[serde(default, deserialize_with = "whole")]
     pub failovers: u64,
-    /// Operations that were invoked during a fault and were served.
+    /// Served operations that were invoked during a fault.
     #[serde(default, deserialize_with = "whole", alias = "served_under_faults")]
     pub served_under_faults: u64,
 }

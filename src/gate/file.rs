@@ -27,10 +27,10 @@ use crate::glossary;
 use crate::names::same;
 use crate::typed::Whole;
 
-/// Options that form a case's default name. They are sorted first, in this order.
+/// The options that form a case's default name. They precede all other options, in this order.
 const NAMING_OPTIONS: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis", "with"];
 
-/// One point of the matrix: the same options with several seeds.
+/// One combination of options in the matrix, with the seeds to run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Case {
     /// Unique in the gate.
@@ -247,9 +247,10 @@ impl OptionValue<'_> {
     }
 }
 
-/// Merges a case's options over the common ones, with `NAMING_OPTIONS` first.
+/// Combines the common options with the case's own options, which take precedence. The result lists
+/// `NAMING_OPTIONS` first.
 fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
-    // A plan file fixes all settings, so the common options do not apply.
+    // A plan file defines all settings, so the common options do not apply.
     let mut all = if own.contains_key("plan") { Table::new() } else { common.clone() };
     all.extend(own.clone());
     let mut axes = Vec::new();
@@ -309,7 +310,7 @@ fn count(axes: &[Axis]) -> u64 {
     lengths.fold(1, u64::saturating_mul)
 }
 
-/// Every combination; the last option changes fastest.
+/// Returns every combination of option values. The last option varies fastest.
 fn points(axes: &[Axis]) -> Vec<Vec<OptionValue<'_>>> {
     let mut points = vec![Vec::new()];
     for (option, values) in axes {

@@ -21,7 +21,7 @@ use super::shard::Shard;
 
 const CASES: &str = "cases.json";
 
-/// The shard label of an unsharded journal.
+/// The label that replaces the shard in a journal's name if the gate is not sharded.
 const ALL: &str = "all";
 
 /// The directory with a gate's journals.
@@ -165,8 +165,8 @@ impl Reader {
         }
     }
 
-    /// Returns the records added since the last call. An incomplete last line is left unread:
-    /// either it is still being written, or its writer died and the run will be repeated.
+    /// Returns the records added since the last call. An incomplete last line is left unread,
+    /// because a worker may still be writing it. If that worker died, the run will be repeated.
     pub fn new_records(&mut self) -> io::Result<Vec<Record>> {
         let mut records = Vec::new();
         for (_, path) in self.folder.journals()? {
@@ -192,7 +192,6 @@ impl Reader {
         Ok(records)
     }
 
-    /// Reads all records written so far.
     pub fn all(folder: &Folder) -> io::Result<Records> {
         let mut records = Records::default();
         for record in Reader::new(folder).new_records()? {

@@ -49,7 +49,7 @@ fn test(case: &str, run: &RunOutcome) -> TestCase {
     test
 }
 
-/// A harness failure maps to a JUnit error; any other result maps to a JUnit failure.
+/// Reports a harness failure as a JUnit error, and other unexpected results as JUnit failures.
 fn failure(surprise: &Surprise, text: &str) -> TestCaseStatus {
     let exit = Exit::from_code(surprise.exit_code).unwrap_or(Exit::Harness);
     let kind = match exit {

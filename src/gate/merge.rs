@@ -15,7 +15,7 @@ pub struct Part {
 }
 
 impl Part {
-    /// Finds the gate in `dir`, which is a gate's directory or a store with exactly one gate.
+    /// Finds the gate in `dir`. `dir` must be a gate's directory or a store with exactly one gate.
     pub fn find(dir: &Path) -> Result<Part, String> {
         let shown = dir.display();
         let real = dir
@@ -94,7 +94,7 @@ pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
 /// Copies a saved run and updates the path in its record.
 fn import_run(record: Record, from: &Path, store: &Path) -> io::Result<Record> {
     let place = record.dir.as_ref().and_then(|dir| {
-        // Ignore the store's original location: within a store, a run is at FAMILY/RUN.
+        // The store may have moved, so keep only the FAMILY/RUN suffix of the recorded path.
         let mut names = Path::new(dir).components().rev();
         let (run, family) = (names.next()?, names.next()?);
         Some(Path::new(&family).join(run))

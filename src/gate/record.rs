@@ -162,7 +162,7 @@ impl Record {
         Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
     }
 
-    /// The run's first problem, or its summary sentence if it has none.
+    /// The run's first problem. Falls back to the summary sentence if no problem was recorded.
     pub fn problem(&self) -> String {
         let all = self.harness.iter().chain(&self.problems);
         all.into_iter().next().unwrap_or(&self.sentence).clone()

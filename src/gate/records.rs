@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::file::Case;
 use super::record::Record;
 
-/// Keeps the newest record of each run, but prefers records that have no harness failure.
+/// Holds one record per run. A record without a harness failure wins, and ties go to the newest.
 #[derive(Debug, Default)]
 pub struct Records(HashMap<String, BTreeMap<u64, Record>>);
 
@@ -43,7 +43,7 @@ impl Records {
     }
 }
 
-/// Identifies a case by name and options. Option order varies between versions and is ignored.
+/// Identifies a case by name and options. The options are sorted, as their order varies by version.
 fn key(case: &str, args: &[String]) -> String {
     let mut args: Vec<&str> = args.iter().map(String::as_str).collect();
     args.sort_unstable();

@@ -63,7 +63,7 @@ impl FromStr for Seeds {
 
     /// Parses `7`, `1-20`, a list such as `1-3 7`, or the open-ended `1-`.
     fn from_str(text: &str) -> Result<Seeds, String> {
-        // Accept an en dash, as word processors produce, and spaces around the dash.
+        // Accept spaces around the dash. Also accept an en dash, which word processors insert.
         let joined = text.replace('–', "-");
         let joined: Vec<&str> = joined.split('-').map(str::trim).collect();
         let joined = joined.join("-");
@@ -102,7 +102,7 @@ fn range(text: &str, all: &str) -> Result<Seeds, String> {
         return Ok(Seeds::Endless { first, step: 1 });
     }
     let last = last.parse().map_err(|_| wrong())?;
-    // One seed over the limit is enough for the caller to reject the range.
+    // Stop one seed past the limit, so that the caller can still tell that the range is too long.
     Seeds::these((first..=last).take(RUNS_MAX as usize + 1).collect())
 }
 
@@ -149,7 +149,7 @@ impl Seeds {
         }
     }
 
-    /// Skips `left_out` seeds, then takes every `step`th. `None` if no seeds remain.
+    /// Skips `left_out` seeds, then takes one seed in every `step`. `None` if no seeds remain.
     pub fn every(&self, step: usize, left_out: usize) -> Option<Seeds> {
         match self {
             Seeds::These(list) => {

@@ -10,8 +10,8 @@ use crate::targets;
 /// A gate file with the cases that expose each bug.
 const BUGS: &str = include_str!("bugs.toml");
 
-/// Faults for the correct stores. Each kind occurs once and lasts just long enough for a failover.
-/// No fault targets the leader, because the previous fault may leave the cluster without a leader.
+/// The faults for bug-free stores. Each kind occurs once and lasts just long enough for a failover.
+/// The faults do not select the leader, because there may be no leader after the previous fault.
 const FAULTS: [&str; 4] = [
     "--nemesis=partition:halves,kill:minority,pause:majority",
     "--fault-duration=2s",
@@ -33,7 +33,7 @@ pub fn bugs() -> Vec<Case> {
     gate.expect("the built-in gate file is valid").cases
 }
 
-/// The first case of a bug; `None` if there is no such bug.
+/// The first case that tests a bug, or `None` if the bug is unknown.
 pub fn bug(target: &str, bug: &str) -> Option<Case> {
     bugs().into_iter().find(|case| is_of(case, target, bug))
 }
@@ -42,7 +42,7 @@ fn is_of(case: &Case, target: &str, bug: &str) -> bool {
     case.option("target") == Some(target) && case.option("bug") == Some(bug)
 }
 
-/// Creates cases for the bug-free stores: one per workload for which a store makes a guarantee.
+/// Creates a case for each bug-free store and workload, if the store promises a consistency model.
 pub fn right() -> Vec<Case> {
     let cases = STORES.iter().flat_map(|store| {
         let description = targets::describe(store.name).expect("embedded stores are built in");

@@ -1,4 +1,4 @@
-//! Availability statistics of a run, for gate reports and minimums.
+//! A run's availability statistics. Gates report them and compare them with a case's `minimum`.
 
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 pub struct Service {
     /// The share of client time during which clients were served.
     pub served_percent: f64,
-    /// The longest period, during or soon after a fault, in which no client was served.
+    /// The longest period in which no client was served. Only outages during or soon after a fault
+    /// count.
     pub longest_outage_ms: f64,
-    /// Successive leaders; empty if the target reports none.
+    /// The leaders in chronological order. Empty if the target does not report its leader.
     pub leaders: Vec<String>,
-    /// Leader changes since the first fault.
+    /// The number of leader changes since the first fault.
     pub failovers: u64,
-    /// Operations that were invoked during a fault and were served.
+    /// The number of served operations that were invoked during a fault.
     pub served_under_faults: u64,
 }
 

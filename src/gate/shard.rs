@@ -39,14 +39,14 @@ impl Shard {
         format!("{}of{}", self.number, self.count)
     }
 
-    /// Whether restarting this shard makes the journal labeled `part` obsolete. That is the case
-    /// for this shard's own journals, and for journals written with a different shard count.
+    /// Whether restarting this shard makes the journal labeled `part` obsolete. A journal becomes
+    /// obsolete if it belongs to this shard or was written with a different shard count.
     pub fn supersedes(self, part: &str) -> bool {
         part == self.text() || !part.ends_with(&format!("of{}", self.count))
     }
 
-    /// Selects every `count`th run. Adjacent runs tend to take equally long, so the shards are
-    /// balanced. If a case is split, its `at-least` is checked only after merging.
+    /// Selects this shard's runs, round-robin. Adjacent runs take similar times, so the shards are
+    /// balanced. If a case spans several shards, its `at-least` is checked only after merging.
     pub fn of(self, cases: Vec<Case>) -> Vec<Case> {
         let mut before = 0;
         let mine = cases.into_iter().filter_map(|mut case| {

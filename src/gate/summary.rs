@@ -20,7 +20,6 @@ pub struct RunOutcome {
     pub surprise: Option<Surprise>,
 }
 
-/// A case with its runs.
 #[derive(Debug, Serialize)]
 pub struct CaseOutcome {
     pub name: String,
@@ -64,7 +63,7 @@ impl RunOutcome {
 impl CaseOutcome {
     pub fn of(case: &Case, records: &Records) -> CaseOutcome {
         let records = records.of(case);
-        // An open-ended case needs at least one run, unless other shards also run it.
+        // An open-ended case needs at least one run. In a sharded gate, any shard may supply it.
         let least = usize::from(!case.is_part);
         let planned = case.seeds.count().unwrap_or(records.len().max(least));
         let cut_short = records.len() < planned || case.is_part;

@@ -1,4 +1,4 @@
-//! The glossary is complete, and the checkers agree with its examples.
+//! Tests that the glossary is complete and that the checkers agree with its examples.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use faultbench_checkers::registry::model_named;
 
 use super::*;
 
-/// A step such as `read x=1`, as its function and `key value` in EDN.
+/// Splits a step such as `read x=1` into its function and an EDN `key value` string.
 fn step(text: &str) -> (&str, String) {
     let (f, rest) = text.split_once(' ').unwrap();
     let appended = || rest.split_once(" to ").map(|(value, key)| (key, value));
@@ -20,7 +20,7 @@ fn step(text: &str) -> (&str, String) {
     (f, format!(":{key} {value}"))
 }
 
-/// An example as an EDN history, or `None` if the example is in prose.
+/// Converts an example to an EDN history. Returns `None` if the example is written in prose.
 fn history(entry: &Entry, transactions: bool) -> Option<String> {
     let mut history = String::new();
     let mut open: Vec<(u8, String)> = Vec::new();
@@ -92,7 +92,7 @@ fn the_implications_are_those_of_the_checkers() {
 #[test]
 fn every_example_violates_the_models_that_forbid_it() {
     let mut cases: Vec<(Entry, Model)> = MODELS.iter().map(|k| (model(k.model), k.model)).collect();
-    // Read committed forbids these two only in histories without times.
+    // Read committed forbids these two anomalies only if the history has no timestamps.
     let is_general = |name| !["noncommitted", "unseen-own-write"].contains(&name);
     for kind in ANOMALIES.iter().filter(|kind| is_general(kind.name)) {
         let models = ruled_out([kind.anomaly].into_iter().collect()).weakest();

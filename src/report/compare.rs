@@ -14,7 +14,7 @@ use crate::compare::{Row, Situation};
 /// Width of one function's availability and latency columns.
 const FUNCTION_WIDTH: usize = 34;
 
-/// All stores, in the order they were named.
+/// Formats the results of all stores, in command-line order.
 pub fn table(rows: &[Row]) -> String {
     let mut out = String::new();
     let calls = rows.iter().flat_map(|row| &row.calls);
@@ -82,7 +82,7 @@ fn is_declined(function: &FunctionStatistics) -> bool {
     function.ok == 0 && function.availability.served == function.availability.invoked
 }
 
-/// `99.8 % (2.7)  1.2 ms  8.0 ms`.
+/// Formats availability, nines, p50 and p99, as in `99.8 % (2.7) 1.2 ms 8.0 ms`.
 fn cell(function: &FunctionStatistics) -> String {
     let available = &function.availability;
     if is_declined(function) {

@@ -1,7 +1,7 @@
 //! SVG and DOT diagrams of dependency cycles and of the lattice of consistency models.
 //!
-//! An SVG works inline or as a file. It inherits the text colour and is legible on light and dark
-//! backgrounds. Everything shown by a colour is also shown by a symbol.
+//! Each SVG can be embedded in HTML or saved as a file. It inherits the text colour and is legible
+//! on light and dark backgrounds. Symbols repeat all information that colours convey.
 
 pub mod cycle;
 mod dot;

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use crate::host::abilities::{Abilities, State};
 
-/// One line per capability, with a reason and a workaround if it is missing.
+/// Formats one line per capability. Each missing capability also gets a reason and a workaround.
 pub fn text(found: &Abilities) -> String {
     let mut out = String::new();
     let width = found

@@ -1,4 +1,4 @@
-//! An explained finding on the terminal: one sentence, then a table of its operations.
+//! Formats a finding for the terminal: an explanation, followed by a table of the operations.
 
 use std::fmt::Write;
 
@@ -35,7 +35,7 @@ pub fn write(out: &mut String, explanation: &Explanation) {
     }
 }
 
-/// The headings and one row for each step, without columns that would be empty.
+/// Builds a table with a header row and one row per step. Empty columns are omitted.
 pub fn table(operations: &[Operation]) -> Vec<Vec<String>> {
     if operations.is_empty() {
         return Vec::new();

@@ -1,8 +1,8 @@
 //! The self-contained report page: verdict, findings, timeline and statistics.
 //!
-//! The page stores its data in columns ([`data`]) and draws only the visible part on a canvas, so
-//! it scales to long histories. It fetches nothing, and its `Content-Security-Policy` allows only
-//! the page's own script.
+//! To scale to long histories, the page stores its data in columns ([`data`]) and draws only the
+//! visible part of the timeline. The page makes no network requests. Its `Content-Security-Policy`
+//! allows only the embedded script.
 
 pub mod collect;
 mod data;
@@ -36,7 +36,7 @@ use crate::report::sentence;
 use crate::results::Results;
 use crate::verdict::{Exit, Verdict};
 
-/// Small enough to open quickly and to send by email.
+/// The size limit keeps a page quick to open and small enough to email.
 pub const PAGE_BYTES_MAX: usize = 16 << 20;
 /// The maximum number of calls on a page. Calls cited by findings are always included.
 pub const PAGE_CALLS_MAX: usize = 200_000;
@@ -45,7 +45,7 @@ const SOURCE_CHARS_MAX: usize = 300;
 
 const TEMPLATE: &str = include_str!("html/page.html");
 pub(super) const STYLE: &str = include_str!("html/page.css");
-/// Concatenated into one module, in dependency order.
+/// The scripts in dependency order. They are concatenated into one module.
 const SCRIPTS: [&str; 9] = [
     include_str!("html/columns.js"),
     include_str!("html/view.js"),
@@ -120,7 +120,7 @@ pub fn write(path: &Path, story: &PageContent<'_>, collector: Collector) -> io::
     std::fs::write(path, page(story, collector))
 }
 
-/// Inserts the smallest plan into an existing page. Fails if the page has no section for it.
+/// Inserts the smallest plan into an existing page. Fails if the page lacks the `smallest` section.
 pub fn add_smallest(path: &Path, section: &str) -> io::Result<()> {
     // History values are escaped, so they cannot match this marker.
     const BEGIN: &str = "<section id=\"smallest\">";

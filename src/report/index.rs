@@ -22,13 +22,13 @@ const SCRIPT: &str = include_str!("index/index.js");
 
 /// The page's location, which determines its links.
 pub struct Place<'a> {
-    /// The path from the page to the store directory. Empty or ends with a slash.
+    /// The path from the page to the store directory. Unless empty, the path ends with a slash.
     pub store: &'a str,
     /// Whether `faultbench serve` provides downloads and live pages.
     pub is_served: bool,
 }
 
-/// The page of these runs, newest first.
+/// Renders the index page. `runs` must be sorted newest first.
 pub fn page(runs: &[Entry], place: &Place<'_>) -> String {
     let shown = &runs[..runs.len().min(RUNS_MAX)];
     fill(TEMPLATE, |name| match name {
@@ -42,7 +42,7 @@ pub fn page(runs: &[Entry], place: &Place<'_>) -> String {
     })
 }
 
-/// `1 run`, `500 runs`.
+/// Formats the number of runs, as in `1 run` or `500 runs`.
 pub fn title(runs: &[Entry]) -> String {
     match runs.len() {
         1 => "1 run".to_owned(),
@@ -73,7 +73,7 @@ fn word(state: State) -> (&'static str, &'static str) {
 /// The number of runs per verdict.
 type Counts = BTreeMap<(&'static str, &'static str), usize>;
 
-/// Verdict counts by system, workload and fault. The script turns each count into a filter.
+/// Renders a table of verdicts by system, workload and fault. Clicking a count filters the runs.
 fn matrix(runs: &[Entry]) -> String {
     let mut rows: BTreeMap<(&str, &str), BTreeMap<&str, Counts>> = BTreeMap::new();
     let mut columns: BTreeMap<&str, usize> = BTreeMap::new();

@@ -9,7 +9,7 @@ use super::style::DIM;
 
 /// Aligns continuation lines with a field's text.
 const INDENT: usize = 16;
-/// Narrower terminals do their own wrapping.
+/// On terminals narrower than this, wrapping is left to the terminal.
 const WIDTH_MIN: usize = 60;
 /// Fields that are never wrapped, so that users can copy them.
 const UNBROKEN: [&str; 4] = ["again", "next", "page", "plan"];
@@ -26,7 +26,7 @@ pub fn fields(out: &mut String, mut name: &str, lines: impl IntoIterator<Item = 
     }
 }
 
-/// `1 fault`, `2 faults`.
+/// Formats a count with its noun, as in `1 fault` or `2 faults`.
 pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -3,12 +3,13 @@
 pub use faultbench_checkers::statistics::outages::{Outage, Outages};
 
 const NODES_SHOWN_MAX: usize = 3;
-/// A node is listed if its outage is this multiple of the overall outage and at least `WORSE_NS`.
+/// A node is listed separately if its outage lasted at least this many times as long as the overall
+/// outage. The node's outage must also last at least `WORSE_NS`.
 const WORSE_TIMES: u64 = 2;
 const WORSE_NS: u64 = 100_000_000;
 
-/// The outage of all clients, and any much longer outages of single nodes:
-/// `1.24 s (longer for clients of n1: 5.00 s)`.
+/// Formats the longest outage that affected all clients. Nodes with much longer outages are listed
+/// too, as in `1.24 s (longer for clients of n1: 5.00 s)`.
 pub fn longest(outages: &Outages) -> String {
     let Some(all) = &outages.all else {
         return "no requests".to_owned();

@@ -17,7 +17,7 @@ const ANSWER_CHARS_MAX: usize = 300;
 const MORE_LIKELY_THE_CLIENT: &str = "the client first: these calls ran one at a time and without \
  faults, so a bug in the store is unlikely";
 
-/// One workload's calls and answers, followed by the verdict unless it is valid.
+/// Formats one workload's calls and answers. If the probe failed, also shows the verdict.
 pub fn text(probed: &Probed, verdict: &Verdict) -> String {
     let mut out = format!("{}\n", probed.workload);
     for call in &probed.calls {

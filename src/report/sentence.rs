@@ -1,4 +1,4 @@
-//! The verdict line: the promise, whether it was kept, and the consistency models that still hold.
+//! Builds the verdict line, which says whether the promise was kept and which models still hold.
 
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
@@ -10,7 +10,7 @@ use crate::runner::RunFacts;
 use crate::targets;
 use crate::verdict::{Exit, Part, Verdict};
 
-/// The verdict of a run. A violation continues with [`evidence`].
+/// Describes the verdict of a run. For a violation, the caller appends [`evidence`].
 pub fn of_run(
     setting: &Setting,
     verdict: &Verdict,
@@ -71,7 +71,7 @@ pub fn of_run(
     }
 }
 
-/// Names the broken models. A model that the target never promised is not a broken promise.
+/// Names the violated models. Says "broke its promise" only for models that the target promises.
 fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
     if broken.is_empty() {
         broken = models(&setting.consistency);
@@ -123,7 +123,7 @@ pub fn of_history(report: &Report) -> String {
     }
 }
 
-/// The first finding of a violation, to follow a verdict on the same line.
+/// Formats the first finding of a violation, for appending to the verdict line.
 pub(super) fn first_finding(report: &Report, known: &[Explanation]) -> String {
     match Explanation::of_each(&report.findings, known).next() {
         Some((_, first)) if report.validity == Validity::Invalid => {
@@ -152,7 +152,7 @@ fn still_holds(report: &Report) -> String {
     })
 }
 
-/// The models that a run checks although its target does not promise them.
+/// The checked models that go beyond the target's promises.
 fn unpromised(setting: &Setting) -> ModelSet {
     let described = || {
         Some(models(
@@ -191,7 +191,7 @@ fn names(models: impl IntoIterator<Item = Model>, separator: &str) -> Option<Str
     (!names.is_empty()).then(|| names.join(separator))
 }
 
-/// The first problem without its log excerpt, and a count of the others.
+/// Formats the first line of the first problem, followed by the number of other problems.
 fn first_problem(part: &Part) -> String {
     let first = part.problems.first().map_or("", String::as_str);
     let first = first.lines().next().unwrap_or_default();

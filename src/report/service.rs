@@ -9,8 +9,8 @@ use super::style::DIM;
 use crate::results::Results;
 use crate::runner::faults::FaultRecord;
 
-/// The number of faults listed without `-v`. Faults with no observed effect have priority, followed
-/// by the faults with the longest outages.
+/// The maximum number of faults to list unless `-v` is given. Faults with no observed effect are
+/// picked first. The remaining places go to the faults with the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
 /// Lines such as `served 98.3 % of the time, 4011 of 4025 calls; p99 of read 11.7 ms`, followed by
@@ -49,8 +49,8 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
     lines
 }
 
-/// A label and a line per fault, with its interval, nodes and longest outage. `all` lists every
-/// fault and adds its observed effect.
+/// Returns a label and a line for each listed fault. The line shows the fault's interval, nodes and
+/// longest outage. If `all` is set, every fault is listed, along with its observed effect.
 pub fn faults(results: &Results, all: bool) -> Vec<(String, String)> {
     let mut shown: Vec<&FaultRecord> = results.faults.iter().collect();
     if !all && shown.len() > FAULTS_SHOWN {

@@ -18,7 +18,7 @@ use crate::shell::{command, quote};
 use crate::store::RunDir;
 use crate::verdict::{Exit, Verdict};
 
-/// Findings shown; the JSON output has more.
+/// The number of findings to show in verbose mode. The rest appear only in the JSON output.
 pub const FINDINGS_SHOWN: usize = 5;
 /// Limits on the number and length of printed witness orders.
 const WITNESSES_SHOWN: usize = 10;
@@ -84,7 +84,7 @@ pub(super) fn again(setting: &Setting, dir: &str) -> String {
     }
 }
 
-/// A run of a series in one line.
+/// Formats a run as a single line, for use in a series of runs.
 pub fn line(results: &Results) -> String {
     let exit = results.verdict.exit();
     format!(
@@ -136,8 +136,8 @@ fn headline(out: &mut String, exit: Exit, sentence: &str) {
     let _ = writeln!(out, "{}: {sentence}\n", word(exit));
 }
 
-/// The first finding with its operations, and a count of the others. `in_full` adds more findings
-/// and the proofs.
+/// Prints the first finding with its operations, and then the number of remaining findings. If
+/// `in_full` is set, prints several findings and includes their proofs.
 fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: bool) {
     let mut all = Explanation::of_each(&report.findings, known);
     for (finding, explained) in all.by_ref().take(if in_full { FINDINGS_SHOWN } else { 1 }) {
@@ -246,8 +246,8 @@ fn recovery(out: &mut String, results: &Results) {
     }
 }
 
-/// Prints liveness, harness and coverage problems. For the problem already in the headline, prints
-/// only the log excerpt.
+/// Prints liveness, harness and coverage problems. If the headline already states a problem, only
+/// that problem's log excerpt is printed.
 pub(super) fn problems(out: &mut String, verdict: &Verdict, headline: Option<Exit>) {
     let parts = [
         ("liveness", &verdict.liveness, Exit::Liveness),

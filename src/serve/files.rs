@@ -31,7 +31,7 @@ pub enum Found {
     Archive(PathBuf),
 }
 
-/// Resolves `path` below `store`, which must be canonical. Paths outside it are `NotFound`.
+/// Resolves `path` within `store`, which must be canonical. A path that escapes gives `NotFound`.
 pub fn find(store: &Path, path: &str) -> io::Result<Found> {
     let nothing = || io::Error::from(io::ErrorKind::NotFound);
     let names = path.trim_start_matches('/').trim_end_matches('/');
@@ -88,7 +88,7 @@ fn decoded(name: &str) -> Option<String> {
     (!name.contains(['/', '\0'])).then_some(name)
 }
 
-/// The media type of a file other than a report page. Text is displayed; the rest is downloaded.
+/// Picks a media type so that browsers display text files and download other files.
 pub fn media_type(path: &Path) -> &'static str {
     const TEXT: [&str; 8] = ["log", "json", "jsonl", "txt", "toml", "conf", "cnf", "edn"];
     let ending = path.extension().and_then(|ending| ending.to_str());
@@ -99,7 +99,6 @@ pub fn media_type(path: &Path) -> &'static str {
     }
 }
 
-/// Streams a file.
 pub fn content(path: &Path) -> io::Result<Body> {
     let file = File::open(path)?;
     let chunks = stream::unfold(Some(file), |file| async {

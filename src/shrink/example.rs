@@ -1,4 +1,4 @@
-//! One failing run of a shrunk plan: every call with its answer, between the faults.
+//! Builds an example from a failing run of a shrunk plan, listing its calls, answers and faults.
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::registry::Words;
@@ -7,10 +7,10 @@ use faultbench_checkers::{Op, OpType, Process, Value};
 use crate::explanation::Explanation;
 use crate::explanation::operations::{self, Operation};
 
-/// Calls shown besides those of the finding; the plan file has all.
+/// The maximum number of calls to show in addition to the finding's calls.
 pub const CALLS_MAX: usize = 60;
 
-/// Adds the faults and the other planned calls of a run to the operations of its finding.
+/// Extends a finding's list of operations with the run's faults and its other planned calls.
 pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
     let starts = |op: &Op, phase: Phase| {
         op.process == Process::Named(HARNESS.into()) && field(op, "phase") == Some(phase.name())
@@ -30,8 +30,8 @@ pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
         &Words::default(),
         planned,
     ));
-    // The sort is stable, so the finding's marked copy of an operation is the one that stays.
-    // The marked copy may have folded steps, so take all steps from the other copy.
+    // The finding's operations can appear twice. The stable sort puts the finding's copy first, so
+    // that copy is kept. Its steps may be collapsed, so take the steps from the duplicate.
     rows.sort_by_key(|row| row.indices);
     rows.dedup_by(|copy, kept| {
         if copy.indices == kept.indices {

@@ -1,8 +1,8 @@
 //! Decides in as few runs as possible whether a plan reproduces a violation reliably.
 //!
 //! Real processes are nondeterministic, so one run proves little. After each run, Wald's test
-//! (*Sequential Tests of Statistical Hypotheses*, 1945) compares the likelihood of the reproduction
-//! rates [`OFTEN`] and [`SELDOM`].
+//! (*Sequential Tests of Statistical Hypotheses*, 1945) compares two hypotheses: the plan's
+//! reproduction rate is either [`OFTEN`] or [`SELDOM`].
 
 /// The reproduction rate of a plan that should be kept.
 pub const OFTEN: f64 = 0.95;
@@ -32,7 +32,7 @@ impl Odds {
         (self.log_ratio.abs() >= bound()).then_some(self.log_ratio > 0.0)
     }
 
-    /// The number of runs still needed if all of them reproduce the violation.
+    /// The number of further runs needed, assuming that each run reproduces the violation.
     pub fn runs_left(self) -> usize {
         let left = (bound() - self.log_ratio) / (OFTEN / SELDOM).ln();
         left.ceil().max(0.0) as usize
@@ -64,7 +64,7 @@ mod tests {
         assert_eq!(odds.answer(), Some(false));
     }
 
-    /// Wald's bounds are approximate because each run is a large step, so allow some slack.
+    /// Allows some slack, because Wald's bounds are approximate: a single run can overshoot them.
     #[test]
     fn error_rate_is_within_bounds() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);

@@ -20,9 +20,9 @@ use crate::store::RunDir;
 
 /// The number of runs used to measure the reproduction rate.
 const MEASURED_RUNS: usize = 20;
-/// Below this reproduction rate, the next larger plan is measured.
+/// If a plan's reproduction rate is below this threshold, the next larger plan is tried instead.
 const SHARE_MIN: f64 = 0.8;
-/// The share of the time limit reserved for measuring.
+/// The percentage of the time limit that is reserved for measuring the reproduction rate.
 const MEASURING_PERCENT: u32 = 15;
 
 /// A minimized plan.
@@ -80,7 +80,7 @@ pub fn shrink(
         let problem = format!("{run} is still running or is already being shrunk");
         return Err(ShrinkError::Unfit(problem));
     }
-    // Without file locking, concurrent searches may interfere with each other.
+    // Continue even if locking fails. Concurrent searches could then interfere with each other.
     let _held = run.hold();
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
@@ -219,8 +219,8 @@ fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String>
         .map_err(|error| error.to_string())
 }
 
-/// Picks the smallest plan that fails often enough, or else the plan that fails most often. After
-/// an interrupt, picks the smallest plan without measuring.
+/// Picks the smallest plan whose reproduction rate reaches `SHARE_MIN`. If no plan qualifies, picks
+/// the plan with the highest rate. After an interrupt, simply picks the smallest plan.
 fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
     let mut smallest_first = (0..reruns.failed.len()).rev();
     if reruns.ended == Some(StopReason::Interrupted) {

@@ -1,5 +1,5 @@
-//! Shrinking progress on standard error: a spinner on a terminal, otherwise one line per smaller
-//! failing plan.
+//! Shows the progress of shrinking on standard error. A terminal gets a spinner. Otherwise, a line
+//! is printed whenever a smaller failing plan is found.
 
 use std::cell::RefCell;
 use std::io::{self, IsTerminal};
@@ -14,7 +14,7 @@ use crate::report::reading::spinner;
 /// The progress display, cleared on drop.
 pub struct Searching {
     bar: ProgressBar,
-    /// Print lines because standard error is not a terminal.
+    /// Whether to print plain lines instead of a spinner.
     in_lines: bool,
     /// The size of the smallest failing plan.
     smallest: RefCell<String>,

@@ -1,7 +1,7 @@
 //! Reconstructs the plan that a run actually followed, including clients, times and leaders.
 //!
-//! A generated plan gives each call to whichever client is free. The reconstructed plan pins the
-//! client and drops calls that were never made, so a replay closely matches the recorded run.
+//! A generated plan gives each call to whichever client is free. The reconstructed plan assigns
+//! each call to its actual client and drops unsent calls, so a replay closely matches the run.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
@@ -20,21 +20,21 @@ use crate::plan::origin::{AssignedClient, Origin};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 
-/// Findings are tried separately, because some reproduce more reliably than others.
+/// How many findings to try, one at a time. Some findings reproduce more reliably than others.
 const FINDINGS_TRIED_MAX: usize = 4;
 
 /// The number of faults to try individually, each with a sample of calls.
 const FAULTS_TRIED_MAX: usize = 3;
 const SAMPLED_CALLS: usize = 50;
-/// Calls within this margin of a fault count as related to it.
+/// A call is considered related to a fault if it starts within this margin of the fault.
 const FAULT_MARGIN_NS: i64 = 300_000_000;
 
 /// A reconstructed plan with the recorded times of its events.
 pub struct Recorded {
     pub plan: Plan,
-    /// Parallel to `plan.ops`.
+    /// The recorded events of each entry in `plan.ops`.
     calls: Vec<Events>,
-    /// When each fault was active. Differs from the plan because injecting and healing take time.
+    /// When each fault was really active. Injecting and healing take time, so faults lag the plan.
     in_place: Vec<Range<i64>>,
     /// Leader changes.
     leaders: Vec<(i64, NodeId)>,
@@ -48,7 +48,7 @@ struct Events {
     end: i64,
 }
 
-/// The positions of a finding's calls, and the interval from the first call to the violation.
+/// The calls involved in a finding. `begin..end` spans from the first call to the violation.
 struct Story {
     calls: Vec<usize>,
     begin: i64,
@@ -72,7 +72,7 @@ impl Recorded {
         };
         let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
         let load_end = begin_of(Phase::Heal).unwrap_or(i64::MAX);
-        // A derived plan was adapted to the actual leader when it ran; do the same here.
+        // The run adapted a derived plan to the actual leader. Repeat that adjustment here.
         let plan = plan.clone();
         let plan = match leaders.first() {
             Some((_, leader)) => plan.led_by(*leader),
@@ -150,7 +150,7 @@ impl Recorded {
         Ok(())
     }
 
-    /// Small plans likely to reproduce the findings, followed by the full plan.
+    /// Returns small plans that are likely to reproduce the findings. The full plan comes last.
     pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
         let mut starts = Vec::new();
         for finding in findings.iter().take(FINDINGS_TRIED_MAX) {
@@ -181,8 +181,8 @@ impl Recorded {
         }
     }
 
-    /// Selects all calls on the finding's keys, starting shortly before the faults that overlap it.
-    /// This includes writes that the finding depends on but does not cite.
+    /// Selects all calls on the finding's keys, to include writes that the finding needs but does
+    /// not cite. The selection starts shortly before the finding and any overlapping faults.
     fn on_its_keys(&self, story: &Story) -> Story {
         let key = |n: &usize| self.plan.ops[*n].call.key();
         let keys: Vec<_> = story.calls.iter().map(key).collect();
@@ -200,8 +200,8 @@ impl Recorded {
         }
     }
 
-    /// Samples a few calls around a fault, which is enough to show the fault's own effect. Failures
-    /// that need many concurrent calls are usually races and rarely reproduce.
+    /// Samples the calls around a fault. A few calls are enough to show the fault's direct effect.
+    /// Failures that need many concurrent calls are usually races and rarely reproduce.
     fn sample_around(&self, fault: &PlannedFault) -> Story {
         let begin = self.time(fault.start_ms) - FAULT_MARGIN_NS;
         let end = self.time(fault.end_ms) + FAULT_MARGIN_NS;
@@ -236,8 +236,8 @@ impl Recorded {
         smaller::without_idling(&small, u64::MAX)
     }
 
-    /// Like `only`, but delays calls that raced with the start or end of a fault until just after
-    /// it.
+    /// Like `only`, but removes races between calls and faults. If a call overlapped the start or
+    /// end of a fault, the call is moved to just after that event.
     fn after_faults(&self, story: &Story) -> Plan {
         let faults = self.plan.faults.iter().zip(&self.in_place);
         let changes = faults.flat_map(|(fault, in_place)| {
@@ -264,7 +264,7 @@ impl Recorded {
         self.load_begin + ms as i64 * 1_000_000
     }
 
-    /// The leader at `time`, or the first leader if there was none yet.
+    /// The leader at `time`. For a time before the first election, returns the first leader.
     fn leader_at(&self, time: i64) -> Option<NodeId> {
         let before = self.leaders.iter().rev().find(|(since, _)| *since <= time);
         before.or(self.leaders.first()).map(|(_, leader)| *leader)

@@ -13,7 +13,7 @@ use crate::report::layout::{counted, field, fields};
 use crate::report::markup::escape;
 use crate::store::SMALLEST;
 
-/// Seeds of the suggested gate case. With three runs, at least one should show the anomaly.
+/// The seeds of the suggested gate case. At least one of three runs should show the anomaly.
 const GATE_SEEDS: &str = "1-3";
 
 /// The result for the terminal.

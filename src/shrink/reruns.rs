@@ -1,7 +1,7 @@
 //! Tries plans on real processes, with several `faultbench replay` commands in parallel.
 //!
-//! Small plans are mostly idle. Each run gets a new cluster, which starts quickly and carries no
-//! state from earlier plans.
+//! Runs of small plans are mostly idle, so several can share a core. Each run gets a new cluster,
+//! which starts quickly and carries no state from earlier plans.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ pub struct Reproduction {
 }
 
 impl Reproduction {
-    /// From 0 to 1.
+    /// The fraction of runs that showed the violation.
     pub fn share(&self) -> f64 {
         self.shown as f64 / self.runs.max(1) as f64
     }
@@ -94,7 +94,7 @@ impl<'a> Reruns<'a> {
         until: Instant,
     ) -> Result<Reruns<'a>, String> {
         let scratch = &settings.scratch;
-        // A search that was killed may have left runs there.
+        // A search that was killed may have left runs in the scratch directory.
         let _ = std::fs::remove_dir_all(scratch);
         std::fs::create_dir_all(scratch)
             .map_err(|error| format!("cannot create {}: {error}", scratch.display()))?;
@@ -145,8 +145,8 @@ impl<'a> Reruns<'a> {
         seen
     }
 
-    /// Runs a plan `wanted` times. After each run, `note` returns the updated number of remaining
-    /// runs. Returns `None` if the search stopped early.
+    /// Runs a plan repeatedly. `wanted` is the initial number of runs. After each run, `note` says
+    /// how many more runs are needed. Returns `None` if the search stopped early.
     fn run(
         &mut self,
         plan: &Plan,
@@ -293,7 +293,7 @@ impl Results {
     }
 }
 
-/// Runs one replay. A plan that the target rejects counts as not failing.
+/// Runs one replay. If the target rejects the plan, returns results without a violation.
 async fn replay(mut command: Command) -> Result<Results, String> {
     let ended = command
         .output()

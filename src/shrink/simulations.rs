@@ -20,7 +20,7 @@ pub struct Simulations<'a> {
     violation: &'a Violation,
     until: Instant,
     watch: &'a dyn Watch,
-    /// Simulations so far.
+    /// The number of simulations so far.
     pub runs: usize,
     /// The anomalies of the last failing plan.
     pub anomalies: BTreeSet<String>,
@@ -48,7 +48,7 @@ impl Trial for Simulations<'_> {
             examples: Examples::Unseen,
             ..Limits::default()
         };
-        // A plan that cannot be simulated counts as not failing.
+        // Reject the candidate if it cannot be simulated.
         let report = Judged::of(plan.clone(), limits).ok();
         let report = report.and_then(|judged| judged.results.report);
         let Some(report) = report.filter(|report| self.violation.is_in(report)) else {

@@ -1,4 +1,4 @@
-//! Ways to make a plan smaller. Each leaves the rest of the plan as it was.
+//! Functions that each shrink one aspect of a plan and leave the rest unchanged.
 
 use faultbench_workloads::Call;
 
@@ -7,13 +7,13 @@ use crate::node::NodeId;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 
-/// A shorter fault might have no observable effect.
+/// The minimum duration of a fault. A shorter fault might have no observable effect.
 const FAULT_MS_MIN: u64 = 100;
 
 /// Enough time for a call to complete or for a fault to be injected.
 const ROOM_US: u64 = 100_000;
 
-/// Keeps the first `count` calls, and the faults that start before the first removed call.
+/// Keeps the first `count` calls. Also keeps the faults that start before the first removed call.
 pub fn beginning(plan: &Plan, count: usize) -> Plan {
     let end_us = plan.ops.get(count).map_or(u64::MAX, |next| next.at_us);
     let has_begun = |fault: &&PlannedFault| fault.start_ms.saturating_mul(1000) < end_us;
@@ -21,7 +21,6 @@ pub fn beginning(plan: &Plan, count: usize) -> Plan {
     with_ops(&with_faults(plan, &faults), &plan.ops[..count])
 }
 
-/// Keeps only these faults.
 pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
     let mut plan = Plan {
         faults: faults.to_vec(),
@@ -37,7 +36,6 @@ pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
     ending_with_its_last_event(plan)
 }
 
-/// Keeps only these calls.
 pub fn with_ops(plan: &Plan, ops: &[PlannedOp]) -> Plan {
     ending_with_its_last_event(Plan {
         ops: ops.to_vec(),
@@ -76,8 +74,8 @@ pub fn with_steps(plan: &Plan, kept: &[StepAt]) -> Plan {
     with_ops(plan, &ops)
 }
 
-/// Removes a node and renumbers the rest. Returns `None` if the node is needed: it is the leader, a
-/// client uses it, or it is the last node of a fault or of the cluster.
+/// Removes a node and renumbers the remaining nodes. Returns `None` if the node is the leader or
+/// has a client. Also returns `None` if a fault or the cluster would be left with no nodes.
 pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
     let mut plan = plan.clone();
     plan.setting.nodes = plan.setting.nodes.checked_sub(1).filter(|left| *left > 0)?;
@@ -119,7 +117,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
         .collect();
     events_us.sort_unstable();
     let (mut before_us, mut gap_max_us, mut cut_us) = (0, 0, 0);
-    // How much earlier each event moves. Fault times require whole milliseconds.
+    // Compute how much earlier each event moves. Use whole milliseconds, as fault times do.
     let cuts = events_us.iter().map(|at_us| {
         let idle_us = (at_us - before_us).saturating_sub(gap_max_us);
         cut_us += idle_us / 1000 * 1000;
@@ -132,7 +130,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
     })
 }
 
-/// Separates calls from the starts and ends of faults, so that they do not race.
+/// Adds time between calls and the start or end of each fault, to prevent races.
 pub fn with_room(plan: &Plan) -> Plan {
     let faults = plan.faults.iter();
     let faults_us = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);
@@ -167,7 +165,7 @@ pub fn with_shorter_fault(plan: &Plan, n: usize) -> Option<Plan> {
     (half_ms >= FAULT_MS_MIN).then(|| ending_with_its_last_event(plan))
 }
 
-/// Halves the strength of fault `n`, if it has a strength.
+/// Halves the strength of fault `n`. Returns `None` if the fault cannot be weakened.
 pub fn with_milder_fault(plan: &Plan, n: usize) -> Option<Plan> {
     let mut plan = plan.clone();
     let planned = &mut plan.faults[n];
@@ -189,7 +187,7 @@ fn at_times(plan: &Plan, moved_us: impl Fn(u64) -> u64) -> Plan {
     ending_with_its_last_event(plan)
 }
 
-/// Cuts the time after the last call and the last fault.
+/// Lowers the time limit so that the plan ends with its last call or fault.
 fn ending_with_its_last_event(mut plan: Plan) -> Plan {
     let last_op_ms = plan.ops.iter().map(|op| op.at_us / 1000 + 1).max();
     let last_fault_ms = plan.faults.iter().map(|fault| fault.end_ms).max();

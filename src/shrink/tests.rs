@@ -164,7 +164,7 @@ fn nothing_is_found_where_nothing_fails() {
     assert_eq!(smallest(&[whole], &mut |_: &Plan| Some(false)), None);
 }
 
-/// Call times, and fault start and end times, in microseconds and in plan order.
+/// Returns the call times and the faults' start and end times. All times are in microseconds.
 fn times(plan: &Plan) -> (Vec<u64>, Vec<u64>) {
     let faults = plan.faults.iter();
     let faults = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);

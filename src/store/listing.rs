@@ -26,7 +26,7 @@ pub struct Entry {
     pub nemesis: String,
     pub nodes: usize,
     pub seed: u64,
-    /// The verdict in one sentence, or why there is none.
+    /// The verdict in one sentence, or the reason why the run has no verdict.
     pub sentence: String,
     /// The anomalies found, most significant first.
     pub anomalies: Vec<String>,
@@ -209,7 +209,7 @@ impl Entry {
         }
     }
 
-    /// The entry for a run without results, which is either active or was killed.
+    /// Builds the entry for a run without results. Such a run is still active or was killed.
     fn not_ended(dir: &RunDir) -> Entry {
         let (state, why) = if dir.is_going_on() {
             (State::GoingOn, "still running")
@@ -287,7 +287,7 @@ impl Figures {
     }
 }
 
-/// The setting at the head of a run's plan, without reading the operations that follow.
+/// Reads the setting at the start of a run's plan file, and skips the rest of the file.
 pub fn setting(dir: &RunDir) -> Option<Setting> {
     const HEAD: &[u8] = b"{\n\"setting\": ";
     let mut plan = BufReader::new(File::open(dir.plan()).ok()?);

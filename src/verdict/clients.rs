@@ -1,4 +1,4 @@
-//! Problems caused by the clients or the host rather than the store, such as a missed rate.
+//! Detects problems caused by the clients or the host, such as falling short of `--rate`.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
 
-/// The share of scheduled calls that clients must make while no fault is active. A brief stall on a
-/// busy machine loses under 10% of calls. Larger losses mean that clients are too few or too slow.
+/// The share of scheduled calls that clients must make while no fault is active. Brief stalls on a
+/// busy machine cost less than 10% of calls. A larger loss means too few clients, or slow clients.
 const PACE_KEPT_MIN: f64 = 0.9;
 
 /// The client is blamed after this many exits. One or two exits could be caused by a fault.
@@ -68,7 +68,7 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
         .collect()
 }
 
-/// Reports clients that were replaced because they kept failing while a new client was served.
+/// Reports stuck clients. A client is stuck if it keeps failing while its node serves a new client.
 fn never_reconnected(facts: &RunFacts) -> Option<String> {
     let of = |(node, clients): &(NodeId, u64)| format!("{clients} on {node}");
     let stuck: Vec<String> = facts.clients_stuck.iter().map(of).collect();
@@ -117,7 +117,7 @@ mod tests {
     use crate::plan::tests::setting;
     use crate::verdict::tests::fault_between;
 
-    /// Ten seconds in which `issued` of 4000 calls were made.
+    /// The facts of a ten-second run in which clients made `issued` of the 4000 planned calls.
     fn facts(issued: usize, faults: &[(i64, i64)]) -> RunFacts {
         RunFacts {
             load: Duration::from_secs(10),

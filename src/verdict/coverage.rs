@@ -2,7 +2,8 @@
 //!
 //! - Clients must have read enough values after an update, and after each kind of fault.
 //! - Clients must have called nodes on both sides of a partition.
-//! - If faults left a connected majority, it must have served during at least one of them.
+//! - The store must have served requests during at least one fault that left a majority of nodes
+//!   connected, if there were such faults.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +12,13 @@ use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics}
 use super::VerdictInputs;
 use crate::runner::faults::FaultRecord;
 
-/// Minimum observations per run. A bug that affects 10% of responses is then caught in 96% of runs.
+/// The minimum number of values read per run. With this many reads, a bug that affects 10% of
+/// responses is caught in 96% of runs.
 const OBSERVATIONS_MIN: u64 = 30;
 
-/// Minimum observations after each kind of fault. A bug that affects half the responses is then
-/// caught in 97% of runs. This limit is lower because a fault may last until the load ends.
+/// The minimum number of values read after each kind of fault. With this many reads, a bug that
+/// affects half the responses is caught in 97% of runs. The minimum is low because a fault may last
+/// until the load ends.
 const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
 /// Returns the coverage problems, most significant first.
@@ -61,7 +64,7 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
 /// The shortest outage that counts as an effect of a fault.
 const FELT_NS_MIN: u64 = 100_000_000;
 
-/// Warns if no fault caused a leader change or an outage.
+/// Warns if the faults caused neither a leader change nor an outage.
 pub fn unfelt(statistics: &Statistics) -> Option<String> {
     let windows = 0..statistics.windows.len();
     let waited = |at: usize| {
@@ -80,7 +83,7 @@ pub fn unfelt(statistics: &Statistics) -> Option<String> {
     })
 }
 
-/// Returns the reason if the history tests nothing.
+/// If the history tests nothing, returns the reason.
 fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
     let interrupted = findings.facts.is_some_and(|facts| facts.interrupted);
     let report = findings.report.filter(|report| report.shows_nothing);
@@ -109,7 +112,6 @@ fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> O
 struct Kind<'a> {
     name: &'a str,
     faults: Vec<Observed<'a>>,
-    /// The cluster size.
     nodes: usize,
     statistics: &'a Statistics,
 }
@@ -156,7 +158,7 @@ impl<'a> Kind<'a> {
         .or_else(|| self.unasked())
     }
 
-    /// Reports a problem if every partition of this kind had a side that received no calls.
+    /// Requires that clients called both sides during at least one partition of this kind.
     fn unasked(&self) -> Option<String> {
         let mut one_sided = Vec::new();
         for fault in &self.faults {
@@ -176,10 +178,10 @@ impl<'a> Kind<'a> {
         ))
     }
 
-    /// Availability during each fault that left a connected majority.
+    /// Returns the availability during each fault in which a majority of nodes stayed connected.
     fn with_a_majority(&self) -> impl Iterator<Item = &Availability> {
         let left = self.faults.iter().filter(|fault| {
-            // Skip faults that isolate no node, because they may slow down all nodes.
+            // Count only faults that isolate or stop a node. Other faults may slow down all nodes.
             let record = fault.record;
             let away = record.minority_side.len().max(record.stopped.len());
             away > 0 && 2 * (self.nodes - away.min(self.nodes)) > self.nodes
@@ -188,8 +190,8 @@ impl<'a> Kind<'a> {
     }
 }
 
-/// Reports a problem if a connected majority never served during any fault. Service during one
-/// fault is enough to show failover; the other faults may have hit slow elections.
+/// Requires that the store served a call during at least one fault that left a majority connected.
+/// One such fault proves that failover works. During the others, elections may just have been slow.
 fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
     let calls = || kinds.iter().flat_map(Kind::with_a_majority);
     let asked: u64 = calls().map(|calls| calls.invoked).sum();

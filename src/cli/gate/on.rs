@@ -25,10 +25,10 @@ use crate::gate::summary::{RunOutcome, Summary};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Consecutive failed polls before giving up on the engine.
+/// How many polls of the engine may fail in a row before faultbench gives up.
 const FAILED_POLLS_MAX: u32 = 60;
 
-/// Log lines to show for a worker that ended early.
+/// The number of log lines to show for a worker that ended early.
 const LOG_TAIL_LINES: usize = 5;
 
 #[derive(Args)]
@@ -133,7 +133,7 @@ impl OnOptions {
 }
 
 impl<'a> Running<'a> {
-    /// Submits a job. With `resume`, reattaches to the previous job instead if it is still running.
+    /// Submits a job. If `resume` is set and the previous job is still running, reattaches instead.
     fn begin(
         engine: &'a dyn Engine,
         described: &str,
@@ -151,7 +151,7 @@ impl<'a> Running<'a> {
         Ok(Running { engine, id, folder })
     }
 
-    /// Reports how many shards ended early, and prints the last log lines of the first of them.
+    /// Reports how many shards ended early. For the first such shard, prints the end of its log.
     fn report_incomplete_shards(&self, cases: &[Case], records: &Records, parts: usize) {
         let early = Shard::all(parts).filter(|part| ended_early(&part.of(cases.to_vec()), records));
         let early: Vec<usize> = early.map(Shard::number).collect();
@@ -177,7 +177,7 @@ impl<'a> Running<'a> {
         let mut records = Records::default();
         let mut failed_polls = 0;
         loop {
-            // Poll before reading, or records written just before the job ends could be missed.
+            // Poll first and read afterwards. The reverse order could miss the job's last records.
             let polled = self.engine.is_over(&self.id);
             let polled = polled.and_then(|over| {
                 self.engine.fetch(&self.id, self.folder)?;

@@ -1,4 +1,4 @@
-//! Records the options a run was given, so that reports can show the command to reproduce it.
+//! Records a run's command-line options, so that reports can show how to reproduce the run.
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};

@@ -75,7 +75,8 @@ impl PlanOptions {
     }
 }
 
-/// Picks the smallest default node count, adjusted if possible so that every target supports it.
+/// Picks a node count that every target supports, or `None` if there is no such count. The result
+/// is as close as possible to the smallest of the targets' default counts.
 fn nodes_for_all(targets: &[Description]) -> Option<usize> {
     let least = targets.iter().map(|target| target.nodes.min).max()?;
     let most = targets.iter().map(|target| target.nodes.max).min()?;
@@ -93,7 +94,8 @@ fn judged(model: Option<&ModelKind>) -> Vec<String> {
     all.map(|kind| kind.name.to_owned()).collect()
 }
 
-/// The models the target promises. Falls back to the workload's models, then to the strongest.
+/// Returns the consistency models that the target promises. If the target does not say, returns the
+/// workload's default models. If there are no defaults either, returns the strongest model.
 fn promised(target: &Description, workload: &str, model: Option<&ModelKind>) -> Vec<String> {
     let promised = target.promised(workload).map(<[String]>::to_vec);
     promised.unwrap_or_else(|| match claimed(workload) {

@@ -27,7 +27,7 @@ pub(super) struct Times {
     pub load: Duration,
 }
 
-/// Suits most stores, which detect a failed node within about a second.
+/// The default durations. They suit stores that detect a failed node within about a second.
 const USUAL: Times = Times {
     fault: Duration::from_secs(3),
     calm: Duration::from_millis(1500),
@@ -36,7 +36,7 @@ const USUAL: Times = Times {
 
 impl TimingOptions {
     /// Chooses the durations. `in_turn` is the number of fault kinds that take turns. `notices` is
-    /// the target's failure detection time, which a fault must outlast to have an effect.
+    /// the time that the target needs to detect a failure. A shorter fault would go unnoticed.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
         // Generated durations differ from their mean by up to 40%.

@@ -34,7 +34,7 @@ impl Bench {
         seeds.filter(|seed| self.dir(*seed).exists()).collect()
     }
 
-    /// Fakes runs for seeds 1 to 3, each with a directory. `None` in `exits` is an interrupt.
+    /// Runs a gate with fake runs for seeds 1 to 3. A `None` in `exits` simulates an interrupt.
     fn gate(&mut self, anomalies: &[&str], exits: [Option<Exit>; 3], resume: bool) -> Summary {
         let exit = |seed| exits[seed as usize - 1];
         self.seeds("1-3", anomalies, &exit, resume)

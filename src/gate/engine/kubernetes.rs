@@ -12,7 +12,7 @@ use crate::gate::journal::Folder;
 use crate::gate::record::Record;
 use crate::shell::quote;
 
-/// Retries per shard after a pod is lost.
+/// The number of retries per shard, for pods that are lost.
 const RETRIES: u32 = 3;
 
 /// Mount points for the gate file and the runs.
@@ -123,7 +123,7 @@ impl Engine for Kubernetes {
             let log = ask("kubectl", &["logs", name], "")?;
             let records = log.lines().filter(|line| is_record(line));
             let records: String = records.map(|line| format!("{line}\n")).collect();
-            // Write atomically, or a partial journal would be treated as complete.
+            // Write atomically, because any existing journal file is treated as complete.
             let half = journal.with_extension("half");
             let written = fs::write(&half, records).and_then(|()| fs::rename(&half, &journal));
             written.map_err(|error| format!("{}: {error}", journal.display()))?;
@@ -154,7 +154,7 @@ fn get(what: &[&str]) -> Result<Value, String> {
     serde_json::from_str(&text).map_err(|error| format!("kubectl get {}: {error}", what.join(" ")))
 }
 
-/// A pod's shell script. With a volume claim, a replacement pod resumes from the journal.
+/// Builds a pod's shell script. If the job has a volume claim, a replacement pod resumes the shard.
 fn script(job: &Job) -> String {
     let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
     let count = job.resources.count();

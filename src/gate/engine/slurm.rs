@@ -13,7 +13,7 @@ impl Engine for Slurm {
         "slurm"
     }
 
-    /// An `sbatch` script. A task whose node is lost is requeued and resumes from its journal.
+    /// Renders an `sbatch` script. If a node is lost, Slurm requeues its task, which then resumes.
     fn describe(&self, job: &Job) -> Result<String, String> {
         let resources = &job.resources;
         let count = resources.count();
@@ -63,7 +63,7 @@ impl Engine for Slurm {
         }
     }
 
-    /// The store is shared by all nodes of the cluster.
+    /// Does nothing, because all Slurm nodes share the `--store` directory.
     fn fetch(&self, _id: &str, _folder: &Folder) -> Result<(), String> {
         Ok(())
     }

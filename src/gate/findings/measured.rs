@@ -111,7 +111,7 @@ impl Measurements {
         fs::write(path, text)
     }
 
-    /// Merges in new measurements and sorts by case. Drops the measurements of removed cases.
+    /// Adds or replaces measurements and sorts them by case. Cases not in `cases` are dropped.
     pub fn renew(&mut self, new: Vec<Measured>, cases: &[Case]) {
         let same = |a: &Measured, b: &Measured| a.case == b.case && a.binary == b.binary;
         for measured in new {

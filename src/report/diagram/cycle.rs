@@ -43,7 +43,7 @@ struct Edge {
 }
 
 impl Cycle {
-    /// Returns `None` if the finding has no cycle or more than [`NODES_MAX`] transactions.
+    /// Returns `None` unless the finding has a cycle with at most [`NODES_MAX`] transactions.
     pub fn of(finding: &Finding) -> Option<Cycle> {
         let transactions = finding.details["transactions"].as_array()?;
         let steps = finding.details["cycle"].as_array()?;
@@ -123,7 +123,7 @@ impl Cycle {
         document.to_string()
     }
 
-    /// Draws an edge. Edges to the next transaction go straight down; others curve on the right.
+    /// Draws an edge. An edge to the next transaction is straight. Other edges curve to the right.
     fn arrow(&self, edge: &Edge, tops: &[f64], boxes: f64, lane: usize) -> Group {
         let colour = colour(&edge.kind);
         let bottom = |n: usize| tops[n] + self.nodes[n].height();

@@ -4,7 +4,6 @@ use std::fmt::Write;
 
 use super::ink::line;
 
-/// A builder for a directed graph.
 pub struct Dot(String);
 
 impl Dot {

@@ -14,7 +14,7 @@ const GAP: f64 = 40.0;
 /// The number of layout passes used to straighten the edges.
 const SWEEPS: usize = 8;
 
-/// Which models hold, are ruled out, or are undecided for a history.
+/// The status of each consistency model for a history: holds, ruled out, or undecided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Standing {
     drawn: ModelSet,
@@ -173,7 +173,7 @@ impl Standing {
     /// length of the longest chain of stronger models above it.
     fn layers(&self) -> Vec<Vec<Model>> {
         let mut depth = vec![0; MODELS.len()];
-        // The table is not topologically sorted. One pass per model is enough to converge.
+        // `MODELS` is not topologically sorted, so iterate. With n models, n passes are enough.
         for _ in MODELS {
             for model in self.drawn.iter() {
                 for weaker in self.weaker(model) {
@@ -193,7 +193,7 @@ impl Standing {
         layers
     }
 
-    /// Sorts each layer by the mean position of neighbours (Sugiyama et al., 1981).
+    /// Orders each layer's models by the mean position of their neighbours (Sugiyama et al., 1981).
     fn straighten(&self, layers: &mut [Vec<Model>], downwards: bool) {
         let mut place = vec![0.0; MODELS.len()];
         for layer in layers.iter() {

@@ -13,9 +13,9 @@ use super::texts::{Texts, clipped};
 use super::tracks::Tracks;
 use super::{failures, lanes, linearizations};
 
-/// Each call takes about 100 bytes.
+/// The maximum number of calls to collect. Each call takes about 100 bytes of memory.
 pub const COLLECTED_CALLS_MAX: usize = 1 << 20;
-/// Equal strings count only once.
+/// The maximum total size of the collected strings. Duplicates are stored only once.
 pub const COLLECTED_TEXT_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Default)]
@@ -46,7 +46,7 @@ impl Collector {
         self.detail(op, paired);
     }
 
-    /// Creates or completes the bar of a surveyed call.
+    /// Creates or completes a call's bar. The call must already be in the survey.
     pub(super) fn detail(&mut self, op: &Op, paired: Paired) {
         match paired {
             Paired::Event => {}
@@ -103,7 +103,7 @@ impl Collector {
         bar.error = op.error.as_ref().map(|error| self.texts.id(error));
     }
 
-    /// Fills in completions that were skipped during reading, using data from the survey.
+    /// Completes the bars whose completion events were not read. The survey supplies the outcomes.
     pub(super) fn end_open(&mut self) {
         for (number, at) in self.open.drain() {
             let (seen, bar) = (&self.survey.calls[number], &mut self.bars[at]);
@@ -136,7 +136,7 @@ impl Collector {
                 (first.invoke as i64, last.unwrap_or_default())
             }
         };
-        // Faults and phases have only times, so they cannot be placed on an index axis.
+        // Faults and phases are positioned by time, so omit them if the axis shows indices.
         let (clock, faults, phases) = if is_untimed {
             (Clock::Indices, Vec::new(), Vec::new())
         } else {

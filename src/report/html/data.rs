@@ -25,7 +25,7 @@ struct Document<'a> {
     /// The time at the right edge of the timeline, relative to `origin`.
     end: i64,
     texts: Vec<&'a str>,
-    /// The node of each lane. Optional text references use -1 for none.
+    /// The node of each lane, as an index into `texts`. In every such index, -1 means none.
     lanes: Vec<i64>,
     ops: Columns,
     faults: Vec<FaultData<'a>>,
@@ -46,11 +46,11 @@ struct Document<'a> {
 struct Columns {
     /// Delta from the previous bar's start.
     begin: Vec<i64>,
-    /// -1 if the call never completed.
+    /// The call's duration, or -1 if the call never completed.
     length: Vec<i64>,
     /// Delta from the previous bar's invocation index.
     invoke: Vec<i64>,
-    /// Delta from the invocation index, or 0 if the call never completed.
+    /// The completion index minus the invocation index, or 0 if the call never completed.
     complete: Vec<u64>,
     process: Vec<i64>,
     lane: Vec<u32>,
@@ -78,7 +78,7 @@ struct FaultData<'a> {
     stretch: Stretch<'a>,
     number: u64,
     evidence: &'a str,
-    /// Describes the longest outage; `away` is its interval.
+    /// A description of the longest outage. `away` holds the outage's start and end.
     outage: String,
     away: Option<(i64, i64)>,
 }
@@ -101,7 +101,7 @@ struct Gap {
 struct FailureData<'a> {
     anomaly: &'a str,
     story: &'a str,
-    /// Positions in the columns.
+    /// The finding's operations, as indices into the columns.
     ops: Vec<u32>,
     about: Option<u32>,
     states: &'a [String],
@@ -132,7 +132,7 @@ struct Encoder<'a> {
     window: &'a Window,
     origin: i64,
     end: i64,
-    /// Texts, lanes and rows are renumbered, because only those in the window are encoded.
+    /// Only the texts, lanes and rows in the window are encoded, so they get new numbers.
     texts: FxHashMap<TextId, i64>,
     used: Vec<&'a str>,
     lanes: HashMap<u32, u32>,
@@ -215,7 +215,7 @@ impl<'a> Encoder<'a> {
         to
     }
 
-    /// Saturates, because a history may contain arbitrary times.
+    /// Uses saturating subtraction, because a history may contain extreme timestamps.
     fn since_origin(&self, time: i64) -> i64 {
         time.saturating_sub(self.origin)
     }
@@ -318,8 +318,8 @@ impl<'a> Encoder<'a> {
         self.picture.failures.iter().map(failure).collect()
     }
 
-    /// Places each linearization point as early as its invocation and the preceding points allow.
-    /// The point always falls at or before the call's completion.
+    /// Computes the linearization points. Each point is at its call's invocation or at the previous
+    /// point, whichever is later. The point always falls at or before the call's completion.
     fn points(&self) -> Vec<Point> {
         let mut points = Vec::new();
         for (object, order) in (0..).zip(&self.picture.linearizations) {

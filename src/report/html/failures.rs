@@ -9,7 +9,7 @@ use super::picture::{Bar, Failure};
 use super::texts::clipped;
 use crate::report::diagram::cycle::Cycle;
 
-/// Limits a finding's text, which may quote a large value.
+/// The maximum length of a finding's text, which may quote a large value.
 pub const STORY_CHARS_MAX: usize = 2000;
 /// The maximum number of operations shown per finding.
 pub const FAILURE_OPS_MAX: usize = 64;
@@ -36,7 +36,7 @@ pub fn named(report: &Report) -> Vec<u64> {
     named
 }
 
-/// Maps each invocation or completion index named by a finding to its bar.
+/// Finds the bar for each invocation or completion index that a finding cites.
 fn rows(report: &Report, bars: &[Bar]) -> BTreeMap<u64, u32> {
     let wanted = named(report);
     let mut rows = BTreeMap::new();

@@ -1,8 +1,8 @@
 //! Assigns each process to a lane, a row of the timeline.
 //!
-//! After an unknown outcome, a client continues as a new process, which reuses the lane. There is
-//! thus about one lane per client. If nodes are recorded, a finished process also passes its lane
-//! to the next process on the same node.
+//! After an unknown outcome, a client continues as a new process in the same lane. The timeline
+//! therefore has about one lane per client. If the history records nodes, a new process can also
+//! reuse the lane of any finished process on the same node.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};

@@ -5,8 +5,8 @@ use rustc_hash::FxHashMap;
 
 use super::picture::{Bar, Step};
 
-/// Skips an order if any of its operations has no bar, or if it contradicts real time (which
-/// sequential consistency allows).
+/// Converts the witness orders that can be drawn. Every operation in such an order must have a bar.
+/// The order must also respect real time, which sequential consistency does not guarantee.
 pub fn of(report: &Report, bars: &[Bar]) -> Vec<Vec<Step>> {
     if report.witness.is_empty() {
         return Vec::new();

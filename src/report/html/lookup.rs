@@ -19,11 +19,11 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// The number of calls shown for a longer run, unless its findings need more. Each call takes a few
-/// microseconds to render. The limit aims to keep rendering to a tenth of the time needed to
-/// analyze a million calls.
+/// The number of calls to show for a longer run. Calls cited by findings may exceed this limit.
+/// Each call takes a few microseconds to render. For a run with a million calls, rendering should
+/// then take about a tenth as long as the analysis.
 const CHOSEN_MAX: usize = 10_000;
-/// Extra events to read after a range of invocations, to find their completions.
+/// How many events to read past a range of invocations in search of their completions.
 const TAIL_OPS: u64 = 100;
 /// Below this size, a linear scan replaces the binary search.
 const BLOCK_BYTES: u64 = 1 << 15;
@@ -52,8 +52,8 @@ pub fn details(survey: Survey, history: &Path, report: Option<&Report>) -> io::R
     Ok(lookup.collector)
 }
 
-/// Sorted, disjoint index ranges to read. They cover the chosen invocations, a tail after each
-/// range, and the completions of calls in findings.
+/// Returns the index ranges to read, sorted and disjoint. The ranges cover the chosen invocations
+/// and the `TAIL_OPS` events that follow. They also cover the completions of calls in findings.
 fn stretches(survey: &Survey, chosen: &[Range<u32>], failing: &[u32]) -> Vec<Range<u64>> {
     let calls = &survey.calls;
     let invocations = chosen
@@ -81,9 +81,9 @@ fn stretches(survey: &Survey, chosen: &[Range<u32>], failing: &[u32]) -> Vec<Ran
 
 struct Lookup {
     collector: Collector,
-    /// Calls by number.
+    /// The ranges of call numbers to show.
     chosen: Vec<Range<u32>>,
-    /// The chosen calls that are open, by process.
+    /// Maps each process to the number of its pending call. Only chosen calls are tracked.
     open: FxHashMap<i64, usize>,
 }
 
@@ -127,7 +127,7 @@ impl Lookup {
             }
             return;
         }
-        // After a skipped range, this completion may belong to a later call of the process.
+        // If events were skipped, this completion may belong to a later call by the same process.
         let calls = &self.collector.survey().calls;
         let is_its = |number: &usize| calls[*number].completed() == op.index;
         if let Some(number) = self.open.get(&process).copied().filter(is_its) {
@@ -137,7 +137,8 @@ impl Lookup {
     }
 }
 
-/// The offset of a line at or shortly before `index`. Requires increasing indices.
+/// Finds the byte offset of a line at or shortly before event `index`. The file must be sorted by
+/// index.
 fn line_before(file: &mut File, index: u64) -> io::Result<u64> {
     #[derive(Deserialize)]
     struct Numbered {

@@ -45,7 +45,7 @@ pub enum Clock {
     Indices,
 }
 
-/// A timeline row, shared by a process and its successors.
+/// A timeline row. When a process ends, a later process can reuse its row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lane {
     /// `None` if no node is recorded or if processes use several nodes.
@@ -73,7 +73,7 @@ pub struct Bar {
     pub process: i64,
     pub outcome: Outcome,
     pub begin: i64,
-    /// `None` if it never completed.
+    /// `None` if the call never completed.
     pub end: Option<i64>,
     /// Index of the invocation.
     pub invoke: u64,
@@ -84,7 +84,7 @@ pub struct Bar {
     pub node: Option<TextId>,
     /// The invocation's value.
     pub value: Option<TextId>,
-    /// The completion's value, if different.
+    /// The completion's value, if it differs from the invocation's value.
     pub result: Option<TextId>,
     pub error: Option<TextId>,
 }
@@ -101,7 +101,7 @@ pub struct Band {
 }
 
 impl Band {
-    /// The description, prefixed with the family unless it already names the family.
+    /// The band's description. The family is prepended unless the description already mentions it.
     pub fn name(&self) -> String {
         if self.what.contains(&self.family) {
             self.what.clone()
@@ -111,13 +111,12 @@ impl Band {
     }
 }
 
-/// An injected fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     /// The fault's number in the plan.
     pub number: u64,
     pub band: Band,
-    /// The observed effect, or why none was observed. Empty if unknown.
+    /// The fault's observed effect, or the reason why no effect was observed. Empty if unknown.
     pub evidence: String,
     /// The longest outages during the fault, if the history has times.
     pub outages: Option<Outages>,
@@ -126,23 +125,22 @@ pub struct Fault {
 /// A finding and the bars of its operations.
 #[derive(Debug, Clone, Default)]
 pub struct Failure {
-    /// The anomaly's name.
     pub anomaly: String,
     /// The finding in words.
     pub story: String,
     /// Positions in [`Picture::ops`], in the finding's order.
     pub ops: Vec<u32>,
-    /// The operation that cannot be explained.
+    /// The offending operation, if the checker identified one.
     pub about: Option<u32>,
     /// Indices of the finding's operations that were not collected.
     pub beyond: Vec<u64>,
-    /// The states possible just before `about`.
+    /// The states that the object could have been in just before the offending operation.
     pub states: Vec<String>,
     /// A drawing of the finding, as SVG.
     pub diagram: Option<String>,
 }
 
-/// A call taking effect.
+/// One step of a linearization: a call and the state that it produces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
     /// Position in [`Picture::ops`].

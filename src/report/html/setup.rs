@@ -1,4 +1,4 @@
-//! The page header: the run's settings and the command that repeats it.
+//! The page header, which shows the run's settings and the command to repeat the run.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use crate::report::text;
 use crate::results::Results;
 use crate::targets::version::number;
 
-/// Linked files in the page's directory.
+/// The files in the run directory that the page links to.
 const FILES: [(&str, &str); 4] = [
     ("history.jsonl", "history"),
     ("results.json", "results"),
@@ -16,7 +16,7 @@ const FILES: [(&str, &str); 4] = [
     ("run.log", "log"),
 ];
 
-/// Renders the settings. `run` adds details once the run has ended.
+/// Renders the settings. For a finished run, also shows details from its results.
 pub fn table(setting: &Setting, run: Option<&Results>) -> String {
     let version = run.and_then(|run| run.target_version.as_deref());
     let mut rows = vec![

@@ -19,7 +19,7 @@ pub struct LeaderInterval {
     pub end: Option<i64>,
 }
 
-/// A node's wall clock at a moment.
+/// One reading of a node's wall clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClockReading {
     pub node: String,

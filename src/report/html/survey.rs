@@ -1,4 +1,4 @@
-//! A compact record of every call: start time, latency and outcome, in four machine words.
+//! Records the start time, latency and outcome of every call, using four machine words per call.
 
 use std::io::BufRead;
 
@@ -51,7 +51,7 @@ impl Seen {
         self.begin.saturating_add_unsigned(self.took)
     }
 
-    /// Index of its completion, or of its invocation if it never ended.
+    /// The index of the completion, or of the invocation if the call never completed.
     pub fn completed(&self) -> u64 {
         self.invoke + u64::from(self.complete)
     }
@@ -88,7 +88,7 @@ impl Default for Survey {
 }
 
 impl Survey {
-    /// Whether any time is missing or all times are equal.
+    /// Whether the timestamps are unusable, because some are missing or all are equal.
     pub fn is_untimed(&self) -> bool {
         self.lacks_times || (self.calls.len() > 1 && self.begin == self.end)
     }
@@ -189,7 +189,7 @@ impl Survey {
         rows
     }
 
-    /// The number of the call invoked at `index`. Requires increasing indices.
+    /// Finds the call whose invocation has this index. The history's indices must be increasing.
     pub fn invoked_at(&self, index: u64) -> Option<usize> {
         let found = self.calls.binary_search_by_key(&index, |seen| seen.invoke);
         found.ok()

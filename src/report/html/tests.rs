@@ -54,7 +54,7 @@ fn collect(history: impl IntoIterator<Item = Op>) -> Collector {
     collector
 }
 
-/// Writes of distinct strings by one process.
+/// Generates a history in which one process writes distinct strings.
 fn writes(calls: u64, text: &str) -> impl Iterator<Item = Op> {
     (0..2 * calls).map(move |index| {
         let kind = [OpType::Invoke, OpType::Ok][index as usize % 2];
@@ -87,7 +87,7 @@ fn html(report: &Report, picture: &Picture, calls_max: usize, bytes_max: usize) 
     sized(&story, picture, calls_max, bytes_max)
 }
 
-/// The data of a page, as its script reads it.
+/// Extracts the JSON data embedded in a page.
 fn data_of(page: &str) -> Json {
     let (_, rest) = page
         .split_once("id=\"data\" nonce=\"faultbench\">")

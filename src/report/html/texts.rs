@@ -4,10 +4,10 @@ use std::fmt::{self, Display, Write};
 
 use rustc_hash::FxHashMap;
 
-/// Truncates long values, such as reads of large sets.
+/// Values longer than this are truncated. A read of a large set is a typical example.
 pub const TEXT_CHARS_MAX: usize = 400;
 
-/// A text's number, from 0 in order of first appearance.
+/// Identifies an interned string. Ids start at 0 and follow the order of first appearance.
 pub type TextId = u32;
 
 #[derive(Debug, Default)]
@@ -55,7 +55,7 @@ pub fn clipped(shown: &dyn Display, chars: usize) -> String {
     clip.out
 }
 
-/// Takes characters until it is full, then fails.
+/// A writer that accepts a limited number of characters and then returns an error.
 struct Clip {
     out: String,
     left: usize,

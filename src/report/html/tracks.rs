@@ -1,7 +1,7 @@
-//! A histogram of all calls, which fits latency and rate charts into a few hundred kilobytes.
+//! A histogram of all calls. It reduces the latency and rate charts to a few hundred kilobytes.
 //!
-//! Time is divided into bins, and latency into eight buckets per doubling. A cell counts the calls
-//! with the same function, outcome, bin and bucket.
+//! The time axis is divided into bins. The latency axis is divided into buckets, eight for each
+//! power of two. A cell counts the calls with the same function, outcome, bin and bucket.
 
 use serde::Serialize;
 
@@ -9,14 +9,14 @@ use super::survey::{FUNCTIONS_MAX, Kind, Survey};
 
 /// Roughly one bin per pixel.
 const BINS: usize = 1500;
-/// The base-2 logarithm of the number of buckets per doubling of latency.
+/// Each power of two on the latency axis is split into `1 << BUCKETS_LOG2` buckets.
 const BUCKETS_LOG2: u32 = 3;
-/// Covers every `u64` latency.
+/// Enough buckets for any `u64` latency.
 const BUCKETS: usize = 64 << BUCKETS_LOG2;
 /// The number of distinct outcomes.
 const KINDS: usize = 4;
 
-/// The cells of a history.
+/// The histogram of a history's calls.
 #[derive(Debug, Default, Serialize)]
 pub struct Tracks {
     /// The width of a bin in nanoseconds. The first bin starts at the first call.
@@ -30,7 +30,7 @@ pub struct Tracks {
 pub struct Series {
     /// Index into [`Tracks::functions`], or one past the end for any other function.
     pub function: usize,
-    /// A [`Kind`].
+    /// The outcome, as the numeric code of a [`Kind`].
     pub kind: usize,
     /// Delta from the previous cell's bin.
     pub bin: Vec<usize>,
@@ -46,7 +46,7 @@ impl Tracks {
             return None;
         }
         let step = survey.end.abs_diff(survey.begin) / BINS as u64 + 1;
-        // Scanning a dense table per function and outcome is faster than sorting a million calls.
+        // Count in one dense table per function and outcome. Sorting a million calls is slower.
         let mut tables = vec![Vec::new(); (FUNCTIONS_MAX + 1) * KINDS];
         for seen in &survey.calls {
             let table: &mut Vec<u32> =
@@ -103,7 +103,7 @@ fn code(kind: Kind) -> usize {
     }
 }
 
-/// Returns `8 * floor(log2(ns))` plus the three bits after the leading one.
+/// Returns `8 * floor(log2(ns))` plus the value of the three bits below the highest set bit.
 fn bucket(ns: u64) -> usize {
     let ns = ns.max(1 << BUCKETS_LOG2);
     let power = ns.ilog2();

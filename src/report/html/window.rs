@@ -38,7 +38,7 @@ fn range_len(range: &Range<u32>) -> u32 {
     range.end - range.start
 }
 
-/// The sorted bars of all failures, plus notable bars up to half the limit.
+/// Returns a sorted list of all failing bars and at most `bars_max / 2` notable bars.
 fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
     let ops = picture.failures.iter().flat_map(|failure| &failure.ops);
     let others = picture.telling.iter().take(bars_max / 2);
@@ -48,7 +48,7 @@ fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
     rows
 }
 
-/// Pads `rows` with the widest margin that fits `rows_max`. Always includes `rows` themselves.
+/// Surrounds each row with as many neighbours as `rows_max` allows. All of `rows` are always kept.
 pub fn widest(rows: &[u32], count: u32, rows_max: usize) -> Vec<Range<u32>> {
     // The total grows with the margin, so binary search applies.
     let (mut fits, mut fails) = (0, count);

@@ -20,7 +20,7 @@ use crate::report::outage;
 
 /// The number of findings that are expanded when the page opens.
 const FINDINGS_OPEN: usize = 1;
-/// With more faults than this, their table starts collapsed.
+/// The fault table starts collapsed if it has more rows than this.
 const FAULTS_OPEN: usize = 12;
 const SCOPES_MAX: usize = 100;
 const NAME_CHARS_MAX: usize = 80;
