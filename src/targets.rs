@@ -73,13 +73,13 @@ pub trait Driver: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Whether nodes report their leader. If so, the cluster is ready once all nodes agree.
+    /// Whether nodes report their leader. If so, startup waits until they agree on the leader.
     fn says_leader(&self) -> bool {
         false
     }
 
-    /// Whether the given node believes that it has caught up with its peers. Until then, reads from
-    /// this node may not show the final state.
+    /// Whether the given node believes that it has caught up with its peers. A node that is still
+    /// behind may return stale data to the final reads.
     fn has_caught_up<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async { true })
     }
@@ -116,7 +116,7 @@ pub struct Target {
     pub description: Description,
     /// Only built-in targets have a driver.
     driver: Option<Box<dyn Driver>>,
-    /// How long a node may take to serve requests after it starts.
+    /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
     workload: String,
     options: Options,
@@ -153,7 +153,7 @@ pub fn describe(name: &str) -> Result<Description, String> {
 }
 
 impl TargetKind {
-    /// Parses the description and caches it, because a gate needs it for every case.
+    /// Parses the description. The result is cached, because a gate loads it for every case.
     fn describe(&self) -> Result<Description, String> {
         static READ: Mutex<BTreeMap<&str, Description>> = Mutex::new(BTreeMap::new());
         let mut read = READ.lock().expect("no holder of this lock panics");
@@ -166,7 +166,7 @@ impl TargetKind {
     }
 }
 
-/// Loads the target's description. Makes clients move between nodes if the workload requires it.
+/// Loads the target's description. Enables node switching for clients if the workload needs it.
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     let workload = setting.workload().map_err(|error| error.to_string())?;
@@ -323,7 +323,6 @@ impl Target {
         }
     }
 
-    /// Creates an SQL client, if the target uses one.
     fn sql_client(&self, seat: &ClientLocation) -> Option<SqlClient> {
         let (dialect, database) = sql::spoken(&self.description.client)?;
         let place = self.place(seat.node, &seat.addresses, Path::new("."));
@@ -331,8 +330,8 @@ impl Target {
         Some(SqlClient::new(seat.clone(), dialect, database, render))
     }
 
-    /// Creates the objects that clients need, such as tables. Fails if they are not visible on
-    /// `seat.node` yet.
+    /// Creates the objects that clients need, such as tables. Fails if these objects are not
+    /// visible on `seat.node` yet.
     pub async fn prepare(&self, seat: &ClientLocation) -> Result<(), String> {
         let Some(mut client) = self.sql_client(seat) else {
             return match &self.driver {
@@ -410,7 +409,7 @@ impl Target {
         programs::find(program, package, &self.description.dir, &self.binaries)
     }
 
-    /// Fails if one of the target's programs is not installed, or its client is not compiled in.
+    /// Checks that the target's programs are installed and that this build includes its client.
     pub fn check_installed(&self) -> Result<(), String> {
         sql::check_built(&self.description.client)?;
         let nowhere = [Ipv4Addr::LOCALHOST];
@@ -422,7 +421,7 @@ impl Target {
     }
 }
 
-/// Stands in for a client that could not be created. Every operation reports the reason.
+/// Replaces a client that could not be created. Every operation fails with the original error.
 struct NoClient(String);
 
 impl Client for NoClient {

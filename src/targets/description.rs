@@ -1,4 +1,4 @@
-//! The target file format, which built-in targets use too.
+//! The target file format. Built-in targets use the same format.
 //!
 //! `docs/targets.md` documents every field for users.
 
@@ -59,7 +59,7 @@ pub struct Description {
     /// faults last longer than this.
     #[serde(default, deserialize_with = "crate::duration::deserialize")]
     pub notices: Option<Duration>,
-    /// Assumptions about single registers, named as in `check --assume`.
+    /// Assumptions about how the store orders writes. The names match `check --assume`.
     #[serde(default, deserialize_with = "typed::list")]
     pub assume: Vec<String>,
     /// Options for `--with NAME=VALUE`. Each option is also a placeholder.
@@ -85,10 +85,11 @@ pub struct Description {
     /// A command that runs on each node and exits with status 0 only on the leader.
     #[serde(default)]
     pub leader: Argv,
-    /// Set if the target's embedded client cannot identify a leader.
+    /// True if the target's embedded client cannot identify a leader.
     #[serde(default)]
     pub leaderless: bool,
-    /// Removes a node from the cluster and adds it back as a new member. Runs on another node.
+    /// A command that removes a node from the cluster and adds it back as a new member. The command
+    /// runs on one of the other nodes.
     #[serde(default)]
     pub replace: Argv,
     /// Commands to run when faults start and end.
@@ -111,7 +112,7 @@ pub struct Nodes {
     pub max: usize,
 }
 
-/// `nodes = 3`, or a table.
+/// The syntax of `nodes` in a target file: either a number or a table.
 #[derive(Deserialize)]
 #[serde(
     untagged,
@@ -160,7 +161,7 @@ pub struct Hook {
     #[serde(default)]
     pub fault: Option<String>,
     pub command: Argv,
-    /// The nodes to run on, one at a time.
+    /// The nodes that run the command. They run it one at a time.
     #[serde(default)]
     pub on: On,
 }
@@ -287,7 +288,7 @@ impl Description {
                         "option {name}: {choice:?} is in `means` but not in `choices`"
                     ));
                 }
-                // The `peers` template may use options, so these placeholders would recurse.
+                // These placeholders expand `peers`, which could refer back to this option.
                 if meaning.names(&["peers", "others"]) {
                     return Err(format!(
                         "option {name}: `means` of {choice:?} cannot use {{peers}} or {{others}}"
@@ -327,7 +328,7 @@ impl Description {
         self.promises.get(workload).map(Vec::as_slice)
     }
 
-    /// Whether the target has no leader, or no way to identify it.
+    /// Whether the target has no leader, or has a leader that faultbench cannot identify.
     #[cfg(feature = "run")]
     pub fn is_leaderless(&self) -> bool {
         match store_named(&self.name).filter(|_| self.client == ClientKind::Embedded) {
@@ -337,7 +338,7 @@ impl Description {
         }
     }
 
-    /// The assumptions about single registers.
+    /// The parsed form of the `assume` field.
     pub fn assumed(&self) -> Assume {
         let mut assume = Assume::default();
         for name in &self.assume {
@@ -371,8 +372,8 @@ impl Description {
             .chain(processes)
     }
 
-    /// Whether each client talks only to its own node. This holds if clients run outside the
-    /// cluster and are given no other node's address.
+    /// Whether each client talks only to its own node. Returns true if clients run outside the
+    /// cluster and know only their own node's address.
     pub fn clients_keep_to_their_node(&self) -> bool {
         let client = self.client.templates().into_iter();
         let mut templates = client.chain(self.env.values());

@@ -7,8 +7,8 @@ use std::time::Duration;
 use faultbench_checkers::Value;
 use faultbench_workloads::ints;
 
-/// This timeout expires before the operation timeout, so that a slow dequeue can be recorded as
-/// failed. That is safe because unacknowledged messages return to the queue.
+/// Shorter than the operation timeout, so that a slow dequeue can be recorded as failed. Such a
+/// dequeue has no effect, because unacknowledged messages return to the queue.
 const DEQUEUE_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// Runs a dequeue or a drain with a timeout.
@@ -17,8 +17,8 @@ pub async fn in_time<T>(taking: impl Future<Output = Result<T, String>>) -> Resu
     taken.unwrap_or_else(|_| Err(format!("timed out after {DEQUEUE_TIMEOUT:?}")))
 }
 
-/// Elements that were drained but not reported yet. All clients share this set, so if a drain times
-/// out, the next drain reports its elements.
+/// Elements that were drained but not reported yet. All clients share this set. If a drain times
+/// out, the next drain can still report the removed elements.
 #[derive(Clone, Default)]
 pub struct Drained(Arc<Mutex<BTreeSet<i64>>>);
 
@@ -27,7 +27,6 @@ impl Drained {
         self.lock().extend(elements);
     }
 
-    /// Removes and returns all elements.
     pub fn take_all(&self) -> Value {
         let all = std::mem::take(&mut *self.lock());
         ints(&all.into_iter().collect::<Vec<_>>())

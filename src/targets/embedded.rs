@@ -1,4 +1,4 @@
-//! The driver of the embedded stores. Each node is this executable, run as `faultbench node`.
+//! The driver of the embedded stores. Each node is a `faultbench node` process.
 
 mod calls;
 pub mod session;

@@ -1,8 +1,8 @@
 //! The etcd driver. It uses the JSON gateway of the v3 API, which encodes keys and values in base64
 //! (`etcd.io/docs/v3.4/dev-guide/api_grpc_gateway`).
 //!
-//! etcd's errors rarely say whether a write took effect, so a failed write has an unknown outcome
-//! unless the request was never sent.
+//! etcd's errors rarely say whether a write took effect. Once a write has been sent, any error
+//! therefore means that its outcome is unknown.
 
 mod gateway;
 mod kv;
@@ -32,7 +32,7 @@ use lock::Lock;
 /// The client and peer ports. Both must match the target file.
 const PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
-/// How long a status poll waits for confirmation of the leader. Shorter than the poll's timeout.
+/// The time limit for confirming the leader. It must be shorter than the status poll's timeout.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(150);
 
 /// The values of the target's options.
@@ -91,7 +91,7 @@ impl Driver for Etcd {
         Box::pin(async move {
             let mut gateway = Gateway::new(seat.clone(), server(seat.address()));
             let said = Leadership::said(&mut gateway).await.ok()?;
-            // An isolated node cannot confirm its leader, so fall back to its unconfirmed view.
+            // An isolated node cannot confirm the leader. Use the unconfirmed status in that case.
             let confirmed = said.clone().confirmed(&mut gateway, CONFIRMED_WITHIN).await;
             let Leadership { leader, term } = confirmed.unwrap_or(said);
             let leader = leader.as_deref();

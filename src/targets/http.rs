@@ -23,7 +23,6 @@ pub struct Http {
     open: Option<SendRequest<Full<Bytes>>>,
 }
 
-/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -81,7 +80,7 @@ impl Http {
         })
     }
 
-    /// The open connection, or a new one.
+    /// Returns the open connection, connecting first if necessary.
     async fn sender(&mut self) -> Result<SendRequest<Full<Bytes>>, HttpError> {
         if let Some(mut sender) = self.open.take()
             && sender.ready().await.is_ok()

@@ -3,7 +3,7 @@
 //!
 //! `GET` must return 200 with a number, or 404 if the key was never written. `PUT` sends a number
 //! and accepts any 2xx status. A 4xx status means that the write failed. Any other status means
-//! that its outcome is unknown.
+//! that the write has an unknown outcome.
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};

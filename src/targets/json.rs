@@ -3,7 +3,7 @@
 use faultbench_checkers::Value;
 use serde_json::Value as Json;
 
-/// A value as JSON: keywords and symbols as strings, sets as arrays.
+/// Converts a value to JSON. Keywords and symbols become strings, and sets become arrays.
 pub fn of(value: &Value) -> Json {
     match value {
         Value::Nil => Json::Null,

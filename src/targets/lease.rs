@@ -27,7 +27,7 @@ pub enum Renewal {
 /// The intervals at which a client maintains its lease.
 #[derive(Debug, Clone, Copy)]
 pub struct LeaseTiming {
-    /// The interval between renewals, and the timeout of each renewal.
+    /// The interval between renewals. This is also the timeout of each renewal.
     pub renews_every: Duration,
     /// The interval between expiry checks.
     pub looks_every: Duration,
@@ -46,7 +46,7 @@ impl Drop for Lease {
 }
 
 impl Lease {
-    /// Starts renewing a lease that is valid until `until`.
+    /// Starts renewing a lease. `until` is the lease's current expiry time.
     pub fn keep(until: Instant, habits: LeaseTiming, renew: impl Renew + 'static) -> Lease {
         let lost = Arc::new(SetOnce::new());
         let lost_flag = Arc::clone(&lost);
@@ -64,7 +64,7 @@ impl Lease {
         self.lost.initialized()
     }
 
-    /// Waits until the store reports the lease gone, or the lease expires without a renewal.
+    /// Waits until the lease expires or the store reports that the lease is gone.
     pub async fn until_lost(&self) {
         self.lost.wait().await;
     }
@@ -108,7 +108,7 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Grants a number of renewals, then always returns the given result.
+    /// A mock store that grants the given number of renewals, then always returns the given result.
     struct Script(u32, Renewal);
 
     impl Renew for Script {
@@ -133,7 +133,7 @@ mod tests {
         for (renewals, then, looks_every, expected_ms) in [
             // The third renewal reports the loss.
             (2, Renewal::Gone, SECOND, 3_000),
-            // The lease expires two seconds after the second renewal. The next check notices.
+            // The lease expires 2 s after the last renewal. The next check detects the expiry.
             (2, Renewal::Unknown, Duration::ZERO, 4_000),
             (2, Renewal::Unknown, Duration::from_millis(1_500), 4_500),
         ] {

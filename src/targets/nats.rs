@@ -1,6 +1,6 @@
 //! The NATS JetStream driver (`docs.nats.io/reference`). It uses one stream with a replica on every
-//! node. Adding to a set or queue publishes a message. Each set read creates its own consumer,
-//! while all clients share one consumer for the queue.
+//! node. Adding to a set or queue publishes a message. Each read of the set creates a new consumer.
+//! For the queue, all clients share one consumer.
 
 mod wire;
 
@@ -24,7 +24,7 @@ use wire::{Message, Wire};
 const PORT: u16 = 4222;
 /// JetStream's limit on replicas per stream.
 const REPLICAS_MAX: usize = 5;
-/// The names of the stream (also its subject) and of the queue's consumer.
+/// The names of the stream and the queue's consumer. The stream also uses its name as its subject.
 const STREAM: &str = "faultbench";
 const QUEUE: &str = "queue";
 /// An unacknowledged message is redelivered after this time.
@@ -60,7 +60,7 @@ impl Driver for Nats {
         })
     }
 
-    /// Creates the stream up front. Creating it on demand would hide the loss of the stream.
+    /// Creates the stream up front. If clients created it on demand, a lost stream would be hidden.
     fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, server(seat)).await?;
@@ -75,7 +75,7 @@ impl Driver for Nats {
         true
     }
 
-    /// Reports the stream's leader. The time of its election serves as the term.
+    /// Reports the stream's leader. Uses the time of the leader's election as the term.
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, server(seat)).await.ok()?;
@@ -192,7 +192,7 @@ impl Client for Connection {
                 Ok(outcome) => outcome,
                 Err(reason) => in_doubt(call, reason),
             };
-            // Disconnect after a set read, or its consumer would keep delivering new messages.
+            // Disconnect after reading the set, or the consumer would keep delivering messages.
             if matches!(outcome, Outcome::Ok(_)) && *call != Call::ReadSet {
                 self.open = Some(wire);
             }
@@ -228,7 +228,7 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
                 None => Ok(unavailable("no server received the acknowledgement")),
             }
         }
-        // If this drain fails, the next drain reports the elements that it removed.
+        // If this drain fails partway, the next drain reports the elements removed so far.
         Call::Drain => Ok(match in_time(drain(wire, drained)).await {
             Ok(()) => Outcome::Ok(Some(drained.take_all())),
             Err(reason) => unavailable(reason),
@@ -257,7 +257,7 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
     let what = format!("$JS.API.CONSUMER.CREATE.{STREAM}");
     wire.publish(&what, consumer.to_string().as_bytes()).await?;
     let mut all = Vec::new();
-    // Messages may arrive before the response that contains their count.
+    // Messages may arrive before the response that says how many messages to expect.
     let (mut expected, mut received) = (None, 0);
     loop {
         let message = wire.next().await?;
@@ -320,7 +320,7 @@ async fn acknowledge(wire: &mut Wire, taken: Vec<Taken>) -> Result<Vec<i64>, Str
     }
     let mut heard = Vec::new();
     for (address, message) in answers.iter().zip(taken) {
-        // A status means that no server received the acknowledgement.
+        // A status code in the reply means that no server received the acknowledgement.
         if wire.answer(address).await?.status.is_none() {
             heard.push(message.element);
         }
@@ -351,7 +351,7 @@ mod tests {
     use super::*;
     use crate::targets::recorded::{Answer, said, seat};
 
-    /// A response to the request's reply subject. `verb` and `between` form the header line.
+    /// Builds a reply to a request. `verb` starts the header line, and `between` ends that line.
     fn reply(verb: &'static str, between: &'static str, bytes: &'static str) -> Answer {
         Box::new(move |request| {
             let address = request.split(' ').nth(2).unwrap_or_default();

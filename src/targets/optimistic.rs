@@ -10,15 +10,15 @@ use super::outcomes::declined;
 /// The number of attempts before a transaction aborts.
 pub const TRIES_MAX: usize = 8;
 
-/// The outcome of a transaction whose attempts all conflicted.
+/// The outcome of a transaction that hit a conflict on every attempt.
 pub fn contended() -> Outcome {
     declined(format!("aborted after {TRIES_MAX} conflicts"))
 }
 
-/// Lists by their key in the store. A register is a one-element list.
+/// Maps each key in the store to its list. A register is a one-element list.
 pub type Lists = BTreeMap<String, Vec<i64>>;
 
-/// Applies the steps to `lists`. Returns the result of each step and the lists that changed.
+/// Applies the steps to `lists`. Returns each step's result, along with the modified lists.
 pub fn apply(
     steps: &[Step],
     mut lists: Lists,

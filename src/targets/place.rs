@@ -55,7 +55,7 @@ impl Place<'_> {
     fn peer_list(&self, nodes: impl Iterator<Item = NodeId>) -> String {
         let peer = |node: NodeId| {
             let place = Place { node, ..*self };
-            // These placeholders would recurse.
+            // Expanding these placeholders inside the `peers` template would recurse forever.
             let alone = |name: &str| !["peers", "others"].contains(&name);
             let value = |name: &str| alone(name).then(|| place.value(name)).flatten();
             self.description.peers.render(value)

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Directories that hold servers but are often missing from PATH, even for root.
+/// Directories that contain server programs but are often missing from PATH, even for root.
 const SERVERS: &[&str] = &[
     "/usr/local/sbin",
     "/usr/sbin",
@@ -15,14 +15,14 @@ const SERVERS: &[&str] = &[
     "/usr/share/zookeeper/bin",
 ];
 
-/// Where packages keep one directory for each version of a server.
+/// Directories that contain one subdirectory for each installed version of a server.
 const VERSIONS: &[(&str, &str)] = &[("/usr/lib/postgresql", "bin")];
 
 /// The paths given with `--binary`, by program name.
 type Given = BTreeMap<String, PathBuf>;
 
 /// The directories to search, in order. Directories of `--binary` programs come first, because a
-/// database's tools must match its version.
+/// database's tools must have the same version as its server.
 fn search_dirs(given: &Given) -> Vec<PathBuf> {
     let beside = given.values().filter_map(|path| {
         let path = std::path::absolute(path).ok()?;
@@ -42,7 +42,7 @@ fn search_dirs(given: &Given) -> Vec<PathBuf> {
     search_dirs
 }
 
-/// The major version in a directory's name, or 0.
+/// Parses the major version from a directory's name. Returns 0 if the name is not a version.
 fn number(version: &Path) -> u32 {
     let name = version.file_name().unwrap_or_default().to_string_lossy();
     let major = name.split('.').next().unwrap_or_default();

@@ -18,8 +18,8 @@ use crate::runner::client::Client;
 use wire::{Channel, Delivery, Published};
 
 const QUEUE: &str = "faultbench";
-/// The batch is small because a `basic.get` is just as slow when the queue is empty. In a quorum
-/// queue, every such request needs a majority.
+/// The batch is small because every `basic.get` is slow, even on an empty queue. In a quorum queue,
+/// each of these requests must reach a majority of nodes.
 const DRAIN_BATCH_SIZE: usize = 20;
 /// How long the server may take to requeue the messages of a disconnected client.
 const REQUEUE_DELAY: Duration = Duration::from_millis(200);
@@ -87,7 +87,7 @@ impl Client for Connection {
                     Ok(taken) => Outcome::Ok(Some(taken.map_or(Value::Nil, Value::Int))),
                     Err(reason) => unavailable(reason),
                 },
-                // If this drain fails, the next drain reports the elements that it removed.
+                // If this drain fails partway, the next drain reports the elements removed so far.
                 Call::Drain => match in_time(drain(&mut channel, &self.drained)).await {
                     Ok(()) => Outcome::Ok(Some(self.drained.take_all())),
                     Err(reason) => unavailable(reason),

@@ -29,9 +29,9 @@ pub fn http(status: &str, body: &str) -> Answer {
     ))
 }
 
-/// Starts a mock server and returns a client location that connects to it. Each connection replays
-/// the next conversation, one response per request, and then closes. The server stops listening
-/// after the last conversation.
+/// Starts a mock server and returns a client location that connects to it. Each conversation lists
+/// the responses for one connection. The server sends one response per request, then closes the
+/// connection. The server stops listening after the last conversation.
 pub async fn seat(conversations: Vec<Vec<Answer>>) -> ClientLocation {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let server = listener.local_addr().unwrap();

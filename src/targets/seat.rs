@@ -1,4 +1,4 @@
-//! A client's location in the network, from which it opens connections and starts programs.
+//! A client's location in the network. Clients open connections and start programs from there.
 
 use futures_util::future::BoxFuture;
 use std::io;

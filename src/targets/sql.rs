@@ -1,7 +1,7 @@
 //! The protocol-independent part of the SQL clients.
 //!
-//! Clients send one statement at a time between `BEGIN` and `COMMIT`, as applications do. This lets
-//! transactions interleave.
+//! Like typical applications, clients send one statement at a time between `BEGIN` and `COMMIT`.
+//! Statements from different transactions can therefore interleave.
 
 pub mod calls;
 pub mod client;
@@ -73,7 +73,7 @@ pub trait Connection: Send {
 pub struct Answer {
     /// All fields as text, regardless of column type. `None` is NULL.
     pub rows: Vec<Vec<Option<String>>>,
-    /// Rows that were found, inserted, updated or deleted.
+    /// The number of rows that were found, inserted, updated or deleted.
     pub affected: u64,
 }
 
@@ -88,7 +88,7 @@ impl Answer {
         self.rows.iter().map(number).collect()
     }
 
-    /// The first field, if there is a row.
+    /// The first field of the first row, if any.
     pub fn field(&self) -> Option<&str> {
         self.rows.first()?.first()?.as_deref()
     }

@@ -13,8 +13,8 @@ pub struct NodeStatus {
     pub term: u64,
 }
 
-/// The leader that all nodes agree on. Fails if they disagree, or if a node knows no leader or did
-/// not answer (`None`).
+/// Returns the leader if every node reports the same leader, and fails otherwise. A status of
+/// `None` means that the node did not answer.
 pub fn one_leads(statuses: &[Option<NodeStatus>]) -> Result<NodeId, String> {
     let leaders: Vec<_> = statuses.iter().map(|s| s.and_then(|s| s.leader)).collect();
     let all = NodeId::all(statuses.len());
@@ -26,7 +26,7 @@ pub fn one_leads(statuses: &[Option<NodeStatus>]) -> Result<NodeId, String> {
     }
 }
 
-/// The leader of the highest term that any node reports.
+/// Returns the leader reported by the node with the highest term.
 pub fn newest_leader(statuses: &[Option<NodeStatus>]) -> Option<NodeId> {
     let newest = statuses.iter().flatten().max_by_key(|status| status.term);
     newest?.leader

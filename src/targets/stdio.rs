@@ -1,8 +1,8 @@
 //! Runs an external program as a client. The program reads requests from stdin and writes responses
-//! to stdout as JSON lines. `docs/targets.md` describes the protocol.
+//! to stdout as JSON lines. `docs/clients.md` describes the protocol.
 //!
-//! A program runs one operation at a time. After an unknown outcome, it is killed and replaced,
-//! because a process in a history must not continue after such an operation.
+//! A program runs one operation at a time. In a history, a process must stop after an operation
+//! with an unknown outcome. The program is therefore killed and replaced after such an operation.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -29,7 +29,7 @@ pub struct Program {
 struct Running {
     input: Box<dyn tokio::io::AsyncWrite + Send + Unpin>,
     output: BufReader<Box<dyn tokio::io::AsyncRead + Send + Unpin>>,
-    /// The program reported a lost lock during an operation.
+    /// Whether the program reported a lost lock during an operation.
     has_lost_lock: bool,
     /// Kills the program when dropped.
     _life: Box<dyn Send>,
@@ -40,7 +40,7 @@ struct Answer {
     id: u64,
     #[serde(rename = "type")]
     kind: Kind,
-    /// `None` if the field is absent. An explicit null is a value.
+    /// `None` if the field is absent. An explicit null becomes `Some(Json::Null)`.
     #[serde(default, deserialize_with = "given")]
     value: Option<Json>,
     #[serde(default)]
@@ -128,7 +128,7 @@ impl Client for Program {
         self.running.is_some()
     }
 
-    /// Detects a missing flush: such a program writes its output only after stdin is closed.
+    /// Detects a program that forgets to flush. Its output appears only after stdin is closed.
     fn silence(&mut self, grace: Duration) -> BoxFuture<'_, Silence> {
         Box::pin(async move {
             let Some(Running {
@@ -228,8 +228,8 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
             };
             Outcome::Ok(returned.map_err(|needed| format!("its value must be {needed}"))?)
         }
-        // As in histories, an error without this prefix means that the store declined the
-        // operation.
+        // The `unavailable` prefix has the same meaning as in histories. Any other error means that
+        // the store declined the operation.
         Kind::Fail if answer.error.starts_with("unavailable") => unavailable(answer.error),
         Kind::Fail => declined(answer.error),
         Kind::Info => Outcome::Info(answer.error),

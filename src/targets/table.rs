@@ -22,7 +22,7 @@ pub struct TargetKind {
 
 #[cfg(feature = "run")]
 impl TargetKind {
-    /// The bugs that can be planted. Only embedded stores have any.
+    /// The bugs that `--bug` can enable. The list is empty unless the target is an embedded store.
     pub fn bugs(&self) -> &'static [BugKind] {
         store_named(self.name).map_or(&[], |store| store.bugs)
     }

@@ -35,7 +35,6 @@ enum Piece {
 }
 
 impl Template {
-    /// Parses a template.
     pub fn of(text: &str) -> Template {
         let mut pieces = Vec::new();
         let mut plain = String::new();
@@ -60,7 +59,7 @@ impl Template {
         Template(pieces)
     }
 
-    /// Fails if a placeholder is in neither [`PLACEHOLDERS`] nor `more`.
+    /// Checks that every placeholder is listed in [`PLACEHOLDERS`] or in `more`.
     pub fn check(&self, more: &[&str]) -> Result<(), String> {
         let known: Vec<&str> = PLACEHOLDERS.iter().map(|(name, _)| *name).collect();
         let unknown = self.0.iter().find_map(|piece| match piece {

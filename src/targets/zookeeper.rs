@@ -1,7 +1,7 @@
 //! The ZooKeeper driver. Each register and set element is a znode. Transactions use `multi`.
 //!
-//! A server answers reads from its local state. A preceding `sync` makes it catch up with the
-//! leader first.
+//! A server answers reads from its local state. Sending `sync` before a read makes the server catch
+//! up with the leader first.
 
 mod tree;
 mod wire;
@@ -165,7 +165,7 @@ mod tests {
         const SESSION_EXPIRED: i32 = -112;
         let empty = [0; 8 * 9];
         for end in [None, Some(answered(1, SESSION_EXPIRED, &[]))] {
-            // The first session ends in the middle of a transaction that has only read so far.
+            // The first session ends during a transaction, before anything has been written.
             let first = [welcome()].into_iter().chain(end).collect();
             let second = vec![welcome(), answered(1, 0, &empty)];
             let driver = ZooKeeper { sync: false };

@@ -13,7 +13,7 @@ use crate::targets::template::Template;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientPlacement {
-    /// On a separate network. Each client talks to one node and reaches it during any partition.
+    /// On a separate network. Each client uses one node, which stays reachable during partitions.
     #[default]
     Outside,
     /// Next to a node. A partition that isolates the node also isolates its clients.
@@ -32,7 +32,7 @@ impl ClientPlacement {
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientKind {
-    /// The driver of a built-in target. It may define a `{config}` placeholder.
+    /// The driver of a built-in target. The driver may define a `{config}` placeholder.
     Embedded,
     /// Redis commands.
     Resp,
@@ -55,10 +55,10 @@ pub struct Database {
     /// The URL for read-only operations. Defaults to `url`.
     #[serde(default)]
     pub reads: Option<Template>,
-    /// The isolation level of transactions; the database's own default if `None`.
+    /// The isolation level of transactions. `None` uses the database's default.
     #[serde(default)]
     pub isolation: Option<Template>,
-    /// The lock that read-write transactions take on each row read: `share`, `update` or `none`.
+    /// How read-write transactions lock the rows that they read: `share`, `update` or `none`.
     #[serde(default)]
     pub row_locks: Option<Template>,
     /// Statements to run on each new connection.
@@ -72,7 +72,7 @@ impl<'de> Deserialize<'de> for Database {
     }
 }
 
-/// Accepts a string or a table. Unlike an untagged enum, it keeps each form's error messages.
+/// Accepts a string or a table. An untagged enum would lose the detailed error messages.
 struct DatabaseForm;
 
 impl<'de> Visitor<'de> for DatabaseForm {

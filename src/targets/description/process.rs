@@ -10,7 +10,7 @@ use crate::targets::template::Template;
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProcessKind {
-    /// Names the log file if a node has several processes.
+    /// The prefix of the log files, used if a node has several processes.
     #[serde(default)]
     pub name: String,
     pub command: Argv,
@@ -57,13 +57,13 @@ pub enum Start {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {
-    /// Something accepts a connection at `ip:port`.
+    /// Ready when a TCP connection to this `ip:port` succeeds.
     Tcp(Template),
-    /// A GET request returns a success status.
+    /// Ready when a GET request to this URL returns a success status.
     Http(Template),
-    /// A command exits with status 0.
+    /// Ready when this command exits with status 0.
     Command(Argv),
-    /// The process wrote this text.
+    /// Ready when this text appears in the process's log.
     Log(Template),
 }
 
@@ -72,7 +72,7 @@ pub enum Probe {
 #[serde(deny_unknown_fields)]
 pub struct SetupStep {
     pub command: Argv,
-    /// The nodes to run on, one at a time.
+    /// The nodes that run the command. They run it one at a time.
     #[serde(default)]
     pub on: On,
 }

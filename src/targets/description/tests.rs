@@ -15,7 +15,7 @@ fn parse(text: &str) -> Result<Description, String> {
     Description::parse(text, "mystore", PathBuf::from("/"))
 }
 
-/// The error for `SMALLEST` after `text` is replaced with `by`.
+/// Replaces `text` with `by` in `SMALLEST` and returns the resulting parse error.
 fn problem(text: &str, by: &str) -> String {
     assert!(SMALLEST.contains(text), "{text}");
     parse(&SMALLEST.replace(text, by)).expect_err(by)

@@ -7,7 +7,7 @@ use faultbench_workloads::{Call, Outcome, Step, ints};
 use crate::targets::json;
 use crate::targets::outcomes::{declined, unavailable};
 
-/// The key of the only set that workloads use.
+/// Workloads use a single set, which is stored under this key.
 const THE_SET: i64 = 0;
 /// The key of the register that holds the counter and generates unique ids.
 const THE_COUNTER: i64 = 0;

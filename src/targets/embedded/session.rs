@@ -21,8 +21,8 @@ pub trait Way: Send {
     ) -> BoxFuture<'a, Result<Reply, ClientError>>;
 }
 
-/// A session that moves to the next of its nodes after each operation. After a refusal, it tries
-/// its home node.
+/// A session that switches to the next node after each operation. If a node refuses a request, the
+/// session sends the next request to its home node.
 pub struct Session<W> {
     way: W,
     /// The number of nodes that the session cycles through.
@@ -58,7 +58,7 @@ impl<W: Way> Session<W> {
         }
     }
 
-    /// Picks the next node. The request counts as refused until the node answers.
+    /// Picks the next node. Sets `was_refused`, which stays set unless the node serves the request.
     fn next_node(&mut self) -> usize {
         let moves = if self.was_refused { 0 } else { self.moves };
         self.moves += 1;
@@ -77,7 +77,7 @@ impl<W: Way> Session<W> {
                 outcome(call, reply)
             }
             Err(ClientError::NotSent(error)) => unavailable(error.to_string()),
-            // A read has no effects, so it is safe to record it as failed.
+            // A read has no side effects, so it can safely be recorded as failed.
             Err(ClientError::InDoubt(error)) if op.is_read() => unavailable(error.to_string()),
             Err(ClientError::InDoubt(error)) => Outcome::Info(error.to_string()),
         }

@@ -98,7 +98,7 @@ pub fn get(key: &str, serializable: bool) -> Json {
     json!({ "key": bytes(key), "serializable": serializable })
 }
 
-/// A range request for all keys that begin with `prefix`, which ends in `/`.
+/// A range request for all keys that begin with `prefix`. The prefix must end in `/`.
 pub fn get_all(prefix: &str, serializable: bool) -> Json {
     let end = format!("{}0", prefix.trim_end_matches('/'));
     json!({ "key": bytes(prefix), "range_end": bytes(&end), "serializable": serializable })

@@ -1,4 +1,4 @@
-//! Registers, sets, accounts and lists on etcd's keys.
+//! Stores registers, sets, accounts and lists in etcd.
 //!
 //! Read-modify-write operations use optimistic transactions, as etcd's own libraries do. Only the
 //! commit can have an unknown outcome.
@@ -77,7 +77,7 @@ impl Kv {
                 let puts = keys
                     .iter()
                     .map(|key| gateway::put(key, &balance.to_string()));
-                // If any account exists, an earlier attempt has already opened them all.
+                // If any account exists, an earlier attempt has already opened every account.
                 match self.commit(absent, puts.collect()).await {
                     Ok(_) => Outcome::Ok(None),
                     Err(refusal) => refusal.outcome(call),
@@ -123,7 +123,7 @@ impl Kv {
         contended()
     }
 
-    /// Stores lists as JSON arrays, and a register as a one-element list.
+    /// Runs a transaction. Lists are stored as JSON arrays. A register is a one-element list.
     pub async fn transact(&mut self, call: &Call, steps: &[Step]) -> Outcome {
         let mut keys: Vec<String> = steps.iter().map(|step| list(step.key())).collect();
         keys.sort();
@@ -187,7 +187,7 @@ impl Kv {
         Ok(found.map(|found| (found.key.clone(), found)).collect())
     }
 
-    /// Writes if the conditions hold. Returns whether they held.
+    /// Applies `puts` if all conditions hold. Returns whether the puts were applied.
     async fn commit(
         &mut self,
         conditions: Vec<Json>,

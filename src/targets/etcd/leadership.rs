@@ -1,9 +1,9 @@
 //! Asks an etcd node for the leader and its term.
 //!
-//! A node reports the current leader together with the term of its last applied entry. Just after
-//! an election, it may therefore pair the new leader with the old term. A linearizable read waits
-//! until the node has applied everything that the leader has committed. If the status is the same
-//! before and after such a read, the leader and the term belong together.
+//! A node reports the current leader together with the term of the node's last applied entry. Just
+//! after an election, the node may therefore report the new leader with the old term. A
+//! linearizable read waits until the node has applied every committed entry. If the status is the
+//! same before and after such a read, the reported term is the leader's term.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::targets::outcomes::unavailable;
 
 /// The id that etcd reports if there is no leader.
 const NO_LEADER: &str = "0";
-/// How long a client waits for confirmation. A node cut off from its leader never confirms.
+/// The time limit for confirming the leader. An isolated node can never confirm the leader.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(400);
 
 /// The leader's member id and term.
@@ -28,7 +28,7 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// Fetches the node's unconfirmed view.
+    /// Fetches the leader and term that the node reports, without confirming them.
     pub async fn said(gateway: &mut Gateway) -> Result<Leadership, GatewayError> {
         let status = gateway.ask("/v3/maintenance/status", &json!({})).await?;
         let leader = status["leader"].as_str().filter(|id| *id != NO_LEADER);
@@ -38,8 +38,8 @@ impl Leadership {
         })
     }
 
-    /// Repeats a linearizable read until the status is the same before and after it. Fails if a
-    /// read fails or `within` expires; the leader may have been deposed in that case.
+    /// Repeats a linearizable read until the status is the same before and after the read. Fails if
+    /// a read fails or the `within` timeout expires. A failure may mean that the leader changed.
     pub async fn confirmed(
         mut self,
         gateway: &mut Gateway,
@@ -100,7 +100,7 @@ mod tests {
     #[tokio::test]
     async fn a_new_leader_is_not_reported_with_the_old_term() {
         let read = || http("200 OK", "{}");
-        // Responses of etcd 3.4.23 just after member 2 replaced member 1, the leader of term 2.
+        // etcd 3.4.23 sent these responses just after member 2 became the leader in term 3.
         let new = vec![status(2, 2), read(), status(2, 3), read(), status(2, 3)];
         let led = Value::List(vec![Value::str("2"), Value::Int(3)]);
         assert_eq!(inspected(new).await, Outcome::Ok(Some(led)));

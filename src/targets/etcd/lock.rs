@@ -1,13 +1,13 @@
-//! etcd's lock: a key with a lease, which its holder keeps alive.
+//! etcd's lock. The lock is a key with a lease, and the holder keeps renewing the lease.
 //!
-//! The holder behaves like etcd's own client (`client/v3/lease.go`). It considers the lease lost
-//! when a renewal returns no TTL or the last TTL expires. It checks for expiry only once a second,
-//! so two clients can briefly hold the lock. Jepsen showed this for etcd 3.4.3 (2020). etcd's
-//! advice is to use the lock's revision as a fencing token.
+//! The holder behaves like etcd's own client (`client/v3/lease.go`). The lease counts as lost when
+//! a renewal returns no TTL or the last TTL expires. The holder checks for expiry only once a
+//! second, so two clients can briefly hold the lock. Jepsen demonstrated this overlap in etcd 3.4.3
+//! (2020). etcd's advice is to use the lock's revision as a fencing token.
 //!
-//! While a client holds a lock, only the release may have an unknown outcome. The runner drops a
-//! client after an unknown outcome, which gives up its lock. The history shows that the lock was
-//! given up only if the operation was a release.
+//! After an unknown outcome, the runner drops the client, and the client loses its lock. The
+//! history records this loss only if the operation was the lock's release. All other operations by
+//! a lock holder must therefore have a definite outcome.
 
 use std::time::Duration;
 
@@ -91,7 +91,7 @@ impl Lock {
         }))
     }
 
-    /// Leaves the queue. Once its lease is revoked, this client cannot acquire the lock.
+    /// Stops waiting for the lock. Revokes the lease so that the lock cannot be granted later.
     async fn give_up(&mut self, session: Session) -> Outcome {
         self.gateway = gateway_of(&self.seat);
         let request = json!({ "ID": session.id });
@@ -124,8 +124,8 @@ impl Lock {
     }
 
     /// Declines the release of a lock that this client does not hold. Queries the store first,
-    /// because a declined operation counts as evidence of availability. The timeout is short: if
-    /// the runner timed out, it would drop this client and any lock it holds.
+    /// because a declined operation counts as evidence of availability. The query must time out
+    /// before the runner does. Otherwise, the runner would drop this client and any lock it holds.
     async fn not_held(&mut self, lock: i64) -> Outcome {
         let request = json!({ "key": name(lock) });
         let lost = until_lost(self.held.as_ref());
@@ -200,7 +200,7 @@ impl Renew for Keeper {
             let Some(kept) = kept.ok().and_then(|answer| answer.get("result").cloned()) else {
                 return Renewal::Unknown;
             };
-            // The response for an expired lease differs only in having no TTL.
+            // If the lease has expired, the response looks successful but has no TTL.
             match gateway::number(&kept["TTL"]) {
                 Some(seconds @ 1..) => {
                     Renewal::Until(Instant::now() + Duration::from_secs(seconds as u64))

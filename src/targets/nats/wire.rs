@@ -1,8 +1,8 @@
-//! The NATS client protocol (`docs.nats.io/reference/reference-protocols/nats-protocol`): text
-//! lines, some followed by a payload of the stated length.
+//! The NATS client protocol (`docs.nats.io/reference/reference-protocols/nats-protocol`). The
+//! protocol consists of text lines. Some lines give the length of a payload that follows.
 //!
 //! The `async-nats` crate (0.53) would add about 30 crates to the build. It also queues requests
-//! while it reconnects, so a request that was never sent would time out with an unknown outcome.
+//! while reconnecting, so even an unsent request would time out with an unknown outcome.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -90,7 +90,7 @@ impl Wire {
         Ok(address)
     }
 
-    /// Waits for a message to `address`, discarding all others.
+    /// Waits for a message sent to `address`. Discards all other messages.
     pub async fn answer(&mut self, address: &str) -> Result<Message, String> {
         loop {
             let message = self.next().await?;

@@ -1,7 +1,7 @@
 //! RabbitMQ's client protocol, AMQP 0-9-1 (`rabbitmq.com/amqp-0-9-1-reference`).
 //!
-//! This client exists to keep the build small: `lapin` (4.13) would add about 25 crates, and the
-//! lighter `amqprs` (2.1) reports an acknowledgement as successful before writing it to the socket.
+//! The `lapin` crate (4.13) would add about 25 crates to the build. The lighter `amqprs` crate
+//! (2.1) reports success before it has written an acknowledgement to the socket.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -56,7 +56,7 @@ const CONFIRM_OK: Name = (85, 11);
 const HAS_DELIVERY_MODE: u16 = 1 << 12;
 const PERSISTENT: u8 = 2;
 
-/// A method received from the server, with its content if any.
+/// An AMQP method received from the server, along with any message content.
 struct Received {
     name: Name,
     arguments: Vec<u8>,
@@ -80,7 +80,7 @@ pub struct Delivery {
     pub body: String,
 }
 
-/// A connection with one channel that has publisher confirms enabled.
+/// A connection with a single channel. The channel uses RabbitMQ's "publisher confirms" mode.
 pub struct Channel {
     stream: BufStream<TcpStream>,
 }
@@ -169,7 +169,7 @@ impl Channel {
         self.stream.flush().await.map_err(error_text)?;
         match self.receive().await?.name {
             ACK => Ok(Published::Confirmed),
-            // The server also confirms a returned message.
+            // The server sends a confirmation even for a returned message, so consume that too.
             RETURN => self.receive().await.map(|_| Published::Returned),
             _ => Ok(Published::Unconfirmed),
         }
@@ -314,7 +314,7 @@ fn unexpected((class, number): Name) -> String {
     format!("the server answered with method {class}.{number}")
 }
 
-/// Formats the arguments of a close method, which start with a code and a short string.
+/// Builds an error from a close method. Its arguments start with a code and a short string.
 fn closed(arguments: &[u8]) -> String {
     let text = arguments.get(2..).and_then(|text| text.split_first());
     let text = text.and_then(|(length, text)| text.get(..usize::from(*length)));

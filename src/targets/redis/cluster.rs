@@ -1,6 +1,6 @@
 //! The Redis Cluster driver. A client stays connected to the owner of the keys and follows `MOVED`
-//! redirects. After an error, it starts again at its own node. Clients are partitioned together
-//! with their node.
+//! redirects. After an error, the client reconnects, trying its own node first. During a partition,
+//! each client is on the same side as its node.
 //!
 //! All keys share one hash slot. The primary that owns this slot counts as the `leader`.
 
@@ -20,7 +20,7 @@ use crate::targets::outcomes::unavailable;
 use crate::targets::seat::ClientLocation;
 use crate::targets::{Driver, NodeStatus, Options};
 
-/// The redirect limit per operation. More redirects mean that the nodes disagree on the owner.
+/// The redirect limit per operation. Reaching it means that nodes disagree on who owns the keys.
 const REDIRECTIONS_MAX: usize = 5;
 
 struct Cluster {

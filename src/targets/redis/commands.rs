@@ -6,15 +6,15 @@ use faultbench_workloads::{Call, Outcome, Step, ints};
 use super::wire::{Reply, Wire, WireError, command};
 use crate::targets::outcomes::{declined, in_doubt, unsupported};
 
-/// Compares and sets in one step, as the manual of `SET` advises.
+/// An atomic compare-and-set. It uses a script, as the Redis documentation for `SET` advises.
 const CAS: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
                    redis.call('set', KEYS[1], ARGV[2]) return 1 else return 0 end";
 
-/// All keys share a hash tag, so that on a cluster one shard has them all and transactions over
-/// several keys are possible.
+/// The hash tag of every key. On a cluster, this tag puts all keys on one shard, so a transaction
+/// can use several keys.
 pub const TAG: &str = "{faultbench}";
 
-/// The replication that a write waits for.
+/// Controls how a write waits for replication.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Durability {
     /// How many replicas must acknowledge a write. 0 skips `WAIT`.

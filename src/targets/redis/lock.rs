@@ -1,8 +1,8 @@
-//! The lock from the Redis manual: a key set with `NX` and an expiry. The holder renews the key, as
-//! client libraries do.
+//! The lock from the Redis manual. A client acquires the lock by setting a key with `NX` and an
+//! expiry. Like common client libraries, the holder keeps extending the expiry.
 //!
 //! Expiry uses the primary's wall clock, so a forward clock jump frees every lock. The holder
-//! notices at its next renewal, or when the lease expires by its own clock.
+//! detects the loss at the next renewal, or when the lease expires on the holder's own clock.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -25,8 +25,8 @@ const EXTEND: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
 
 const RENEWALS_PER_LEASE: u32 = 3;
 
-/// The timeout for releasing a lock that the client does not hold. It must expire before the
-/// runner's timeout, which would drop the client while it may hold a different lock.
+/// The timeout for releasing a lock that the client does not hold. This must be shorter than the
+/// runner's timeout. Otherwise, the runner could drop a client that holds a different lock.
 const ASK_WITHIN: Duration = Duration::from_millis(400);
 
 /// A client's lock state. A client holds at most one lock at a time.

@@ -1,8 +1,8 @@
 //! The Redis Sentinel driver: a primary, replicas, and a sentinel on every node.
 //!
 //! Clients follow the Sentinel client guidelines: ask a sentinel for the primary, connect, verify
-//! the role, and start over after any error. A client is partitioned together with its node, like
-//! an application in the same rack.
+//! the role, and start over after any error. During a partition, each client is on the same side as
+//! its node, like an application in the same rack.
 
 use futures_util::future::BoxFuture;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -40,7 +40,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
     }))
 }
 
-/// The options `wait` and `wait-ms`.
+/// Parses the `wait` and `wait-ms` options.
 pub(super) fn durability(options: &Options) -> Result<Durability, String> {
     Ok(Durability {
         wait_replicas: number(options, "wait")?,
@@ -68,7 +68,7 @@ impl Driver for Sentinel {
         true
     }
 
-    /// Reports the primary, provided that the node's sentinel and Redis server agree on it.
+    /// Reports the primary if the node's sentinel and its Redis server both name the same primary.
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut sentinel = Wire::open(seat, sentinel(seat.address())).await.ok()?;
@@ -177,7 +177,7 @@ impl SentinelClient {
         }
     }
 
-    /// Asks the sentinels for the primary, starting with the client's own node, until one answers.
+    /// Asks each sentinel in turn for the primary's address, starting at the client's own node.
     async fn ask_sentinels(&self) -> Result<Ipv4Addr, String> {
         let nodes = self.seat.addresses.len();
         let own = self.seat.node.0;

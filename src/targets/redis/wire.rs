@@ -15,7 +15,7 @@ use crate::targets::seat::{ClientLocation, connected};
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// The limit for single-line replies, such as errors and integers.
 const LINE_BYTES_MAX: u64 = 64 << 10;
-/// The limit for bulk strings. The longest is the output of `CLUSTER NODES`.
+/// The size limit for bulk strings. The longest expected string is the output of `CLUSTER NODES`.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 /// The nesting limit for arrays.
 const DEPTH_MAX: usize = 8;
@@ -117,7 +117,7 @@ impl Wire {
     }
 
     async fn reply(&mut self) -> Result<Reply, WireError> {
-        // The incomplete arrays, each with its number of missing elements.
+        // The arrays that are still being parsed, each with a count of its remaining elements.
         let mut open: Vec<(usize, Vec<Reply>)> = Vec::new();
         loop {
             let mut reply = match self.item().await {

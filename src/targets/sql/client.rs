@@ -33,7 +33,7 @@ const ALL: usize = 0;
 const READS: usize = 1;
 
 impl SqlClient {
-    /// `render` expands the placeholders. If the result is invalid, every operation fails.
+    /// `render` expands the placeholders. If an expanded setting is invalid, every operation fails.
     pub fn new(
         seat: ClientLocation,
         dialect: &'static dyn Dialect,
@@ -68,7 +68,7 @@ impl SqlClient {
         }
     }
 
-    /// Writes a marker and waits until reads return it. All earlier writes are then visible too.
+    /// Writes a marker and waits until it is readable. All earlier writes are then visible too.
     pub async fn has_caught_up(&mut self) -> bool {
         self.see_mark().await.unwrap_or(false)
     }
@@ -125,7 +125,7 @@ impl SqlClient {
         if let Err(error) = self.connection(purpose).await {
             return error.outcome(call);
         }
-        // Take the connection out, so that it is never reused in an unknown state.
+        // Remove the connection from `open`, so that it is never reused in an unknown state.
         let mut connection = self.open[purpose]
             .take()
             .expect("the connection was opened above");

@@ -6,7 +6,7 @@ use crate::targets::outcomes::{declined, in_doubt, unavailable};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SqlError {
-    /// The database is available, but rolled the transaction back on a conflict or constraint.
+    /// The database rolled the transaction back because of a conflict or a constraint violation.
     Declined(String),
     /// The database was unreachable or refused the statement. Nothing took effect.
     Refused(String),
@@ -17,8 +17,7 @@ pub enum SqlError {
 }
 
 impl SqlError {
-    /// Turns an unknown outcome into a definite failure, for errors that occur before `COMMIT` is
-    /// sent.
+    /// Turns an unknown outcome into a definite failure. Use this only before `COMMIT` is sent.
     #[must_use]
     pub fn before_commit(self) -> SqlError {
         match self {

@@ -13,8 +13,8 @@ use crate::targets::seat::ClientLocation;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
-/// The packet limit and the idle timeout. Unless they are set, the library queries them on every
-/// new connection.
+/// The packet limit and the idle timeout. Setting these values stops the library from querying the
+/// server for them on every new connection.
 const PACKET_BYTES_MAX: usize = 16 << 20;
 const IDLE_S: usize = 28_800;
 
@@ -121,8 +121,8 @@ fn failed(error: &Error) -> SqlError {
     }
 }
 
-/// Classifies an error of a statement that may have been a commit. Unlisted codes mean an unknown
-/// outcome, for example an error during commit (1180) or a server shutdown (1053).
+/// Classifies a statement's error, assuming that the statement may be a commit. Any unlisted code
+/// means an unknown outcome. Examples are a commit error (1180) and a server shutdown (1053).
 fn classify(code: u16, reason: String) -> SqlError {
     match code {
         code if CONFLICTS.contains(&code) => SqlError::Declined(reason),

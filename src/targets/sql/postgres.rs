@@ -18,9 +18,9 @@ const PORT: u16 = 5432;
 /// Allows time for the server to start a process for the connection.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
-/// SQLSTATE classes that mean a rollback (appendix A of the PostgreSQL manual). After any other
-/// class, the outcome of a commit is unknown: connection errors (08), operator intervention (57),
-/// system errors (58) and internal errors (XX).
+/// SQLSTATE classes that mean a rollback (appendix A of the PostgreSQL manual). An error in any
+/// other class leaves the outcome of a commit unknown. Examples are connection errors (08),
+/// operator intervention (57), system errors (58) and internal errors (XX).
 const ROLLED_BACK: &[&str] = &[
     "0A", "0B", "0L", "0P", "20", "21", "22", "23", "25", "26", "27", "28", "2B", "2D", "2F", "34",
     "38", "39", "3B", "3D", "3F", "40", "42", "44", "53", "54", "55", "P0",
@@ -30,7 +30,7 @@ const ROLLED_BACK: &[&str] = &[
 /// (40).
 const CONFLICTS: &[&str] = &["23", "40"];
 
-/// The exception in class 40: the statement may have completed.
+/// Unlike the other codes in class 40, this code means that the statement may have completed.
 const COMPLETION_UNKNOWN: &str = "40003";
 
 pub struct Postgres;
@@ -90,7 +90,7 @@ impl Open {
             .await
             .map_err(connect_error)?;
         let driver = tokio::spawn(async move {
-            // A connection error also fails the pending query, which reports it.
+            // Ignore connection errors here, because the pending query also reports them.
             let _ = connection.await;
         });
         Ok(Open { client, driver })
@@ -161,7 +161,7 @@ fn severity(error: &DbError) -> Severity {
     error.parsed_severity().unwrap_or(Severity::Error)
 }
 
-/// Classifies an error of a statement that may have been a commit.
+/// Classifies a statement's error, assuming that the statement may be a commit.
 fn classify(code: &str, severity: Severity, reason: String) -> SqlError {
     let is_of = |classes: &[&str]| classes.iter().any(|class| code.starts_with(class));
     match severity {

@@ -1,10 +1,10 @@
 //! The SQL schema. Each run has one workload and a fresh database, so workloads can share tables.
 
-/// Numbers by key: registers, counters, accounts.
+/// Stores one number per key, for registers, counters and accounts.
 pub const REGISTERS: &str = "faultbench_registers";
 /// The elements of the set or the queue.
 pub const ELEMENTS: &str = "faultbench_elements";
-/// Lists by key, stored as text with a comma after each number.
+/// Stores one list per key, as text with a comma after each number.
 pub const LISTS: &str = "faultbench_lists";
 /// A counter that is incremented to check whether a node has caught up.
 pub const MARKS: &str = "faultbench_marks";

@@ -1,8 +1,8 @@
 //! Enough of Tarantool's protocol to run a Lua script that returns a string. Messages are
 //! length-prefixed MessagePack (`tarantool.io/en/doc/latest/reference`, "Binary protocol").
 //!
-//! The `tarantool-rs` crate (0.0.10) is not used because it requires Tarantool 2.10 and opens its
-//! own sockets, so it cannot connect from a node's side of a partition.
+//! The `tarantool-rs` crate (0.0.10) is unsuitable because it requires Tarantool 2.10. It also
+//! opens its own sockets, so it cannot connect from a node's side of a partition.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -21,7 +21,7 @@ const GREETING_BYTES: usize = 128;
 /// Large enough for a read of the whole set.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// Map keys in requests and responses.
+/// The keys of the MessagePack maps in requests and responses.
 const KIND: u64 = 0x00;
 const ARGUMENTS: u8 = 0x21;
 const EXPRESSION: u8 = 0x27;
@@ -95,8 +95,8 @@ fn request(lua: &str) -> Vec<u8> {
     framed
 }
 
-/// Parses the header map and the first entry of the body map, which holds the result or the error
-/// message.
+/// Parses a response, which consists of a header map and a body map. The first entry of the body
+/// holds the result or the error message.
 fn read(answer: &mut &[u8]) -> Result<String, Problem> {
     let mut kind = 0;
     for _ in 0..number(answer)? {

@@ -22,7 +22,6 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Runs an operation.
     pub async fn make(&mut self, call: &Call) -> Result<Outcome, Problem> {
         match *call {
             Call::Read { key } => {
@@ -74,7 +73,7 @@ impl Tree {
         done.map(|()| Outcome::Ok(None))
     }
 
-    /// The read may be stale. In that case, the version check rejects the write.
+    /// Reads the value, then writes. If the read was stale, the version check rejects the write.
     async fn compare_and_set(
         &mut self,
         path: &str,
@@ -95,8 +94,8 @@ impl Tree {
         self.session.ask(&set).await.map(|_| Outcome::Ok(None))
     }
 
-    /// Stores lists as JSON arrays. A read-only transaction also sends a `multi` of version checks,
-    /// which orders it among the writes.
+    /// Runs a transaction on lists stored as JSON arrays. Even a read-only transaction sends its
+    /// version checks in a `multi`, so that ZooKeeper orders the transaction relative to writes.
     async fn transact(&mut self, call: &Call, steps: &[Step]) -> Result<Outcome, Problem> {
         for _ in 0..TRIES_MAX {
             let read = match self.snapshot(steps).await {
@@ -157,7 +156,7 @@ impl Tree {
     }
 }
 
-/// The request within a `multi` that writes or checks one list.
+/// Builds the part of a `multi` for one list: a write if the list changed, or else a version check.
 fn part<'a>(path: &'a str, version: i32, changed: Option<&Vec<i64>>) -> Request<'a> {
     match changed {
         Some(items) => Request::Set {

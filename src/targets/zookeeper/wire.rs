@@ -2,8 +2,7 @@
 //! `zookeeper.jute` in the ZooKeeper source defines the records.
 //!
 //! The `zookeeper-client` crate (0.11) would add about 50 crates to the build. It also queues
-//! requests while it reconnects, so a request that was never sent would time out with an unknown
-//! outcome.
+//! requests while reconnecting, so even an unsent request would time out with an unknown outcome.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -21,8 +20,8 @@ use crate::targets::seat::{ClientLocation, connected};
 const PORT: u16 = 2181;
 /// Allows time for the servers to agree on the new session.
 const OPEN_WITHIN: Duration = Duration::from_secs(1);
-/// The session timeout. This client creates no ephemeral znodes, so it uses the maximum that the
-/// target file allows.
+/// The session timeout, set to the maximum that the target file allows. A long timeout is harmless,
+/// because this client creates no ephemeral znodes.
 const SESSION_MS: i32 = 600_000;
 /// Large enough for a read of the whole set.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -175,7 +174,7 @@ pub struct Znode {
 pub struct Session {
     stream: TcpStream,
     requests: i32,
-    /// The session is unusable, because it expired or a request went unanswered.
+    /// Whether the session has become unusable because it expired or a request went unanswered.
     has_ended: bool,
 }
 
@@ -346,7 +345,7 @@ fn put_part(to: &mut Vec<u8>, kind: i32, is_end: bool) {
 /// The error code of the request that aborted a `multi`. `None` on success.
 fn failed_part(mut answer: &[u8]) -> Result<Option<i32>, Problem> {
     const ERROR: i32 = -1;
-    /// The codes reported for the other requests in a failed `multi`.
+    /// When one request aborts a `multi`, the remaining requests report one of these codes.
     const NOT_TO_BLAME: [i32; 2] = [-2, 0];
     let mut failed = None;
     while answer.try_get_i32()? == ERROR && answer.try_get_u8()? == 0 {

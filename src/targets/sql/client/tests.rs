@@ -12,7 +12,7 @@ use faultbench_workloads::{Failure, Step};
 /// A mock database that can fail one kind of statement.
 #[derive(Clone, Default)]
 struct Script {
-    /// The prefix of the failing statement, and its error.
+    /// Statements that start with this prefix fail with this error.
     fails: Option<(&'static str, SqlError)>,
     sent: Arc<Mutex<Vec<String>>>,
 }
