@@ -50,7 +50,7 @@ pub fn main(args: &DoctorArgs) -> CommandResult {
 }
 
 #[cfg(not(can_run))]
-pub fn main(args: &DoctorArgs) -> Ended {
+pub fn main(args: &DoctorArgs) -> CommandResult {
     super::print(if args.json {
         b"{\"can_run\":false}\n"
     } else {

@@ -18,7 +18,7 @@ pub enum FabricArg {
 
 /// Allows all faults. This system cannot run plans, so they will run on a different machine.
 #[cfg(not(can_run))]
-pub fn cannot(_: Option<Wanted>) -> Vec<&'static str> {
+pub fn cannot(_: Option<FabricArg>) -> Vec<&'static str> {
     Vec::new()
 }
 

@@ -32,7 +32,7 @@ pub fn sentence(
         .iter()
         .filter(|window| wrong_during(window).next().is_some());
     if let Some(faults) = list(active.clone()) {
-        let cut_off = active.into_iter().find_map(|window| {
+        let cut_off = active.clone().find_map(|window| {
             wrong_during(window).find_map(|op| cut_off(op, window, statistics, records))
         });
         // For a lost write, the time of the write matters, not the time of the read that missed it.
@@ -46,7 +46,12 @@ pub fn sentence(
         };
         return Some(match cut_off {
             Some(cut_off) => format!("{cut_off} {time}: {faults}."),
-            None => format!("Fault {time}: {faults}."),
+            None => {
+                let role = active
+                    .into_iter()
+                    .find_map(|window| role(window, operations, statistics));
+                format!("Fault {time}: {faults}.{}", role.unwrap_or_default())
+            }
         });
     }
     let between = windows.iter().filter(|window| overlaps(window, whole));
@@ -66,8 +71,27 @@ pub fn sentence(
         Some(fault) => Some(format!(
             "No fault was active; the previous fault was {fault}."
         )),
-        None => (!windows.is_empty()).then(|| "This happened before the first fault.".to_owned()),
+        None => (!windows.is_empty()).then(|| {
+            "The bug needs no fault: it appeared before the first fault began.".to_owned()
+        }),
     }
+}
+
+/// Says how a node that the fault names is involved, if another node gave the wrong answer.
+fn role(window: &FaultWindow, operations: &[Operation], statistics: &Statistics) -> Option<String> {
+    let is_named = |node: &str| window.what.split(' ').any(|word| word == node);
+    let failed = operations.iter().filter(|op| op.steps[0].1 == "failed");
+    if let Some(node) = failed
+        .filter_map(|op| op.node.as_deref())
+        .find(|node| is_named(node))
+    {
+        return Some(format!(" The failed call was sent to {node}."));
+    }
+    let leader = statistics
+        .leaders
+        .iter()
+        .rfind(|leader| leader.since <= window.begin)?;
+    is_named(&leader.node).then(|| format!(" {} was the leader when the fault began.", leader.node))
 }
 
 fn span(operation: &Operation) -> Option<(i64, i64)> {

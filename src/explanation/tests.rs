@@ -30,7 +30,7 @@ fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
     statistics.windows.push(FaultWindow {
         fault: 1,
         family: "partition".into(),
-        what: String::new(),
+        what: "n1".into(),
         begin: begin_s * SECOND,
         end: Some(end_s * SECOND),
     });
@@ -92,9 +92,14 @@ fn the_fault_is_placed_in_time() {
             5,
             8,
             3,
-            "n3 was cut off from the leader n1 at the time: partition, 5.00–8.00 s.",
+            "n3 was cut off from the leader n1 at the time: partition n1, 5.00–8.00 s.",
         ),
-        (5, 8, 2, "Fault at the time"),
+        (
+            5,
+            8,
+            2,
+            "Fault at the time: partition n1, 5.00–8.00 s. n1 was the leader",
+        ),
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
         (4, 5, 2, "Fault between these operations"),
         (

@@ -87,7 +87,7 @@ impl Record {
         for finding in findings {
             debug_assert!(
                 glossary::anomaly(finding.anomaly).is_some(),
-                "{} is missing in gate/anomalies.rs: no gate could expect it",
+                "{} is missing in docs/glossary.md: no gate could expect it",
                 finding.anomaly
             );
             if !anomalies.iter().any(|name| name == finding.anomaly) {
