@@ -52,10 +52,10 @@ impl Returns {
             Returns::Nothing => "no value; report a declined call as `fail`",
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
-            Returns::Token => "a fencing token, which is a whole number, or null",
+            Returns::Token => "a fencing token (a whole number) or null",
             Returns::Identifier => "an identifier: a whole number or a string",
-            Returns::Numbers => "a list of whole numbers, [] or null if there are none",
-            Returns::Balances => "a map of every account to its balance, such as {\"0\": 10}",
+            Returns::Numbers => "a list of whole numbers (if there are none, use [] or null)",
+            Returns::Balances => "a map from every account to its balance, such as {\"0\": 10}",
             Returns::Steps => {
                 "the transaction's steps, with a result in each \"r\": a list ([] or null if \
                  empty) or a register's value (null if unset)"

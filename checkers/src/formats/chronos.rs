@@ -34,7 +34,7 @@ pub(super) static CHRONOS: Format = Format {
 
 const TRANSACTION: &str =
     r#"a transaction: {"sid":0,"sts":{"p":12,"l":0},"cts":{"p":15,"l":0},"ops":[…]}"#;
-const OPERATION: &str = r#"an operation such as {"t":"w","k":7,"v":2}, with t one of r, w and a"#;
+const OPERATION: &str = r#"an operation such as {"t":"w","k":7,"v":2}, where t is r, w or a"#;
 
 #[derive(Default)]
 struct Transactions {

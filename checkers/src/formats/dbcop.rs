@@ -26,7 +26,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static DBCOP: Format = Format {
     name: "dbcop",
-    about: "dbcop's JSON: an array of sessions of transactions (also history.bincode)",
+    about: "dbcop's JSON: transactions grouped by session (also reads history.bincode)",
     sessions_only: true,
     promise: None,
     detect,
@@ -135,11 +135,11 @@ impl Grammar for Sessions {
 
 fn expected(place: Place) -> &'static str {
     match place {
-        Place::Opening => "`[` or `{`, the beginning of the sessions or of their description",
+        Place::Opening => "`[` or `{`, which opens the session list or the object that contains it",
         Place::Description { .. } => "a member such as `\"data\":[…]`",
         Place::Sessions { .. } => "a session: an array of transactions",
         Place::Transactions { .. } => TRANSACTION,
-        Place::Tail => "`}`, the end of the description",
+        Place::Tail => "`}`, the end of the top-level object",
         Place::End => "nothing after the sessions",
     }
 }

@@ -23,7 +23,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static DBCOP_YAML: Format = Format {
     name: "dbcop-yaml",
-    about: "dbcop's YAML of 2019: sessions of transactions, each a list of events",
+    about: "dbcop's 2019 YAML: transactions (lists of events) grouped by session",
     sessions_only: true,
     promise: None,
     detect: |text| begins(text.lines().next().unwrap_or_default()) == Some(Begins::Session),

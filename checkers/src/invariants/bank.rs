@@ -363,7 +363,8 @@ fn opening(op: &Op) -> Result<(i64, i64), OpError> {
         (Some(accounts @ 0..=ACCOUNTS_MAX), Some(balance)) => Ok((accounts, balance)),
         _ => {
             let problem = format!("the arguments of an open are {}", op.value);
-            let expected = format!("{{:accounts n, :balance b}}, n at most {ACCOUNTS_MAX}");
+            let expected =
+                format!("{{:accounts n, :balance b}}, where n is at most {ACCOUNTS_MAX}");
             Err(OpError::new(op, problem, expected))
         }
     }

@@ -252,7 +252,8 @@ impl Checker for Breaker {
         if self.answers == 0 {
             report.doubt("no node ever reported the state of its breaker");
         } else if self.opened == 0 {
-            let calm = "no breaker was ever seen open: cut nodes off from the backend service";
+            let calm = "no breaker was ever seen open; to open one, cut nodes off from the \
+                        backend service";
             report.warnings.push(calm.to_owned());
         }
         report

@@ -54,7 +54,7 @@ impl LeaderPerTerm {
                 return Err(OpError::new(
                     op,
                     problem,
-                    "[leader term], the term an integer",
+                    "[leader term], where term is an integer",
                 ));
             }
         };

@@ -218,7 +218,8 @@ impl Checker for Set {
         if self.reads_ok == 0 {
             report.doubt("no read of the set succeeded, so its contents were never observed");
         } else if counts["stable"] == 0 {
-            report.doubt("no element was confirmed by a read that began after its add");
+            report
+                .doubt("no element was confirmed by a read that began after the element was added");
         }
         report
     }

@@ -221,8 +221,8 @@ impl<'a> Judge<'a> {
         report.witness = witnesses.into_iter().flatten().collect();
         if missing > 0 {
             report.warnings.push(format!(
-                "no witness for {missing} of {} keys: each is valid, but an order was not found \
-                 within the budget",
+                "no witness for {missing} of {} keys: each is valid, but the search for an order \
+                 ran out of budget",
                 outcomes.len()
             ));
         }

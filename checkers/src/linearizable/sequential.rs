@@ -118,8 +118,8 @@ fn add_witness(judge: &Judge<'_>, keys: &[u32], report: &mut Report) {
     match together.decide() {
         (answer @ Answer::Valid(_), _) => together.report(answer, report),
         _ => report.warnings.push(
-            "no witness: each key is linearizable, so an order of all operations exists, but it \
-             was not found within the budget"
+            "no witness: each key is linearizable, so an order of all operations exists, but the \
+             search for that order ran out of budget"
                 .to_owned(),
         ),
     }

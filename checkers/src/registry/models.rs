@@ -49,7 +49,7 @@ impl ModelKind {
             .filter(|kind| self.judges(kind.model));
         let names: Vec<&str> = judged.map(|kind| kind.name).collect();
         let instead = match names.as_slice() {
-            [] => "it checks its own invariant and takes no consistency model".to_owned(),
+            [] => "this model checks its own invariant and takes no consistency model".to_owned(),
             names => format!("expected one of {}", names.join(", ")),
         };
         let (claimed, model) = (claimed.name(), self.name);
@@ -221,7 +221,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "reentrant-mutex",
         aliases: &["reentrant-lock"],
-        about: "a lock its holder may reacquire, with one release per acquire; linearizable",
+        about: "a lock that its holder may reacquire, with one release per acquire; linearizable",
         functions: &["acquire", "release"],
         judged: Judged::Objects,
         build: |params| linearizable(Mutexes::reentrant(), params),
@@ -285,7 +285,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "total-queue",
         aliases: &[],
-        about: "a queue: every enqueued element is dequeued, and nothing else",
+        about: "a queue: all enqueued elements, and no others, are dequeued",
         functions: total_queue::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<total_queue::TotalQueue>::default(),
@@ -405,7 +405,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "etcd",
         aliases: &[],
-        about: "etcd's keys and revisions, from its robustness tests; linearizable",
+        about: "keys and revisions from etcd's robustness tests; linearizable",
         functions: etcd::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<etcd::Etcd>::default(),

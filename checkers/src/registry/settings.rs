@@ -55,7 +55,8 @@ impl Setting {
             Setting::NilReadIsUnknown => "linearizable registers",
             Setting::FailedCasInforms => "linearizable registers with compare-and-set",
             Setting::SessionsOnly => {
-                "transactions, and session guarantees and causal models of single objects"
+                "transactions, and for single objects checked against a session guarantee or a \
+                 causal model"
             }
             Setting::Witness => "linearizable and sequential objects",
             Setting::Assumption(name) if OF_TRANSACTIONS.contains(&name) => {

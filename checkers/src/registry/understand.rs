@@ -243,7 +243,7 @@ fn infer_initial(
 ) -> Option<(Value, String)> {
     if let Some(absent) = together::nothing_there(theirs).filter(|_| together) {
         let note =
-            "counters that start at -1, because some reads return it; use --init to override";
+            "counters that start at -1, because some reads return -1; use --init to override";
         return Some((absent, note.to_owned()));
     }
     let held = opening(ours).filter(|_| model.name == "counter")?;

@@ -33,8 +33,7 @@ use sums::{Add, Answer, Rule, Shown};
 
 const UNDECIDED: &str = "every read is within its bounds, but that does not prove the guarantee: \
                          a sum does not show which adds it includes";
-const OPEN: &str = "there are too many combinations of adds to check whether one explains a \
-                    session's reads";
+const OPEN: &str = "cannot check a session's reads: there are too many combinations of adds to try";
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Done {

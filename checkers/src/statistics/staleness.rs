@@ -53,7 +53,8 @@ impl Staleness {
         add_lines("under", &self.faults);
         if self.untold > 0 {
             lines.push(format!(
-                "the staleness of {} reads is unknown: their value was written more than once, or never",
+                "the staleness of {} reads is unknown: each returned a value that was written \
+                 more than once or never written",
                 self.untold
             ));
         }

@@ -152,7 +152,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             ));
         } else if let Some(model) = self.claims.iter().find(partly) {
             report.doubt(format!(
-                "no anomaly rules {} out, but that does not prove it",
+                "no anomaly rules {} out, but that does not prove it holds",
                 model.name()
             ));
         }

@@ -15,8 +15,8 @@ use crate::history::CallId;
 use crate::transactions::{Counter, Transactions};
 use crate::{Op, OpType, Value};
 
-const BALANCES_UNKNOWN: &str = "no read shows the balances before the first transfer began, so \
-                                the order cannot be checked";
+const BALANCES_UNKNOWN: &str =
+    "cannot check the order: no read shows the balances before the first transfer began";
 
 /// Checks both the balances of a bank and the order of its operations.
 pub struct OrderedBank {

@@ -51,8 +51,8 @@ impl Answer {
     pub fn read(op: &Op) -> Result<Answer, OpError> {
         Answer::of(&op.value).ok_or_else(|| {
             let problem = format!("a breaker returned {}", op.value);
-            let expected = "{:rest_ms n :states [[state since] …]}, with the states closed, open \
-                            and half-open, the present one last";
+            let expected = "{:rest_ms n :states [[state since] …]}, where each state is closed, \
+             open or half-open and the current state comes last";
             OpError::new(op, problem, expected)
         })
     }

@@ -242,8 +242,8 @@ impl<'a> Replay<'a> {
             let is_made = !at.writers.is_empty() || seen.is_some();
             if revision > last + 1 || (revision > last && !is_made) {
                 return Some(format!(
-                    "revision {} was created by a request without an answer, and no watch shows \
-                     its changes, so later answers cannot be checked",
+                    "cannot check answers after revision {}: the request that created it got no \
+                     answer, and no watch reported the change",
                     last + 1
                 ));
             }

@@ -68,4 +68,5 @@ fn place(items: &Items<'_>, ascending: &[&Item]) -> Option<Contradiction> {
     queue::never_empty(items, &mut gaps)
 }
 
-const SMALLER: &str = "the queue always held a smaller number when this one could be taken; see";
+const SMALLER: &str =
+    "the queue held a smaller number whenever this element could have been dequeued; see";

@@ -8,7 +8,7 @@ use crate::{Op, Value};
 
 const FUNCTIONS: &[&str] = &["read", "write", "cas", "txn"];
 
-const MICRO_OPS: &str = "a list of micro-operations [f key value], f one of r, w";
+const MICRO_OPS: &str = "a list of micro-operations [f key value], where f is r or w";
 
 /// Records each operation as one unit.
 ///

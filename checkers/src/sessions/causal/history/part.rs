@@ -83,8 +83,9 @@ impl Judged for History {
             ));
         }
         let is_prefix = claim == Model::Prefix;
-        is_prefix
-            .then(|| "reads of one register at a time cannot prove prefix consistency".to_owned())
+        is_prefix.then(|| {
+            "cannot prove prefix consistency: each read covers only one register".to_owned()
+        })
     }
 
     /// For a conflict cycle, returns the units on the path from the older write to the reader.
