@@ -148,7 +148,7 @@ pub fn describe(name: &str) -> Result<Description, String> {
     let known = TARGETS.iter().map(|kind| kind.name);
     let missing = names::missing("target", name, known);
     Err(format!(
-        "{missing} (a target file is given by its path, as ./{name}.toml)"
+        "{missing} (to use a target file, give its path, such as ./{name}.toml)"
     ))
 }
 

@@ -100,7 +100,7 @@ pub const CHOICES: &[NodeChoice] = &[
     },
     NodeChoice {
         name: "one-way",
-        about: "links from one side to the other, but not back",
+        about: "links between two sides, in one direction only",
         nodes_min: 2,
         victims: Victims::Shape(|nodes, rng| {
             let mut from = shuffled(nodes, rng);

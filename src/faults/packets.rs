@@ -73,7 +73,7 @@ pub const DUPLICATE: Family = Family {
 
 pub const REORDER: Family = Family {
     name: "reorder",
-    about: "deliver some packets after the packet that follows them",
+    about: "swap some packets with the next packet",
     strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),

@@ -25,7 +25,7 @@ pub const FAMILY: Family = Family {
         },
         Mode {
             name: "torn",
-            about: "unsynced writes partly survive: some sectors and part of the appended data",
+            about: "only some unsynced sectors and part of the appended data survive",
             strength: Strength::Drawn {
                 example: "7 (a seed that selects the surviving data)",
                 draw: |rng| {

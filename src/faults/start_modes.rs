@@ -24,7 +24,7 @@ pub const UPGRADE: Family = Family {
 
 pub const CONFIG_DRIFT: Family = Family {
     name: "config-drift",
-    about: "restart nodes with settings that differ from the rest, then revert them",
+    about: "restart nodes with mismatched settings, then restore the original settings",
     strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nothing, |testbed, selected| {
         inject(&CONFIG_DRIFT, StartMode::Drifted, testbed, selected)

@@ -67,7 +67,7 @@ pub struct Entered {
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     #[error(
-        "the sandbox must be entered by a single-threaded process, but this one has {threads} \
+        "only a single-threaded process can enter the sandbox, but this one has {threads} \
          threads; enter it before starting any threads"
     )]
     Threads { threads: usize },

@@ -223,7 +223,9 @@ impl Description {
             ));
         }
         if self.process.is_empty() || self.process.iter().any(|p| p.command.is_empty()) {
-            return Err("a target needs a [[process]], and each needs a `command`".to_owned());
+            return Err(
+                "a target needs a [[process]], and each process needs a `command`".to_owned(),
+            );
         }
         let families = || FAMILIES.iter().map(|family| family.name);
         let mut of = self.hook.iter().filter_map(|hook| hook.fault.as_deref());
@@ -312,7 +314,7 @@ impl Description {
                 Model::from_name(name).ok_or_else(|| {
                     format!(
                         "{workload} promises {name:?}, which is not a consistency model; \
-                         `faultbench list consistency` names them"
+                         `faultbench list consistency` shows the models"
                     )
                 })
             };

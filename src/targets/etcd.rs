@@ -56,7 +56,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
     let is = |name: &str, choice: &str| options.get(name).is_some_and(|chosen| chosen == choice);
     let lease = options.get("lease").and_then(|lease| lease.parse().ok());
     let lease = lease.filter(|seconds| *seconds > 0);
-    let lease = lease.ok_or("option lease of target etcd must be a number of seconds")?;
+    let lease = lease.ok_or("the etcd option `lease` must be a number of seconds")?;
     Ok(Box::new(Etcd {
         choices: Choices {
             serializable: is("reads", "serializable"),

@@ -73,7 +73,7 @@ pub fn find(
         let path = dir.join(program);
         let path_shown = path.display();
         let problem = format!(
-            "there is no program {path_shown}, which the target starts: correct the target file, or \
+            "cannot find the target's program {path_shown}: correct the target file, or \
              give --binary {program}=PATH"
         );
         return Some(path).filter(is_file).ok_or(problem);

@@ -80,13 +80,13 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "redis-cluster",
-        about: "Redis Cluster, three primaries with a replica each; all keys are on one of them",
+        about: "Redis Cluster, three primaries with a replica each; one primary holds all keys",
         description: include_str!("files/redis-cluster.toml"),
         driver: Some(redis::cluster::driver),
     },
     TargetKind {
         name: "postgres",
-        about: "PostgreSQL: one server, or a primary with standbys that can be read from",
+        about: "PostgreSQL: one server, or a primary with readable standbys",
         description: include_str!("files/postgres.toml"),
         driver: None,
     },

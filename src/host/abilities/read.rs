@@ -45,7 +45,7 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
         ),
         ability(
             "store-space",
-            "histories and logs of runs",
+            "storing histories and logs",
             store_space(store),
         ),
     ]
@@ -136,7 +136,7 @@ fn netem() -> State {
         };
     }
     no(
-        "sch_netem is neither loaded nor among the kernel's modules",
+        "sch_netem is neither loaded nor available as a kernel module",
         "no action needed",
     )
 }

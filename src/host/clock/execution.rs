@@ -21,7 +21,7 @@ use super::tracee::{Stop, Tracee};
 use crate::host::listener::{Call, Listener};
 use crate::host::refused::Refused;
 
-const MEANING: &str = "cannot install the node's clock in a program";
+const MEANING: &str = "cannot make a program use the node's fake clock";
 
 /// The result of an intercepted exec.
 #[derive(Debug, PartialEq, Eq)]

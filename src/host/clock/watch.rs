@@ -22,7 +22,7 @@ use crate::host::refused::Refused;
 /// How long to wait for an exec's result before checking whether the process has exited.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(1);
 
-const MEANING: &str = "cannot install the fake clock in a node's programs";
+const MEANING: &str = "cannot make a node's programs use the fake clock";
 
 /// The watcher of a process tree that is about to start.
 #[derive(Debug)]

@@ -60,7 +60,7 @@ impl Namespace {
             Refused::namespaces(
                 "setns(CLONE_NEWNET)",
                 errno,
-                "a namespace cannot be entered",
+                "cannot enter a network namespace",
             )
         })
     }

@@ -32,7 +32,7 @@ pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
         let mut batch = Batch::default();
         batch.address(index, link::port_address(port, nodes));
         batch.link_up(index, 0, Some(QUEUE_PACKETS));
-        batch.send(&namespace.netlink, "a TUN device cannot be configured")?;
+        batch.send(&namespace.netlink, "cannot configure a TUN device")?;
         wiring.namespaces.push(namespace);
         wiring.wires.push(Wire {
             fd,

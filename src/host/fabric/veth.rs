@@ -59,7 +59,10 @@ pub(super) fn connect(nodes: usize, far_mac: Mac) -> Result<Veths, Refused> {
         let mut batch = Batch::default();
         batch.address(index, link::port_address(port, nodes));
         batch.link_up(index, libc::IFF_NOARP, None);
-        batch.send(&namespace.netlink, "a node's veth cannot be configured")?;
+        batch.send(
+            &namespace.netlink,
+            "cannot configure a node's veth interface",
+        )?;
     }
     up.send(&middle.netlink, meaning)?;
     Ok(Veths { namespaces, middle })

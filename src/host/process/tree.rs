@@ -99,8 +99,8 @@ impl Tree {
             Err(error) => Err(io::Error::new(
                 error.kind(),
                 format!(
-                    "cannot inspect {} ({error}): a run whose processes change their user \
-                     needs the capability SYS_PTRACE",
+                    "cannot inspect {} ({error}): tracking processes that switch users needs the \
+                     capability SYS_PTRACE",
                     process.display()
                 ),
             )),

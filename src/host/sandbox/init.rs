@@ -56,7 +56,7 @@ pub(super) fn run(
 
 /// Asks the kernel to send `signal` to init when the outer process exits.
 fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
-    let meaning = "the run could outlive its command";
+    let meaning = "the run could keep going after faultbench exits";
     prctl::set_pdeathsig(signal)
         .map_err(|errno| Refused::new("prctl(PR_SET_PDEATHSIG)", errno, meaning))?;
     // The outer process may already be dead. Check the pipe, since getppid(2) is always 0 for PID

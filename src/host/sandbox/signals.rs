@@ -19,7 +19,7 @@ pub(super) struct Signals {
 impl Signals {
     pub(super) fn hold() -> Result<Signals, Refused> {
         let refused =
-            |errno| Refused::new("sigprocmask", errno, "signals cannot be passed to the run");
+            |errno| Refused::new("sigprocmask", errno, "cannot forward signals to the run");
         let mut held = SigSet::empty();
         held.add(Signal::SIGCHLD);
         ALWAYS_FORWARDED.into_iter().for_each(|s| held.add(s));

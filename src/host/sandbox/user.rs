@@ -29,7 +29,7 @@ fn has_capabilities(status: &str) -> bool {
 /// Moves the process into a new user namespace in which it is root.
 pub(crate) fn enter() -> Result<(), Refused> {
     let (uid, gid) = (geteuid(), getegid());
-    let meaning = "cannot create the user namespace needed to isolate a run without root";
+    let meaning = "cannot create a user namespace, which non-root runs need for isolation";
     unshare(CloneFlags::CLONE_NEWUSER)
         .map_err(|errno| Refused::namespaces("unshare(CLONE_NEWUSER)", errno, meaning))?;
     // An unprivileged process must disable setgroups(2) before it can map its gid.
@@ -40,7 +40,7 @@ pub(crate) fn enter() -> Result<(), Refused> {
     ] {
         std::fs::write(file, text).map_err(|error| {
             let errno = Errno::from_raw(error.raw_os_error().unwrap_or(0));
-            let meaning = "the user cannot be mapped to root of the new user namespace";
+            let meaning = "cannot map the current user to root in the new user namespace";
             Refused::namespaces(&format!("write({file})"), errno, meaning)
         })?;
     }

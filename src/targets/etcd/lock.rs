@@ -97,7 +97,9 @@ impl Lock {
         let request = json!({ "ID": session.id });
         let revoked = self.gateway.ask("/v3/lease/revoke", &request);
         match revoked.await {
-            Ok(_) => declined(format!("not the first in the queue within {QUEUE_FOR:?}")),
+            Ok(_) => declined(format!(
+                "did not reach the front of the queue within {QUEUE_FOR:?}"
+            )),
             Err(refusal) => Outcome::Info(refusal.reason()),
         }
     }
@@ -134,7 +136,7 @@ impl Lock {
         tokio::select! {
             biased;
             // Report a lost lock immediately.
-            () = lost => unavailable("the client lost the lock it held meanwhile"),
+            () = lost => unavailable("the client has since lost the lock"),
             asked = asked => match asked {
                 Ok(Ok(_)) => declined("this client does not hold it"),
                 Ok(Err(refusal)) => unavailable(refusal.reason()),

@@ -270,7 +270,9 @@ impl Channel {
         self.stream.read_u16().await.map_err(error_text)?;
         let length = self.stream.read_u32().await.map_err(error_text)? as usize;
         if kind != expected || length > FRAME_BYTES_MAX {
-            return Err(format!("the server sent a frame {kind} of {length} bytes"));
+            return Err(format!(
+                "the server sent an unexpected frame (type {kind}, {length} bytes)"
+            ));
         }
         let mut payload = vec![0; length + 1];
         self.stream

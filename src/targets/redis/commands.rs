@@ -51,7 +51,9 @@ async fn wait(redis: &mut Wire, durability: Durability, outcome: Outcome) -> Out
         Ok(replicas) if replicas >= Some(wanted.into()) => outcome,
         Ok(replicas) => {
             let replicas = replicas.unwrap_or(0);
-            Outcome::Info(format!("{replicas} of {wanted} replicas have it"))
+            Outcome::Info(format!(
+                "{replicas} of {wanted} replicas acknowledged the write"
+            ))
         }
         Err(WireError::Refused(why) | WireError::Unclear(why)) => Outcome::Info(why),
     }

@@ -65,7 +65,7 @@ impl Locks {
                         biased;
                         // Report a lost lock immediately.
                         () = until_lost(self.held.as_ref()) => {
-                            return unavailable("the client lost the lock it held meanwhile");
+                            return unavailable("the client has since lost the lock");
                         }
                         answer = tokio::time::timeout(ASK_WITHIN, released) => match answer {
                             Ok(answer) => answer,

@@ -75,7 +75,9 @@ impl Wire {
         self.0.read_u8().await?;
         let length = self.0.read_u32().await? as usize;
         if length > ANSWER_BYTES_MAX {
-            return Err(Problem::Lost(format!("the server sent {length} bytes")));
+            return Err(Problem::Lost(format!(
+                "the server's response is too long ({length} bytes)"
+            )));
         }
         let mut answer = vec![0; length];
         self.0.read_exact(&mut answer).await?;
@@ -132,7 +134,11 @@ fn number(from: &mut &[u8]) -> Result<u64, Problem> {
         0xcd | 0xda | 0xdc | 0xde => from.try_get_u16()?.into(),
         0xce | 0xdb | 0xdd | 0xdf => from.try_get_u32()?.into(),
         0xcf => from.try_get_u64()?,
-        other => return Err(Problem::Lost(format!("the server sent a value {other:#x}"))),
+        other => {
+            return Err(Problem::Lost(format!(
+                "the server sent an unexpected MessagePack type {other:#x}"
+            )));
+        }
     })
 }
 

@@ -283,7 +283,9 @@ impl Session {
         let code = head.try_get_i32()?;
         let length = head.len();
         if of != self.requests {
-            return Err(Problem::Lost(format!("the server answered request {of}")));
+            return Err(Problem::Lost(format!(
+                "the server answered the wrong request (id {of})"
+            )));
         }
         match code {
             0 => Ok(answer.split_off(answer.len() - length)),
