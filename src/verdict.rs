@@ -224,7 +224,8 @@ fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, Str
     let facts = findings.facts.into_iter();
     let silent = facts.clone().flat_map(|facts| &facts.recovery);
     let silent = silent.filter_map(|(node, served)| {
-        let what = format!("{node} did not serve again within --recovery-deadline after the load");
+        let what =
+            format!("{node} did not serve again within --recovery-deadline after the load ended");
         served.as_ref().err().map(|why| (what, why))
     });
     let missing = facts.clone().flat_map(|facts| &facts.final_reads_missing);

@@ -103,7 +103,7 @@ pub struct CheckArgs {
     #[arg(long)]
     staleness: bool,
 
-    /// Emulate another tool's options, output and exit codes; its options follow the tool name
+    /// Emulate another tool's options, output and exit codes; put its options after its name
     #[arg(long = "as", value_name = "TOOL", value_parser = ["elle-cli"])]
     tool: Option<String>,
 
@@ -112,7 +112,7 @@ pub struct CheckArgs {
           value_parser = crate::duration::parse)]
     budget: Duration,
 
-    /// Skip and report unreadable lines; if any are skipped, the verdict is at best unknown
+    /// Skip and report unreadable lines; if any are skipped, the verdict cannot be valid
     #[arg(long)]
     skip_bad_lines: bool,
 

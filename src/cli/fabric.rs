@@ -60,8 +60,8 @@ mod linux {
                 None => Ok((ProcessTracking::Namespaces, None)),
                 Some(why) => {
                     errln!(
-                        "using --fabric loopback, which supports fewer faults, because this host \
-                         refuses namespaces: {why}"
+                        "using --fabric loopback, which supports fewer faults. This host does not \
+                         allow namespaces: {why}"
                     );
                     let backend = Backend::Loopback;
                     loopback(FabricChoice { backend, why })

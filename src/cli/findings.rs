@@ -31,7 +31,7 @@ With --versions, the summary shows which versions changed a result.
 
 Exit codes: 0 if all results were expected, including known violations; otherwise as for `gate`.")]
 pub struct FindingsArgs {
-    /// Run only the case with this name; if none has it, run all cases whose name contains TEXT
+    /// Run only the case named TEXT; if there is none, run all cases whose name contains TEXT
     #[arg(long, value_name = "TEXT")]
     only: Option<String>,
 

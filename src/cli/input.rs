@@ -94,8 +94,7 @@ fn no_history(dir: &Path) -> AnalysisError {
     let why = match other {
         Some(other) => format!(
             "the directory has no history, only {other}: Jepsen writes history.edn when a run \
-             ends, \
-             and again with `lein run analyze`"
+             ends; to recreate it, use `lein run analyze`"
         ),
         None => format!(
             "the directory has no history; expected one of history.jsonl, {}",

@@ -135,7 +135,7 @@ impl ShrinkOptions {
         let page = run.page();
         if let Err(error) = html::add_smallest(&page, &report::section(&shrunk)) {
             let page = page.display();
-            tracing::warn!("{page} does not show the smallest plan: {error}");
+            tracing::warn!("cannot update {page} with the smallest plan: {error}");
         }
         Ok(shrunk)
     }

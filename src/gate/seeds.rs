@@ -80,7 +80,8 @@ impl FromStr for Seeds {
                 Seeds::These(some) => all.extend(some),
                 Seeds::Endless { .. } => {
                     return Err(format!(
-                        "invalid seeds {text:?}: a range with no end must stand alone"
+                        "invalid seeds {text:?}: a range with no end cannot be combined with \
+                         other seeds"
                     ));
                 }
             }

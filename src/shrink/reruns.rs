@@ -313,7 +313,7 @@ async fn replay(mut command: Command) -> Result<Results, String> {
         Some(_) => {}
     }
     serde_json::from_slice(&ended.stdout)
-        .map_err(|error| format!("a run's results cannot be read: {error}"))
+        .map_err(|error| format!("cannot read a run's results: {error}"))
 }
 
 #[deprecated = "renamed to `StopReason`"]

@@ -119,7 +119,7 @@ impl OnOptions {
             let workers = job.resources.count();
             let cancel = engine.cancel(id);
             errln!(
-                "job {id} on {name}, in {workers} shards. The job keeps running after Ctrl-C: \
+                "job {id} on {name} has {workers} shards. The job keeps running after Ctrl-C: \
                  reattach with --resume, or cancel it with `{cancel}`"
             );
         }

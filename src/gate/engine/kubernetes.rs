@@ -30,8 +30,8 @@ impl Engine for Kubernetes {
     fn describe(&self, job: &Job) -> Result<String, String> {
         let resources = &job.resources;
         let image = resources.image.as_ref().ok_or(
-            "a Kubernetes worker needs an image: --image NAME, or `image` under [on] in the gate \
-             file; ci/Containerfile builds one",
+            "a Kubernetes worker needs an image: pass --image NAME, or set `image` under [on] in \
+             the gate file. To build an image, use ci/Containerfile",
         )?;
         let name = format!("faultbench-{}-{}", label(&job.name), job.began_s);
         let limits = [
