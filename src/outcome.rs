@@ -92,7 +92,9 @@ impl FinishedRun {
             None => (None, None, Vec::new()),
         };
         warnings.extend(clients::warnings(&setting, &self.facts));
-        warnings.extend(statistics.as_ref().and_then(coverage::unfelt));
+        if verdict.exit() != verdict::Exit::Safety {
+            warnings.extend(statistics.as_ref().and_then(coverage::unfelt));
+        }
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),

@@ -71,9 +71,8 @@ pub fn sentence(
         Some(fault) => Some(format!(
             "No fault was active; the previous fault was {fault}."
         )),
-        None => (!windows.is_empty()).then(|| {
-            "The bug needs no fault: it appeared before the first fault began.".to_owned()
-        }),
+        None => (!windows.is_empty())
+            .then(|| "No fault was active: this happened before the first fault began.".to_owned()),
     }
 }
 

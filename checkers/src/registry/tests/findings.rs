@@ -96,6 +96,21 @@ const CASES: &[Case] = &[
         wrong: &[5, 7],
     },
     Case {
+        checker: "list-append",
+        claims: &[Model::SnapshotIsolation],
+        history: &[
+            (0, "txn", r#"[["append",7,1]]"#),
+            (1, "txn", r#"[["append",8,2]]"#),
+            (2, "txn", r#"[["r",7,[1]], ["r",8,[]]]"#),
+            (3, "txn", r#"[["r",7,[]], ["append",8,3]]"#),
+            (4, "txn", r#"[["r",8,[2,3]]]"#),
+        ],
+        title: "Long fork",
+        summary: "two transactions disagree on which write came first. T3 depends on T1's write, \
+                  but missed T2's. T4 depends on T2's write, but missed T1's",
+        wrong: &[5, 7],
+    },
+    Case {
         checker: "leader-per-term",
         claims: &[],
         history: &[(0, "inspect", r#"["n1",4]"#), (1, "inspect", r#"["n2",4]"#)],

@@ -48,6 +48,14 @@ pub(crate) fn headline(
                 write(second, edges[0])
             )
         }
+        ([RW, WR | WW, RW, WR | WW], _) => {
+            let (one, other) = (edges[0], edges[2]);
+            format!(
+                "two transactions disagree on which write came first. {} depends on {}'s write, \
+                 but missed {}'s. {} depends on {}'s write, but missed {}'s",
+                one.from, other.to, one.to, other.from, one.to, other.to
+            )
+        }
         (_, [first, rest @ ..]) if why.len() > EDGES_MAX => format!(
             "{first}, though a chain of {} dependencies puts {} ahead of {}",
             rest.len(),
@@ -70,7 +78,7 @@ pub(crate) fn headline(
 fn title(kinds: &[Kinds]) -> &'static str {
     let only = |kinds: &[Kinds], mask: Kinds| kinds.iter().all(|kind| kind & mask != 0);
     match kinds {
-        [RW, WR, RW, WR] => "Long fork",
+        [RW, WR | WW, RW, WR | WW] => "Long fork",
         [RW, ..] if only(kinds, RW) => "Write skew",
         [RW, rest @ ..] if rest.contains(&RW) => "Missed writes",
         [RW, rest @ ..] if only(rest, PROCESS) => "Own write not read",
