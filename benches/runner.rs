@@ -66,6 +66,7 @@ fn plan() -> Plan {
         nemesis: Vec::new(),
         mixed: false,
         simulated: false,
+        virtual_time: None,
         concurrency: 10,
         rate_per_s: RATE_PER_S,
         time_limit_ms: LOAD.as_millis() as u64,

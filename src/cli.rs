@@ -123,6 +123,10 @@ enum Command {
     #[cfg(can_run)]
     #[command(hide = true)]
     Time,
+    /// Execute a plan inside the kernel for virtual time
+    #[cfg(can_run)]
+    #[command(hide = true)]
+    Guest,
 }
 
 /// The clap definition of all commands and options.
@@ -182,6 +186,8 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Command::Node(args) => node::main(&args),
         #[cfg(can_run)]
         Command::Time => time::main(),
+        #[cfg(can_run)]
+        Command::Guest => crate::execute::guest::main().map_err(Failure::harness),
     };
     result.unwrap_or_else(|failure| {
         errln!("faultbench: {}", failure.message);

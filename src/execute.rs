@@ -1,5 +1,9 @@
 //! Executes a plan: creates the network and the cluster, drives the runner, checks the history.
 
+mod exchange;
+pub mod guest;
+pub mod virtual_time;
+
 use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::PathBuf;
@@ -27,6 +31,7 @@ use crate::simulation::judged::Judged;
 use crate::store::RunDir;
 use crate::targets;
 use crate::verdict;
+use virtual_time::Kernel;
 
 /// Creates the progress display for one run.
 pub type ProgressOf = fn() -> Box<dyn Progress>;
@@ -41,6 +46,8 @@ pub struct Options {
     pub capture: bool,
     /// `None` picks the best fabric that the host supports.
     pub fabric: Option<FabricChoice>,
+    /// Repeat a run in virtual time and compare the histories.
+    pub twice: bool,
     pub log: RunLog,
     pub progress: ProgressOf,
     /// When faultbench was started.
@@ -52,11 +59,12 @@ const WATCH_EVERY: Duration = Duration::from_millis(250);
 
 /// Runs or simulates a plan. The calling process must be a sandbox's controller. An error means
 /// that the harness failed.
-pub fn execute(plan: Plan, options: &Options) -> Result<Results, String> {
+pub fn execute(mut plan: Plan, options: &Options) -> Result<Results, String> {
     if plan.setting.simulated {
         return Judged::of(plan, options.limits)?.keep(&options.store);
     }
     let started = SystemTime::now();
+    let kernel = Kernel::for_run(&mut plan.setting)?;
     let setting = plan.setting.clone();
     let dir = outcome::begin(&options.store, &plan, started)?;
     // If locking fails, the run continues, but listings show it as killed until it finishes.
@@ -67,14 +75,23 @@ pub fn execute(plan: Plan, options: &Options) -> Result<Results, String> {
         .map_err(|error| format!("cannot write {}: {error}", dir.log().display()))?;
     tracing::info!(seed = setting.seed, dir = %dir.path().display(), "run begins");
 
-    let ran = drive(plan, &dir, options)?;
+    let (ran, virtual_run) = match &kernel {
+        Some(kernel) => kernel
+            .drive(plan, &dir, options)
+            .map(|(ran, run)| (ran, Some(run)))?,
+        None => (drive(plan, &dir, options)?, None),
+    };
     let history = dir.history();
     let source = history.display().to_string();
     let file = File::open(&history).map_err(|error| format!("cannot read {source}: {error}"))?;
     let input = Box::new(BufReader::new(file));
     let recorded = Recording { input, source };
     let mut survey = Survey::default();
-    let results = ran.judge(setting, started, recorded, options.limits, &mut survey);
+    let mut results = ran.judge(setting, started, recorded, options.limits, &mut survey);
+    if let Some((kernel, run)) = kernel.zip(virtual_run) {
+        results.warnings.extend(kernel.warnings(&run, &dir));
+        results.virtual_time = Some(run);
+    }
     if results.verdict.exit_code == 0 && !options.keep_data {
         let removed = dir.remove_data();
         removed.map_err(|error| format!("cannot remove the nodes' data: {error}"))?;

@@ -3,6 +3,7 @@
 //! - `sandbox` ensures that no process outlives a run.
 //! - `fabric` is the network between nodes.
 //! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
+//! - `uml` boots the kernel for runs in virtual time.
 //! - `abilities` detects which features the host supports, and `machine` describes the host.
 
 pub mod abilities;
@@ -19,3 +20,4 @@ pub mod nss;
 pub mod process;
 pub mod refused;
 pub mod sandbox;
+pub mod uml;

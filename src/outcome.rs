@@ -10,6 +10,7 @@ use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::consistency::{Model, ModelSet};
 use faultbench_checkers::history::Pairing;
 use faultbench_checkers::registry::{Judged, Words};
+use serde::{Deserialize, Serialize};
 
 use crate::analysis::{Analysis, Examples, Limits, Request, analyse, analyse_watched};
 use crate::explanation::Context;
@@ -25,6 +26,7 @@ use crate::store::RunDir;
 use crate::verdict::{self, VerdictInputs, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
+#[derive(Serialize, Deserialize)]
 pub struct FinishedRun {
     pub facts: RunFacts,
     /// Unexpected node exits.
@@ -111,6 +113,7 @@ impl FinishedRun {
             network: self.network,
             machine: machine::describe(),
             target_version: self.target_version,
+            virtual_time: None,
             times_ms: self.times,
             dir: String::new(),
             explanations: Vec::new(),

@@ -8,6 +8,7 @@ pub mod origin;
 pub mod schedule;
 pub mod script;
 pub mod swarm;
+pub mod virtual_time;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,6 +29,7 @@ use crate::seed::Seed;
 use origin::{AssignedClient, Origin};
 use schedule::{FaultTiming, PlannedFault};
 use script::Script;
+use virtual_time::VirtualTime;
 
 /// The version of the plan's file format.
 pub const PLAN_VERSION: u32 = 2;
@@ -79,6 +81,9 @@ pub struct Setting {
     /// The nodes run in one process, with simulated time, disks and network.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
+    /// The run happens in a deterministic user-mode Linux.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub virtual_time: Option<VirtualTime>,
     /// The original `faultbench run` arguments, except the seed. Empty for other commands.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub asked: Vec<String>,
@@ -110,6 +115,11 @@ impl Setting {
     /// explicit list of calls.
     pub fn is_drawn(&self) -> bool {
         self.origin.is_none() && self.time_limit_ms < TIME_MS_MAX
+    }
+
+    /// Whether every run of a plan gives the same history.
+    pub fn is_deterministic(&self) -> bool {
+        self.simulated || self.virtual_time.is_some()
     }
 
     fn validate(&self) -> Result<(), PlanError> {

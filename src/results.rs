@@ -2,12 +2,14 @@
 //!
 //! A test checks the format against `docs/results.schema.json`.
 
+use std::collections::BTreeSet;
+use std::fmt;
 use std::io;
 use std::path::Path;
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::explanation::Explanation;
 use crate::plan::Setting;
@@ -45,13 +47,44 @@ pub struct Results {
     pub machine: String,
     /// The version reported by the target, if queried.
     pub target_version: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub virtual_time: Option<VirtualRun>,
     pub times_ms: Times,
     /// Where the run is stored.
     pub dir: String,
 }
 
+/// Identifies a run in virtual time.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct VirtualRun {
+    /// The SHA-256 of the kernel.
+    pub kernel: String,
+    pub kernel_seed: u64,
+    /// The SHA-256 of `history.jsonl`.
+    pub history: String,
+    /// The programs that the kernel interrupted because they made no system call for too long.
+    pub preempted: BTreeSet<String>,
+    /// Whether a second run gave the same history; `None` without `--twice`.
+    pub repeatable: Option<bool>,
+}
+
+impl fmt::Display for VirtualRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "virtual time, kernel seed {}, history {:.12}",
+            self.kernel_seed, self.history
+        )?;
+        match self.repeatable {
+            Some(true) => f.write_str(", identical in a second run"),
+            Some(false) => f.write_str(", not repeatable"),
+            None => Ok(()),
+        }
+    }
+}
+
 /// How long things took, in milliseconds.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Times {
     /// From the start of faultbench to the first operation.
     pub first_op: Option<u64>,

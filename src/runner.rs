@@ -21,6 +21,7 @@ use std::time::Duration;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Process, Value};
 use faultbench_workloads::Workload;
+use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -104,7 +105,7 @@ pub trait Progress: Send + Sync {
 }
 
 /// Progress of the load phase.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct LoadSoFar {
     pub elapsed: Duration,
     pub limit: Duration,
@@ -113,7 +114,7 @@ pub struct LoadSoFar {
 }
 
 /// The runner's observations that are not part of the history.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct RunFacts {
     /// The client error that aborted the run, if any.
     pub client_broken: Option<String>,
@@ -124,6 +125,7 @@ pub struct RunFacts {
     /// Why startup or setup failed. If set, the later phases did not run.
     pub setup_failed: Option<String>,
     /// When the first operation was made.
+    #[serde(skip)]
     pub first_op: Option<std::time::Instant>,
     pub load: Duration,
     /// The longest stretch of the load phase in which the runner got no CPU time.

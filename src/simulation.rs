@@ -65,6 +65,12 @@ pub fn store_of(target: &str) -> Result<&'static StoreKind, String> {
 /// Checks that a plan's target and faults can be simulated.
 pub fn check(plan: &Plan) -> Result<(), String> {
     store_of(&plan.setting.target)?;
+    if plan.setting.virtual_time.is_some() {
+        return Err(
+            "a simulation already repeats exactly; remove --virtual, or use `faultbench run`"
+                .to_owned(),
+        );
+    }
     let mut families = plan.faults.iter().map(|planned| planned.fault.family());
     match families.find(|family| CANNOT.contains(family)) {
         Some(family) => Err(format!(

@@ -3,6 +3,7 @@
 mod asked;
 mod comparison;
 mod timing;
+mod virtual_time;
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -22,11 +23,13 @@ use crate::names::same;
 use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::swarm;
+use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, UNSUPPORTED};
 use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing};
 use crate::seed::Seed;
 use crate::targets::{self, description::Description};
 use asked::GivenArgs;
 use timing::TimingOptions;
+pub use virtual_time::VirtualOptions;
 
 /// What to run.
 #[derive(Args, Clone)]
@@ -87,9 +90,13 @@ pub struct PlanOptions {
     #[arg(long, short, default_value = "2n", value_parser = parse_concurrency, value_name = "N")]
     concurrency: Concurrency,
 
-    /// Operations per second across all clients [default: set by the workload, usually 400]
+    /// Operations per second across all clients [default: set by the workload, usually 400; at most
+    /// 100 with --virtual]
     #[arg(long, short, value_name = "HZ")]
     rate: Option<u32>,
+
+    #[command(flatten)]
+    virtual_time: VirtualOptions,
 }
 
 /// Generates a full plan or only its outline.
@@ -136,7 +143,8 @@ impl PlanSource {
         let Some(file) = &self.file else {
             return self.options.drawn(seed, cannot, draw);
         };
-        if let Some(other) = self.options.asked.0.first() {
+        let mut given = self.options.asked.0.iter();
+        if let Some(other) = given.find(|argument| !VirtualOptions::includes(argument)) {
             let problem = format!("--plan already defines all settings; remove {other}");
             return Err(Failure::usage(problem));
         }
@@ -144,7 +152,7 @@ impl PlanSource {
         plan.setting.seed = seed;
         // The original options would not reproduce this plan.
         plan.setting.asked.clear();
-        Ok(plan)
+        self.options.virtual_time.apply(plan)
     }
 }
 
@@ -267,6 +275,7 @@ impl TargetOptions {
             nemesis: Vec::new(),
             mixed: false,
             simulated: false,
+            virtual_time: None,
             concurrency: 1,
             rate_per_s: 1,
             time_limit_ms: TIME_MS_MAX,
@@ -313,6 +322,9 @@ impl PlanOptions {
 
     /// The fault families that a random mix must exclude, given the host and the fabric.
     pub fn cannot(&self, on: Option<FabricArg>) -> Vec<&'static str> {
+        if self.virtual_time.are_given() {
+            return UNSUPPORTED.to_vec();
+        }
         if self.is_swarm() { fabric::cannot(on) } else { Vec::new() }
     }
 
@@ -349,7 +361,10 @@ impl PlanOptions {
         let alone = self.run.setting(&self.target, self.workload(), seed)?;
         let description = targets::describe(&self.target).map_err(Failure::usage)?;
         let workload = workload_named(self.workload()).map(|kind| (kind.build)());
-        let suitable = workload.map_or(0, |workload| workload.rate_per_s());
+        let mut suitable = workload.map_or(0, |workload| workload.rate_per_s());
+        if self.virtual_time.are_given() {
+            suitable = suitable.min(DEFAULT_RATE_PER_S);
+        }
         let consistency = if self.consistency.is_empty() {
             alone.consistency.clone()
         } else {
@@ -389,6 +404,7 @@ impl PlanOptions {
             }),
         };
         let plan = draw(setting, &timing).map_err(Failure::usage)?;
+        let plan = self.virtual_time.apply(plan)?;
         targets::build(&plan.setting).map_err(Failure::usage)?;
         Ok(plan)
     }

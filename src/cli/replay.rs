@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use clap::Args;
 
+use super::options::VirtualOptions;
 use super::run::{OutputOptions, Series};
 use super::{CommandResult, Failure, sim};
 use crate::plan::Plan;
@@ -13,12 +14,13 @@ use crate::store::RunDir;
 /// Repeat an earlier run with the same operations and faults at the same times
 ///
 /// Process scheduling is not part of the plan, so results can differ between runs. Use --times to
-/// see how often a result reproduces.
+/// see how often a result reproduces. A run in virtual time repeats exactly.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   faultbench replay store/latest
   faultbench replay store/raft-bank/20260101T120000Z-7 --times 10
+  faultbench replay store/latest --virtual --kernel-seed 3
   faultbench replay plan.json")]
 pub struct ReplayArgs {
     /// A run directory, or a plan file
@@ -30,13 +32,21 @@ pub struct ReplayArgs {
     times: usize,
 
     #[command(flatten)]
+    virtual_time: VirtualOptions,
+
+    #[command(flatten)]
     output: OutputOptions,
 }
 
 pub fn main(args: ReplayArgs) -> CommandResult {
     let started = Instant::now();
     let path = if args.run.is_dir() { RunDir::open(&args.run).plan() } else { args.run };
-    let plan = Plan::load(&path).map_err(Failure::usage)?;
+    let mut plan = Plan::load(&path).map_err(Failure::usage)?;
+    if args.virtual_time.are_given() {
+        // The original options would not reproduce this run.
+        plan.setting.asked.clear();
+        plan = args.virtual_time.apply(plan)?;
+    }
     if plan.setting.simulated {
         return sim::replay(
             &plan,

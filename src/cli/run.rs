@@ -1,5 +1,6 @@
 //! `faultbench run`: tests a real cluster under faults.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -11,8 +12,9 @@ use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
 use crate::analysis::Limits;
-use crate::execute::{Options, ProgressOf, execute};
+use crate::execute::{Options, ProgressOf, execute, virtual_time};
 use crate::gate::seeds::SeedList;
+use crate::host::fabric::FabricChoice;
 use crate::log;
 use crate::plan::Plan;
 use crate::report::layout::fitted;
@@ -30,6 +32,7 @@ Examples:
   faultbench run --workload set --nemesis partition:leader,kill:all --overlap
   faultbench run --workload register --nemesis pause --bug stale-reads --runs 20 --seed 1
   faultbench run --workload register --nemesis partition --consistency pram,causal
+  faultbench run --target etcd --workload lock --nemesis pause --virtual --seed 1
   faultbench run --workload set --nemesis all --seeds 1..1000 --until-fails --shrink
 
 {}", Exit::help()))]
@@ -94,6 +97,10 @@ pub struct OutputOptions {
     #[arg(long, value_enum, value_name = "KIND")]
     pub fabric: Option<FabricArg>,
 
+    /// With --virtual: run twice, and report whether the histories are identical
+    #[arg(long)]
+    twice: bool,
+
     /// Print the results as JSON
     #[arg(long)]
     pub json: bool,
@@ -130,6 +137,7 @@ impl OutputOptions {
         let switches = [
             (self.keep_data, "--keep-data"),
             (self.pcap, "--pcap"),
+            (self.twice, "--twice"),
             (self.quiet, "--quiet"),
         ];
         let switches = switches.into_iter().filter(|(is_on, _)| *is_on);
@@ -141,7 +149,33 @@ impl OutputOptions {
     /// Enters the sandbox: see [`enter_sandbox`].
     pub fn enter(&self, started: Instant, progress: ProgressOf) -> Result<Options, Failure> {
         let fabric = enter_sandbox(self.fabric)?;
-        Ok(Options {
+        Ok(self.options(fabric, started, progress))
+    }
+
+    /// Enters the sandbox if the plan needs one. A guest kernel already contains its processes.
+    fn enter_for(&self, plan: Option<&Plan>, started: Instant) -> Result<Options, Failure> {
+        let is_virtual = plan.is_some_and(|plan| plan.setting.virtual_time.is_some());
+        if self.twice && !is_virtual {
+            return Err(Failure::usage(
+                "--twice needs --virtual: runs in real time always differ",
+            ));
+        }
+        if !is_virtual {
+            return self.enter(started, progress::for_stderr);
+        }
+        if self.fabric.is_some_and(|fabric| fabric != FabricArg::User) {
+            return Err(Failure::usage("--virtual supports only --fabric user"));
+        }
+        Ok(self.options(None, started, progress::for_stderr))
+    }
+
+    fn options(
+        &self,
+        fabric: Option<FabricChoice>,
+        started: Instant,
+        progress: ProgressOf,
+    ) -> Options {
+        Options {
             store: self.store.to_path_buf(),
             limits: Limits {
                 wall: self.budget,
@@ -152,8 +186,9 @@ impl OutputOptions {
             fabric,
             log: log::init(self.verbose),
             progress: if self.quiet { || Box::new(progress::Silent) } else { progress },
+            twice: self.twice,
             started,
-        })
+        }
     }
 }
 
@@ -162,6 +197,9 @@ pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
     for plan in plans {
         let target = targets::build(&plan.setting).map_err(Failure::usage)?;
         target.check_installed().map_err(Failure::usage)?;
+        if plan.setting.virtual_time.is_some() {
+            virtual_time::kernel().map_err(Failure::usage)?;
+        }
     }
     Ok(())
 }
@@ -197,8 +235,9 @@ impl Series {
         let runs = plans.len();
         let first = plans.next().transpose()?;
         check_installed(first.as_slice())?;
-        let options = output.enter(started, progress::for_stderr)?;
+        let options = output.enter_for(first.as_ref(), started)?;
         let (mut tally, mut broken) = (Vec::new(), None);
+        let (mut seeds, mut histories) = (BTreeSet::new(), BTreeSet::new());
         for plan in first.into_iter().map(Ok).chain(plans) {
             let plan = plan?;
             if !output.quiet {
@@ -212,6 +251,8 @@ impl Series {
             });
             let exit = results.verdict.exit();
             tally.push(exit);
+            seeds.insert(results.setting.seed);
+            histories.extend(results.virtual_time.map(|run| run.history));
             if results.interrupted {
                 break;
             }
@@ -224,6 +265,11 @@ impl Series {
         }
         if runs > 1 && !output.json {
             outln!("{}", Exit::tally(&tally));
+            match (seeds.len(), histories.len()) {
+                (1, 1) if tally.len() > 1 => outln!("repeatable: all histories are identical"),
+                (1, different @ 2..) => outln!("not repeatable: {different} different histories"),
+                _ => {}
+            }
         }
         self.shrink(broken.as_deref(), |within| ShrinkOptions {
             within,

@@ -72,8 +72,7 @@ pub struct ShrinkArgs {
 
 pub fn main(args: &ShrinkArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
-    let is_simulated = Plan::load(&run.plan()).is_ok_and(|plan| plan.setting.simulated);
-    if !is_simulated {
+    if !Plan::load(&run.plan()).is_ok_and(|plan| plan.setting.is_deterministic()) {
         // The sandbox stops all child processes when this process exits or is killed.
         enter_sandbox(args.fabric)?;
         log::init(0);
@@ -96,7 +95,7 @@ pub struct ShrinkOptions {
 }
 
 impl ShrinkOptions {
-    /// Shrinks a run's plan and prints the result. Unless the run was simulated, the calling
+    /// Shrinks a run's plan and prints the result. For a run in real time, the calling
     /// process must be a sandbox controller.
     pub fn shrink(&self, run: &Path) -> CommandResult {
         let shrunk = self.find(run)?;

@@ -1,7 +1,7 @@
 //! Active faults and the evidence that they took effect.
 
 use futures_util::future::BoxFuture;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::node::NodeId;
 
@@ -19,7 +19,7 @@ pub trait Injected: Send {
 }
 
 /// Whether a fault took effect.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Evidence {
     /// The fault was injected and its effect was observed.

@@ -23,6 +23,7 @@ pub(crate) fn setting() -> Setting {
             .collect(),
         mixed: false,
         simulated: false,
+        virtual_time: None,
         concurrency: 10,
         rate_per_s: 100,
         time_limit_ms: 20_000,

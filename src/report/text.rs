@@ -55,6 +55,11 @@ fn summarize(results: &Results, in_full: bool) -> String {
     if !results.setting.network.are_none() {
         field(&mut out, "network", &results.setting.network.to_string());
     }
+    fields(
+        &mut out,
+        "ran in",
+        results.virtual_time.as_ref().map(ToString::to_string),
+    );
     recovery(&mut out, results);
     problems(&mut out, &results.verdict, Some(results.verdict.exit()));
     for warning in &results.warnings {
@@ -87,10 +92,12 @@ pub(super) fn again(setting: &Setting, dir: &str) -> String {
 /// Formats a run as a single line, for use in a series of runs.
 pub fn line(results: &Results) -> String {
     let exit = results.verdict.exit();
+    let in_virtual_time = results.virtual_time.as_ref().map(|run| format!(" ({run})"));
     format!(
-        "{} seed {}: {}  {DIM}{}{DIM:#}\n",
+        "{} seed {}{}: {}  {DIM}{}{DIM:#}\n",
         word(exit),
         results.setting.seed,
+        in_virtual_time.unwrap_or_default(),
         results.sentence,
         results.dir
     )

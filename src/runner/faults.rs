@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_checkers::{Process, Value};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -15,14 +15,16 @@ use super::RunContext;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::faults::whom::{SelectedNodes, minority_side};
+use crate::names::Name;
 use crate::node::{NodeId, names};
 use crate::plan::schedule::PlannedFault;
 
 /// One fault as it happened.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FaultRecord {
     pub id: u32,
-    pub family: &'static str,
+    #[serde(deserialize_with = "crate::names::deserialize")]
+    pub family: Name,
     /// The request that produced this fault, such as `kill` or `kill:leader`.
     pub kind: String,
     /// Description of the planned fault.
@@ -33,10 +35,10 @@ pub struct FaultRecord {
     pub begin_ns: Option<i64>,
     pub end_ns: Option<i64>,
     /// Nodes that were cut off from a majority after injection.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub minority_side: Vec<NodeId>,
     /// Nodes that the fault stopped.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<NodeId>,
     pub evidence: Evidence,
 }

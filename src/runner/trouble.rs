@@ -6,10 +6,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use faultbench_workloads::Call;
+use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use tokio::time::Instant;
 
 use super::client::System;
+use crate::names::{self, Name};
 use crate::node::NodeId;
 
 #[derive(Default)]
@@ -26,9 +28,10 @@ pub struct ClientTrouble {
 }
 
 /// Counts how often a client exited while handling a call to the function `f`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ended {
-    pub f: &'static str,
+    #[serde(deserialize_with = "names::deserialize")]
+    pub f: Name,
     pub times: u64,
     /// The clients' latest error output, with a leading newline.
     pub complaints: String,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_workloads::{Call, Failure, Outcome};
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::RunContext;
@@ -35,7 +36,7 @@ pub struct Worker {
 }
 
 /// Why a call did not succeed, as far as is known.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unserved {
     /// The store rejected the call for an application reason, such as insufficient funds.
     Declined(String),

@@ -20,6 +20,8 @@ use crate::store::RunDir;
 
 /// The number of runs used to measure the reproduction rate.
 const MEASURED_RUNS: usize = 20;
+/// The number of runs that confirm the result in virtual time.
+const CONFIRMING_RUNS: usize = 2;
 /// If a plan's reproduction rate is below this threshold, the next larger plan is tried instead.
 const SHARE_MIN: f64 = 0.8;
 /// The percentage of the time limit that is reserved for measuring the reproduction rate.
@@ -97,8 +99,8 @@ pub fn shrink(
     let history = run.read_history().map_err(ShrinkError::Unfit)?;
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
-    if plan.setting.simulated {
-        // Fall back to the original plan, which always fails again in simulation.
+    if plan.setting.is_deterministic() {
+        // Fall back to the original plan, which always fails again.
         starts.push(plan.clone());
     }
     let until = started + within;
@@ -114,7 +116,12 @@ pub fn shrink(
         is_least,
         runs,
     } = found?;
-    let plan = with_clients_from_one(plan);
+    // In virtual time, only the exact plan that was tried is certain to fail again.
+    let plan = if plan.setting.virtual_time.is_some() {
+        plan
+    } else {
+        with_clients_from_one(plan)
+    };
     let file = run.smallest();
     plan.save(&file).map_err(ShrinkError::Broken)?;
     Ok(Shrunk {
@@ -233,7 +240,8 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reprodu
     let mut best: Option<(usize, Reproduction)> = None;
     for at in smallest_first {
         let plan = reruns.failed[at].0.clone();
-        let seen = reruns.measure(&plan, MEASURED_RUNS, is_hopeless);
+        let runs = if plan.setting.is_deterministic() { CONFIRMING_RUNS } else { MEASURED_RUNS };
+        let seen = reruns.measure(&plan, runs, is_hopeless);
         let is_enough = seen.share() >= SHARE_MIN || reruns.ended.is_some();
         let before = best.as_ref().map(|(_, before)| before.share());
         if before.is_none_or(|before| seen.share() > before) {

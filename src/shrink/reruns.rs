@@ -196,15 +196,24 @@ impl Trial for Reruns<'_> {
         let mut odds = Odds::default();
         let violation = self.violation;
         let mut example = None;
-        self.run(plan, odds.runs_left(), |results| {
-            example = example.take().or_else(|| results.example(violation));
-            odds.note(results.shows(violation));
-            match odds.answer() {
-                Some(_) => 0,
-                None => odds.runs_left(),
-            }
-        })?;
-        let fails = odds.answer()?;
+        // A run in virtual time is deterministic, so one run decides.
+        let is_virtual = plan.setting.virtual_time.is_some();
+        let mut answer = None;
+        self.run(
+            plan,
+            if is_virtual { 1 } else { odds.runs_left() },
+            |results| {
+                example = example.take().or_else(|| results.example(violation));
+                let is_shown = results.shows(violation);
+                odds.note(is_shown);
+                answer = if is_virtual { Some(is_shown) } else { odds.answer() };
+                match answer {
+                    Some(_) => 0,
+                    None => odds.runs_left(),
+                }
+            },
+        )?;
+        let fails = answer?;
         if fails {
             self.watch.smaller(plan, self.runs);
             self.failed

@@ -8,6 +8,7 @@ use nix::sys::utsname::uname;
 use nix::unistd::geteuid;
 
 use super::{Ability, State};
+use crate::host::uml;
 
 /// With less free space than this, a run of a few minutes may fill the disk.
 const STORE_FREE_BYTES_MIN: u64 = 1 << 30;
@@ -39,6 +40,11 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
         ),
         ability("fuse-device", "disk faults", device("/dev/fuse")),
         ability(
+            "virtual-time",
+            "repeatable runs with --virtual",
+            virtual_time(),
+        ),
+        ability(
             "netem",
             "informational: the fabric does not need netem",
             netem(),
@@ -62,6 +68,15 @@ fn partial(why: impl Into<String>, way_round: &str) -> State {
     State::Partial {
         why: why.into(),
         way_round: way_round.to_owned(),
+    }
+}
+
+fn virtual_time() -> State {
+    match uml::find_kernel() {
+        Ok(path) => State::Yes {
+            detail: path.display().to_string(),
+        },
+        Err(why) => no(why, uml::HOW_TO_GET),
     }
 }
 

@@ -26,6 +26,11 @@ pub fn table(setting: &Setting, run: Option<&Results>) -> String {
         ("Seed", setting.seed.to_string()),
     ];
     if let Some(run) = run {
+        rows.extend(
+            run.virtual_time
+                .iter()
+                .map(|run| ("Ran in", run.to_string())),
+        );
         rows.push(("Started", when(&run.started)));
         rows.push(("Machine", run.machine.clone()));
         rows.push(("Harness", format!("faultbench {}", run.faultbench)));

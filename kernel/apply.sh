@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0
+# Applies the changes in README.md to the Linux tree in the current directory.
+set -euo pipefail
+here=$(dirname "$(realpath "$0")")
+
+# edit FILE SED-SCRIPT: fails unless the script changes the file.
+edit() {
+    sed -E -i.before "$2" "$1"
+    if cmp -s "$1" "$1.before"; then
+        echo "cannot apply '$2' to $1: this version of Linux is not supported; try --download" >&2
+        exit 1
+    fi
+    if [[ $2 == *faultbench_* ]]; then sed -i '1i #include <faultbench.h>' "$1"; fi
+}
+
+# prepend FILE FUNCTION CODE: inserts code at the start of a function.
+prepend() { edit "$1" "/^[a-z].*[ *]$2\(.*[^;]\$/,/^\{/ s|^\{|{ $3|"; }
+
+cp "$here/faultbench.h" arch/um/include/shared/
+cp "$here/faultbench.c" arch/um/kernel/
+echo 'obj-y += faultbench.o' >>arch/um/kernel/Makefile
+
+# Randomness comes from the seed alone.
+prepend arch/um/os-Linux/util.c os_getrandom 'return faultbench_random(buf, len);'
+prepend drivers/char/random.c _mix_pool_bytes 'return;'
+prepend drivers/char/random.c add_interrupt_randomness 'return;'
+
+# Only faultbench.c charges time, and the scheduler sees that time exactly.
+edit arch/um/kernel/skas/syscall.c '/^\ssyscall = /a faultbench_charge_syscall(syscall);'
+edit arch/um/kernel/skas/syscall.c 's/IS_ERR_VALUE\(ret\)/false/'
+prepend arch/um/kernel/time.c timer_read 'return time_travel_time / TIMER_MULTIPLIER;'
+prepend arch/um/kernel/time.c sched_clock 'return time_travel_time;'
+
+# Trapped instructions and endless loops.
+loop=arch/um/os-Linux/skas/process.c
+prepend $loop userspace 'int alarms = 0;'
+edit $loop '/current_mm_sync\(/a faultbench_before_user();'
+edit $loop '/UPT_SYSCALL_NR.* = -1/a sig = faultbench_after_user(regs, sig, &alarms);'
+prepend arch/um/kernel/skas/stub_exe.c real_init 'faultbench_prepare_process();'
+
+# Reading the clock needs no system call. The vDSO is linked at address 0, as on real hardware.
+vdso=arch/x86/um/vdso
+prepend $vdso/um_vdso.c __vdso_clock_gettime 'if (faultbench_read_clock(clock, ts, 1)) return 0;'
+prepend $vdso/um_vdso.c __vdso_gettimeofday \
+    'if (faultbench_read_clock(CLOCK_REALTIME, tz ? NULL : tv, 1000)) return 0;'
+edit $vdso/vma.c '/mmap_write_unlock/i if (faultbench_map_clock(mm, um_vdso_addr)) vma = ERR_PTR(-ENOMEM);'
+edit $vdso/vdso.lds.S 's/(define VDSO_PRELINK).*/\1 0/'
+
+# The guest's memory does not need /dev/shm, which is small in containers.
+prepend arch/um/os-Linux/mem.c make_tempfile \
+    'return faultbench_syscall(FB_SYS_MEMFD_CREATE, (long)"guest", FB_MFD_CLOEXEC, 0);'
+
+# Host files belong to root in the guest, whoever started it. The host still checks each access.
+edit fs/hostfs/hostfs_kern.c '/i_[ug]id_write/ s/st->[ug]id/0/'
+
+# Messages go to standard error for the whole run, so that no console is needed.
+prepend arch/um/drivers/stderr_console.c unregister_stderr 'return 0;'

@@ -1,0 +1,86 @@
+//! System setup and shutdown inside the guest.
+
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::{env, fs, io};
+
+use nix::mount::{MsFlags, mount};
+use nix::sys::resource::{Resource, setrlimit};
+use nix::sys::statfs::statfs;
+use nix::unistd::{chroot, sethostname};
+
+/// Where the guest sees the host directory that it may write to.
+pub const SHARED: &str = "/run/faultbench";
+
+const HOSTFS_MAGIC: u64 = 0x00c0_ffee;
+const OPEN_FILES_MAX: u64 = 16_384;
+
+/// Whether this process is the first process of a guest.
+pub fn is_first_process() -> bool {
+    let is_hostfs = statfs("/").is_ok_and(|root| root.filesystem_type().0 as u64 == HOSTFS_MAGIC);
+    is_hostfs && std::process::id() == 1
+}
+
+/// Builds the guest's file system: the host's files, below a layer in memory that takes all writes.
+pub fn set_up() -> io::Result<()> {
+    let shared = fs::canonicalize("/proc/self/cwd/..")?;
+    // Any directory can hold the layer. Every host has /proc.
+    mount_memory(Path::new("/proc"))?;
+    fs::create_dir("/proc/upper")?;
+    fs::create_dir("/proc/work")?;
+    let layers = "lowerdir=/,upperdir=/proc/upper,workdir=/proc/work";
+    mount_new("overlay", Path::new("/proc/root"), Some(Path::new(layers)))?;
+    env::set_current_dir("/proc/root")?;
+    mount(Some("."), "/", None::<&str>, MsFlags::MS_MOVE, None::<&str>)?;
+    chroot(".")?;
+    for (kind, path) in [
+        ("proc", "/proc"),
+        ("sysfs", "/sys"),
+        ("devtmpfs", "/dev"),
+        ("devpts", "/dev/pts"),
+        ("tmpfs", "/dev/shm"),
+        ("tmpfs", "/run"),
+    ] {
+        mount_new(kind, Path::new(path), None)?;
+    }
+    symlink("/proc/self/fd", "/dev/fd")?;
+    for (fd, name) in ["stdin", "stdout", "stderr"].iter().enumerate() {
+        symlink(format!("fd/{fd}"), format!("/dev/{name}"))?;
+    }
+    mount_new("hostfs", Path::new(SHARED), Some(&shared))?;
+    setrlimit(Resource::RLIMIT_NOFILE, OPEN_FILES_MAX, OPEN_FILES_MAX)?;
+    Ok(sethostname("localhost")?)
+}
+
+/// Mounts an empty file system that lives in the guest's memory.
+pub fn mount_memory(path: &Path) -> io::Result<()> {
+    mount_new("tmpfs", path, None)
+}
+
+/// Moves a mount, which uncovers the directory below it.
+pub fn move_mount(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    Ok(mount(
+        Some(from),
+        to,
+        None::<&str>,
+        MsFlags::MS_MOVE,
+        None::<&str>,
+    )?)
+}
+
+fn mount_new(kind: &str, path: &Path, options: Option<&Path>) -> io::Result<()> {
+    fs::create_dir_all(path)?;
+    mount(Some(kind), path, Some(kind), MsFlags::empty(), options).map_err(|errno| {
+        io::Error::other(format!(
+            "cannot mount {kind} on {}: {errno}",
+            path.display()
+        ))
+    })
+}
+
+/// Ends the guest. Call this function only if [`is_first_process`] returned true.
+pub fn power_off() {
+    // SAFETY: reboot(2) takes no pointers.
+    unsafe { libc::reboot(libc::RB_POWER_OFF) };
+}
