@@ -31,6 +31,7 @@ edit arch/um/kernel/skas/syscall.c '/^\ssyscall = /a faultbench_charge_syscall(s
 edit arch/um/kernel/skas/syscall.c 's/IS_ERR_VALUE\(ret\)/false/'
 prepend arch/um/kernel/time.c timer_read 'return time_travel_time / TIMER_MULTIPLIER;'
 prepend arch/um/kernel/time.c sched_clock 'return time_travel_time;'
+prepend arch/um/kernel/time.c time_travel_sleep 'faultbench_idle();'
 
 # Trapped instructions and endless loops.
 loop=arch/um/os-Linux/skas/process.c
@@ -46,6 +47,12 @@ prepend $vdso/um_vdso.c __vdso_gettimeofday \
     'if (faultbench_read_clock(CLOCK_REALTIME, tz ? NULL : tv, 1000)) return 0;'
 edit $vdso/vma.c '/mmap_write_unlock/i if (faultbench_map_clock(mm, um_vdso_addr)) vma = ERR_PTR(-ENOMEM);'
 edit $vdso/vdso.lds.S 's/(define VDSO_PRELINK).*/\1 0/'
+
+# Seccomp traps report the caller's address and call number, as on real hardware.
+for file in kernel/seccomp.c kernel/signal.c; do
+    edit $file 's/KSTK_EIP\(\w+\)/instruction_pointer(current_pt_regs())/'
+done
+edit kernel/seccomp.c 's/syscall_rollback\(.*/PT_REGS_AX(current_pt_regs()) = this_syscall;/'
 
 # The guest's memory does not need /dev/shm, which is small in containers.
 prepend arch/um/os-Linux/mem.c make_tempfile \

@@ -15,6 +15,9 @@
 
 /* A system call takes a random time between this minimum and three times as much. */
 #define SYSCALL_NS_MIN 1024
+/* After this many calls without an idle moment, calls are slower, so that retry loops end sooner. */
+#define BUSY_CALLS 2048
+#define BUSY_FACTOR 16
 /* sched_yield(2) sleeps, so that the thread that the caller is waiting for can run. */
 #define YIELD_NS 50000
 /* After this many free system calls in a row, the next one takes time. */
@@ -26,6 +29,7 @@
 
 static struct rnd_state entropy, durations;
 static struct faultbench_clock *clock;
+static unsigned long calls_since_idle;
 
 static int __init set_seed(char *text, int *add)
 {
@@ -109,15 +113,22 @@ static bool is_free(int number)
 	return false;
 }
 
+void faultbench_idle(void)
+{
+	calls_since_idle = 0;
+}
+
 void faultbench_charge_syscall(int number)
 {
 	static int free_calls;
+	unsigned long ns;
 
 	if (is_free(number) && ++free_calls < FREE_CALLS_MAX)
 		return;
 	spend(free_calls < FREE_CALLS_MAX ? 0 : FREE_CALLS_MAX * SYSCALL_NS_MIN);
 	free_calls = 0;
-	spend(SYSCALL_NS_MIN + prandom_u32_state(&durations) % (2 * SYSCALL_NS_MIN));
+	ns = SYSCALL_NS_MIN + prandom_u32_state(&durations) % (2 * SYSCALL_NS_MIN);
+	spend(++calls_since_idle > BUSY_CALLS ? BUSY_FACTOR * ns : ns);
 	if (number == __NR_sched_yield)
 		suspend(YIELD_NS);
 }

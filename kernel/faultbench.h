@@ -10,6 +10,7 @@ long faultbench_random(void *buffer, unsigned long bytes);
 void faultbench_before_user(void);
 int faultbench_after_user(struct uml_pt_regs *regs, int signal, int *alarms);
 void faultbench_charge_syscall(int number);
+void faultbench_idle(void);
 int faultbench_map_clock(struct mm_struct *mm, unsigned long vdso);
 
 /* The page below the vDSO. Programs read the time from this page without a system call. */
