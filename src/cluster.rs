@@ -8,11 +8,13 @@ mod clocks;
 mod command;
 mod disks;
 mod first_start;
-mod hooks;
+pub mod hosts;
 mod log;
 mod member;
 mod network;
+mod nodes;
 mod probe;
+mod replace;
 mod testbed;
 
 use std::net::Ipv4Addr;
@@ -29,14 +31,17 @@ use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::node::NodeId;
 use crate::runner::client::{Client, System};
+use crate::targets::Target;
+use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement};
 use crate::targets::seat::{ClientLocation, Network};
-use crate::targets::{NodeStatus, Target};
+use crate::targets::template::Template;
 
 use clocks::Clocks;
 use disks::Disks;
 use member::Member;
 use network::Clients;
+use nodes::Nodes;
 
 /// The real processes of one target. Each node has its own network namespace.
 pub struct Cluster {
@@ -46,14 +51,36 @@ pub struct Cluster {
     target: Target,
     members: Vec<Member>,
     addresses: Arc<[Ipv4Addr]>,
+    access: Arc<Access>,
     /// The network that workload clients connect from.
     clients: Arc<dyn Network>,
     /// The network used for monitoring. It reaches every node regardless of partitions.
     watch: Arc<dyn Network>,
 }
 
-/// Timeout for a status request. A healthy node always responds sooner.
-const STATUS_WITHIN: Duration = Duration::from_millis(300);
+/// The nodes of a run: either a [`Cluster`] that faultbench starts, or existing [`hosts`].
+pub trait Deployment: System + Testbed {
+    /// Waits until the nodes serve clients, starting them if necessary. Returns the time taken.
+    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>>;
+
+    /// Fails if clients see data from an earlier run.
+    fn check_unused(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Looks for crashed nodes. Called several times per second.
+    fn poll(&self) {}
+
+    /// Releases the nodes at the end of a run.
+    fn finish(&self) -> Ending;
+}
+
+/// The state in which a run left its nodes.
+pub struct Ending {
+    pub crashes: Vec<String>,
+    /// Describes the repairs that existing hosts need, if any.
+    pub damage: Option<String>,
+}
 
 impl Cluster {
     /// Creates a cluster without starting it. Node `n1` keeps its data and logs in `dir/n1`.
@@ -75,10 +102,12 @@ impl Cluster {
                 logs: dir.to_owned(),
             })
         };
+        let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
         Ok(Cluster {
             clients: network(target.description.clients),
             watch: network(ClientPlacement::Outside),
-            addresses: nodes.map(|node| fabric.address(node)).collect(),
+            access: target.access(&addresses)?,
+            addresses,
             disks: Disks::new(&members, needs),
             clocks: Arc::new(Clocks::new(fabric.nodes(), needs.clocks)),
             fabric,
@@ -96,19 +125,8 @@ impl Cluster {
             node,
             addresses: Arc::clone(&self.addresses),
             network: Arc::clone(network),
+            access: Arc::clone(&self.access),
         }
-    }
-
-    /// Asks every node for its status. A node's entry is `None` if the node does not respond.
-    async fn statuses(&self) -> Vec<Option<NodeStatus>> {
-        futures_util::future::join_all(self.all().map(|node| self.status(node))).await
-    }
-
-    async fn status(&self, node: NodeId) -> Option<NodeStatus> {
-        let seat = self.seat(node, &self.watch);
-        let status = self.target.status(&seat);
-        let answer = tokio::time::timeout(STATUS_WITHIN, status).await;
-        answer.ok().flatten()
     }
 
     fn start_process(&self, node: NodeId, process: usize) -> Result<(), String> {
@@ -232,11 +250,50 @@ impl System for Cluster {
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            if self.target.says_leader() {
-                self.until_one_leads(within).await?;
-            }
-            self.until_caught_up(within).await
-        })
+        Box::pin(self.until_settled(within))
+    }
+}
+
+impl Deployment for Cluster {
+    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>> {
+        Box::pin(self.bring_up(within))
+    }
+
+    fn poll(&self) {
+        self.watch();
+    }
+
+    fn finish(&self) -> Ending {
+        let crashes = self.crashes();
+        self.stop();
+        Ending {
+            crashes,
+            damage: None,
+        }
+    }
+}
+
+impl Nodes for Cluster {
+    const STATUS_WITHIN: Duration = Duration::from_millis(300);
+
+    fn target(&self) -> &Target {
+        &self.target
+    }
+
+    fn monitor(&self, node: NodeId) -> ClientLocation {
+        self.seat(node, &self.watch)
+    }
+
+    async fn run_command(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        env: &[(&str, &str)],
+    ) -> Result<(), String> {
+        let mut task = self.task(node, argv)?;
+        for (name, value) in env {
+            task.set_env(name, value);
+        }
+        task.run_aside().await.map_err(|failed| failed.why)
     }
 }

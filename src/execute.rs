@@ -14,9 +14,9 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::analysis::Limits;
-use crate::cluster::Cluster;
+use crate::cluster::hosts::Hosts;
+use crate::cluster::{Cluster, Deployment, Ending};
 use crate::faults::Needs;
-use crate::faults::testbed::Testbed;
 use crate::host::fabric::{Fabric, FabricChoice};
 use crate::log::RunLog;
 use crate::node::NodeId;
@@ -57,8 +57,8 @@ pub struct Options {
 /// How often to check for crashed nodes.
 const WATCH_EVERY: Duration = Duration::from_millis(250);
 
-/// Runs or simulates a plan. The calling process must be a sandbox's controller. An error means
-/// that the harness failed.
+/// Runs or simulates a plan. To start a local cluster, the calling process must be a sandbox's
+/// controller. An error means that the harness failed.
 pub fn execute(mut plan: Plan, options: &Options) -> Result<Results, String> {
     if plan.setting.simulated {
         return Judged::of(plan, options.limits)?.keep(&options.store);
@@ -116,20 +116,63 @@ fn network(setting: &Setting, dir: &RunDir, options: &Options) -> Result<Arc<Fab
     Ok(Arc::new(fabric))
 }
 
+/// The nodes of a run, and the runtime of their clients.
+struct Site {
+    cluster: Arc<dyn Deployment>,
+    runtime: Runtime,
+    network: String,
+    target_version: Option<String>,
+}
+
+impl Site {
+    fn of(plan: &Plan, dir: &RunDir, options: &Options) -> Result<Site, String> {
+        if targets::has_hosts(&plan.setting) {
+            Site::on_hosts(plan, dir)
+        } else {
+            Site::local(plan, dir, options)
+        }
+    }
+
+    fn local(plan: &Plan, dir: &RunDir, options: &Options) -> Result<Site, String> {
+        let fabric = network(&plan.setting, dir, options)?;
+        let needs = Needs::of(plan.faults.iter().map(|planned| &planned.fault));
+        let runtime = runtime_in_hub(&fabric)?;
+        let target = targets::build(&plan.setting)?;
+        Ok(Site {
+            network: fabric.backend().backend.to_string(),
+            target_version: runtime.block_on(targets::version::detect(&target)),
+            cluster: Arc::new(Cluster::new(fabric, target, &dir.nodes(), needs)?),
+            runtime,
+        })
+    }
+
+    fn on_hosts(plan: &Plan, dir: &RunDir) -> Result<Site, String> {
+        let logs = dir.nodes();
+        std::fs::create_dir_all(&logs)
+            .map_err(|error| format!("cannot create {}: {error}", logs.display()))?;
+        let hosts = Hosts::open(plan, &logs)?;
+        tracing::info!(hosts = ?hosts.summary());
+        if !plan.faults.is_empty() {
+            hosts.drill()?;
+        }
+        Ok(Site {
+            network: "hosts".to_owned(),
+            target_version: hosts.version(),
+            cluster: Arc::new(hosts),
+            runtime: Runtime::new().map_err(no_runtime)?,
+        })
+    }
+}
+
 fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, String> {
-    let fabric = network(&plan.setting, dir, options)?;
-    let network = fabric.backend().backend.to_string();
-    let needs = Needs::of(plan.faults.iter().map(|planned| &planned.fault));
-    let runtime = runtime_in_hub(&fabric)?;
-    let target = targets::build(&plan.setting)?;
-    let target_version = runtime.block_on(targets::version::detect(&target));
+    let site = Site::of(&plan, dir, options)?;
+    let (cluster, runtime) = (site.cluster, site.runtime);
     let (stopper, stop) = stop_pair();
     let progress = (options.progress)();
     let within = plan.setting.recovery_deadline();
     let history = dir.history();
     let recorder = Recorder::create(&history)
         .map_err(|error| format!("cannot write {}: {error}", history.display()))?;
-    let cluster = Arc::new(Cluster::new(fabric, target, &dir.nodes(), needs)?);
     runtime.spawn(interrupts(stopper));
     // Spawn onto the runtime, because this thread is not in the clients' namespace.
     let aborted = |error| format!("the run ended abnormally: {error}");
@@ -151,7 +194,7 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
         Some(Ok((took, _))) => {
             let run = run_and_watch(Arc::clone(&context), Arc::clone(&cluster));
             let facts = runtime.block_on(runtime.spawn(run)).map_err(aborted)?;
-            cluster.watch();
+            cluster.poll();
             (facts, Some(took))
         }
         not_ready => {
@@ -163,10 +206,14 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
             (facts, None)
         }
     };
-    let crashes = cluster.crashes();
-    cluster.stop();
+    let Ending { crashes, damage } = cluster.finish();
     runtime.shutdown_background();
-    let mut harness: Vec<String> = facts.heal_failure.clone().into_iter().collect();
+    let mut harness: Vec<String> = facts
+        .heal_failure
+        .clone()
+        .into_iter()
+        .chain(damage)
+        .collect();
     if let Err(error) = context.recorder.close() {
         harness.push(format!("the history is incomplete: {error}"));
     }
@@ -175,8 +222,8 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
         facts,
         crashes,
         harness,
-        network,
-        target_version,
+        network: site.network,
+        target_version: site.target_version,
         times,
     })
 }
@@ -184,13 +231,13 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
 /// Waits until the cluster serves requests, and returns the time taken. Also returns the leader if
 /// `ask_leader` is set. Returns `None` if interrupted.
 async fn bring_up(
-    cluster: Arc<Cluster>,
+    cluster: Arc<dyn Deployment>,
     within: Duration,
     ask_leader: bool,
     stop: Stop,
 ) -> Option<Result<(Duration, Option<NodeId>), String>> {
     let serves = async {
-        let took = cluster.bring_up(within).await?;
+        let took = cluster.until_ready(within).await?;
         let leader = if ask_leader { cluster.leader().await } else { None };
         Ok((took, leader))
     };
@@ -201,11 +248,17 @@ async fn bring_up(
 }
 
 /// Runs the plan while watching for crashed nodes.
-async fn run_and_watch(context: Arc<RunContext>, cluster: Arc<Cluster>) -> RunFacts {
+async fn run_and_watch(context: Arc<RunContext>, cluster: Arc<dyn Deployment>) -> RunFacts {
+    if let Err(problem) = cluster.check_unused().await {
+        return RunFacts {
+            client_broken: Some(problem),
+            ..RunFacts::default()
+        };
+    }
     let watch = tokio::spawn(async move {
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
-            cluster.watch();
+            cluster.poll();
         }
     });
     let facts = runner::run(&context).await;
@@ -256,5 +309,9 @@ fn runtime_in_hub(fabric: &Arc<Fabric>) -> Result<Runtime, String> {
                 .expect("a thread of a sandbox's controller may enter its own namespaces");
         })
         .build()
-        .map_err(|error| format!("cannot start the clients' runtime: {error}"))
+        .map_err(no_runtime)
+}
+
+fn no_runtime(error: io::Error) -> String {
+    format!("cannot start the clients' runtime: {error}")
 }

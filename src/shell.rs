@@ -10,7 +10,7 @@ pub fn command(args: &[String]) -> String {
 /// Quotes an argument for the shell, if necessary.
 pub fn quote(arg: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=.,:/+".contains(c);
-    if arg.chars().all(plain) {
+    if !arg.is_empty() && arg.chars().all(plain) {
         arg.to_owned()
     } else {
         format!("'{}'", arg.replace('\'', r"'\''"))

@@ -3,6 +3,8 @@
 //! A [`Description`] defines how nodes run, for built-in targets and target files alike. A
 //! [`Driver`] implements the client side of a built-in target.
 
+pub mod access;
+mod borrowed;
 pub mod description;
 mod drained;
 #[cfg(feature = "run")]
@@ -114,7 +116,9 @@ pub type Options = BTreeMap<String, String>;
 /// A target, configured for one run.
 pub struct Target {
     pub description: Description,
-    /// Only built-in targets have a driver.
+    /// The value of `{run}`. It does not come from the seed, because a replay needs new keys too.
+    pub run: String,
+    /// Only built-in targets, and files that borrow their clients, have a driver.
     driver: Option<Box<dyn Driver>>,
     /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
@@ -136,7 +140,8 @@ pub fn describe(name: &str) -> Result<Description, String> {
     }
     if name.contains('/') || Path::new(name).extension().is_some_and(|e| e == "toml") {
         let path = Path::new(name);
-        let description = Description::from_file(path)?;
+        let mut description = Description::from_file(path)?;
+        borrowed::complete(&mut description).map_err(|problem| format!("{name}: {problem}"))?;
         return match description.client {
             ClientKind::Embedded => Err(format!(
                 "{name}: the client `embedded` is for built-in targets; use `resp`, \
@@ -176,6 +181,11 @@ fn described(setting: &Setting) -> Result<Description, String> {
     Ok(description)
 }
 
+/// Whether the run tests a cluster on existing hosts.
+pub fn has_hosts(setting: &Setting) -> bool {
+    describe(&setting.target).is_ok_and(|description| description.has_hosts())
+}
+
 pub fn is_built_in(name: &str) -> bool {
     built_in(name).is_some()
 }
@@ -201,7 +211,10 @@ fn built_in(name: &str) -> Option<&'static TargetKind> {
 /// Builds the target for a run. Fails if the target is unknown or does not support the settings.
 pub fn build(setting: &Setting) -> Result<Target, String> {
     let description = described(setting)?;
-    let kind = built_in(&setting.target);
+    let kind = match &description.client {
+        ClientKind::BuiltIn(name) => built_in(name),
+        _ => built_in(&setting.target),
+    };
     let name = &description.name;
     let workloads = description.workloads.iter().map(String::as_str);
     if !workloads
@@ -228,6 +241,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
             format!("target {name} has {min} to {max} nodes, not {nodes}")
         });
     }
+    description.check_setting(setting)?;
     manners::check(&description, setting)?;
     let options = choose(&description, &setting.options)?;
     let faultbench = std::env::current_exe()
@@ -236,8 +250,11 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         Some(make) => Some(make(setting, &options)?),
         None => None,
     };
+    // A run in virtual time must repeat exactly, and starts with empty disks.
+    let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
         description,
+        run: format!("r{:012x}", run >> 16),
         driver,
         recovery_deadline: setting.recovery_deadline(),
         workload: setting.workload.clone(),
@@ -292,6 +309,7 @@ impl Target {
             data,
             description: &self.description,
             options: &self.options,
+            run: &self.run,
         }
     }
 
@@ -312,13 +330,15 @@ impl Target {
                 Ok(command) => Box::new(stdio::Program::new(seat, command)),
                 Err(problem) => Box::new(NoClient(problem)),
             },
-            (ClientKind::Resp, _) => {
-                Box::new(redis::resp::RespClient::new(seat, self.description.port))
-            }
+            (ClientKind::Resp, _) => Box::new(redis::resp::RespClient::new(seat.server(), seat)),
+            (ClientKind::Redis(url), _) => match redis::resp::server(&self.render(url, &place)) {
+                Ok(server) => Box::new(redis::resp::RespClient::new(server, seat)),
+                Err(problem) => Box::new(NoClient(problem)),
+            },
             (ClientKind::Http(base), _) => {
                 Box::new(http_kv::Documents::new(seat, &self.render(base, &place)))
             }
-            (ClientKind::Embedded, Some(driver)) => driver.connect(seat),
+            (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => driver.connect(seat),
             _ => Box::new(NoClient("this target has no embedded client".to_owned())),
         }
     }
@@ -405,6 +425,13 @@ impl Target {
         })
     }
 
+    /// The command that opens a root shell on a node's host.
+    pub fn shell(&self, node: NodeId) -> Result<NodeCommand, String> {
+        let unknown = vec![Ipv4Addr::UNSPECIFIED; self.description.nodes.max];
+        let place = self.place(node, &unknown, Path::new("/"));
+        self.command(&self.description.shell_command(), &place)
+    }
+
     fn program(&self, program: &str, package: Option<&str>) -> Result<PathBuf, String> {
         programs::find(program, package, &self.description.dir, &self.binaries)
     }
@@ -413,6 +440,7 @@ impl Target {
     pub fn check_installed(&self) -> Result<(), String> {
         sql::check_built(&self.description.client)?;
         let nowhere = [Ipv4Addr::LOCALHOST];
+        self.access(&nowhere)?;
         let place = self.place(NodeId(0), &nowhere, Path::new("/"));
         for (program, package) in self.description.programs() {
             self.program(&self.render(program, &place), package)?;

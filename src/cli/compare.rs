@@ -61,7 +61,7 @@ pub fn main(args: &CompareArgs) -> CommandResult {
         .plans_to_compare(&args.targets, seed, &cannot)?;
     check_installed(&plans)?;
     let title = title(&plans[0], seed);
-    let options = args.output.enter(started, progress::for_stderr)?;
+    let options = args.output.enter(&plans, started, progress::for_stderr)?;
     let (mut rows, mut exit) = (Vec::new(), Exit::Valid);
     for plan in plans {
         if !args.output.quiet {

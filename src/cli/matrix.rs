@@ -152,11 +152,12 @@ impl MatrixOptions {
             list(&mine);
             return Ok(None);
         }
-        for case in &mine {
-            check_installed(&[check(case)?])?;
-        }
+        let outlines = mine.iter().map(check).collect::<Result<Vec<_>, _>>()?;
+        check_installed(&outlines)?;
         let cannot = fabric::cannot(self.output.fabric);
-        let options = self.output.enter(started, progress::bar_on_terminal)?;
+        let options = self
+            .output
+            .enter(&outlines, started, progress::bar_on_terminal)?;
         let folder = Folder::of(&self.output.store, name);
         let journal = folder.prepare(cases, self.shard, self.resume);
         let journal =

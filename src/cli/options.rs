@@ -372,6 +372,7 @@ impl PlanOptions {
         };
         let nemesis = match &self.schedule {
             Some(script) => script.requests(),
+            None if description.has_hosts() => self.requests(Seed(seed), &description.forbidden()),
             None => self.requests(Seed(seed), cannot),
         };
         let overlap = self.overlap || self.is_swarm();

@@ -9,6 +9,7 @@ use faultbench_workloads::WORKLOADS;
 use super::options::{TargetOptions, fresh_seed};
 use super::run::{OutputOptions, check_installed};
 use super::{CommandResult, Failure};
+use crate::cluster::hosts::Hosts;
 use crate::execute::execute;
 use crate::plan::Plan;
 use crate::probe;
@@ -52,7 +53,17 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     check_installed(&plans)?;
     let options = args
         .output
-        .enter(started, || Box::new(report::progress::Silent))?;
+        .enter(&plans, started, || Box::new(report::progress::Silent))?;
+    if let Some(plan) = plans
+        .first()
+        .filter(|plan| targets::has_hosts(&plan.setting))
+    {
+        let hosts = Hosts::open(plan, &options.store).map_err(Failure::harness)?;
+        hosts.drill().map_err(Failure::harness)?;
+        if !args.output.json {
+            outln!("hosts\n  {}", hosts.summary().join("\n  "));
+        }
+    }
     let mut worst = Exit::Valid;
     let mut all = Vec::new();
     for plan in plans {

@@ -146,9 +146,28 @@ impl OutputOptions {
         args.chain([budget]).chain(fabric).collect()
     }
 
-    /// Enters the sandbox: see [`enter_sandbox`].
-    pub fn enter(&self, started: Instant, progress: ProgressOf) -> Result<Options, Failure> {
-        let fabric = enter_sandbox(self.fabric)?;
+    /// Prepares this process to execute the plans. For local clusters, enters the sandbox: see
+    /// [`enter_sandbox`]. Existing hosts need `ssh`, `sudo` or `nsenter`, which a sandbox breaks.
+    pub fn enter(
+        &self,
+        plans: &[Plan],
+        started: Instant,
+        progress: ProgressOf,
+    ) -> Result<Options, Failure> {
+        let has_hosts = |plan: &Plan| targets::has_hosts(&plan.setting);
+        let fabric = if !plans.iter().any(has_hosts) {
+            enter_sandbox(self.fabric)?
+        } else if !plans.iter().all(has_hosts) {
+            return Err(Failure::usage(
+                "one command cannot test both existing hosts and local clusters; run them separately",
+            ));
+        } else if self.pcap || self.fabric.is_some() {
+            return Err(Failure::usage(
+                "existing hosts do not support --pcap or --fabric",
+            ));
+        } else {
+            None
+        };
         Ok(self.options(fabric, started, progress))
     }
 
@@ -161,7 +180,11 @@ impl OutputOptions {
             ));
         }
         if !is_virtual {
-            return self.enter(started, progress::for_stderr);
+            return self.enter(
+                plan.map_or(&[], std::slice::from_ref),
+                started,
+                progress::for_stderr,
+            );
         }
         if self.fabric.is_some_and(|fabric| fabric != FabricArg::User) {
             return Err(Failure::usage("--virtual supports only --fabric user"));
@@ -192,10 +215,14 @@ impl OutputOptions {
     }
 }
 
-/// Checks that the programs needed by the plans are installed.
+/// Checks that the programs needed by the plans are installed, and that their faults are allowed.
 pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
     for plan in plans {
         let target = targets::build(&plan.setting).map_err(Failure::usage)?;
+        target
+            .description
+            .check_plan(plan)
+            .map_err(Failure::usage)?;
         target.check_installed().map_err(Failure::usage)?;
         if plan.setting.virtual_time.is_some() {
             virtual_time::kernel().map_err(Failure::usage)?;

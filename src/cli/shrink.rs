@@ -113,6 +113,12 @@ impl ShrinkOptions {
         };
         // Resolve `latest` first, because the next run will move the link.
         let run = RunDir::open(&run.canonicalize().map_err(missing)?);
+        if Plan::load(&run.plan()).is_ok_and(|plan| crate::targets::has_hosts(&plan.setting)) {
+            return Err(Failure::usage(
+                "cannot shrink a run on existing hosts, because shrinking needs many clusters at \
+                 once; use `faultbench fixture` to minimize the history",
+            ));
+        }
         let fabric = self.fabric.and_then(|fabric| fabric.to_possible_value());
         let fabric = fabric.map(|value| format!("--fabric={}", value.get_name()));
         let settings = Settings {

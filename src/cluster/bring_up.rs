@@ -5,12 +5,10 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 use super::command::NotReady;
-use super::{Cluster, STATUS_WITHIN, log};
+use super::nodes::{Nodes, READY_POLL};
+use super::{Cluster, log};
 use crate::node::NodeId;
 use crate::targets::description::Start;
-use crate::targets::one_leads;
-
-const READY_POLL: Duration = Duration::from_millis(20);
 
 /// Timeout for a request to create the resources that clients need. After a timeout we retry,
 /// because the server may have lost the request.
@@ -115,11 +113,7 @@ impl Cluster {
             let deadline = Deadline { start, within };
             self.until_serves(node, process, deadline).await?;
         }
-        if self.target.says_leader() {
-            self.until_one_leads(within).await
-        } else {
-            Ok(())
-        }
+        self.until_one_leads(within).await
     }
 
     async fn until_serves(
@@ -144,38 +138,6 @@ impl Cluster {
                     self.check_no_exits()?;
                     deadline.wait("the setup did not succeed", not_yet).await?;
                 }
-            }
-        }
-        Ok(())
-    }
-
-    /// Waits until all nodes report the same leader. Fails on timeout.
-    pub(super) async fn until_one_leads(&self, within: Duration) -> Result<(), String> {
-        let deadline = Instant::now() + within;
-        while let Err(why) = self.one_leads().await {
-            if Instant::now() >= deadline {
-                return Err(format!("{why} after {within:.1?}"));
-            }
-            tokio::time::sleep(READY_POLL).await;
-        }
-        Ok(())
-    }
-
-    async fn one_leads(&self) -> Result<(), String> {
-        one_leads(&self.statuses().await).map(drop)
-    }
-
-    /// Waits until every node has caught up with the others. Fails on timeout.
-    pub(super) async fn until_caught_up(&self, within: Duration) -> Result<(), String> {
-        let deadline = Instant::now() + within;
-        for node in self.all() {
-            let seat = self.seat(node, &self.watch);
-            let caught_up = || timeout(STATUS_WITHIN, self.target.has_caught_up(&seat));
-            while caught_up().await != Ok(true) {
-                if Instant::now() >= deadline {
-                    return Err(format!("{node} had not caught up after {within:.1?}"));
-                }
-                tokio::time::sleep(READY_POLL).await;
             }
         }
         Ok(())

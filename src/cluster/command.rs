@@ -15,7 +15,7 @@ use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
 
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMAND_POLL: Duration = Duration::from_millis(2);
 /// Shell exit codes for "not executable" and "not found".
 const NOT_EXECUTED: [i32; 2] = [126, 127];

@@ -17,6 +17,11 @@ const ERROR_WORDS: &[&str] = &["error", "fatal", "panic", "panicked", "critical"
 /// the last lines. Returns an empty string for empty logs.
 pub fn failure_excerpt(logs: &[PathBuf]) -> String {
     let texts: Vec<String> = logs.iter().map(|log| end_of(log, SHOWN_BYTES)).collect();
+    excerpt(&texts)
+}
+
+/// Like [`failure_excerpt`], for output that is not in a file.
+pub fn excerpt(texts: &[String]) -> String {
     let lines = || texts.iter().flat_map(|text| text.lines());
     let mut excerpt: Vec<&str> = lines().filter(|line| is_error(line)).collect();
     if excerpt.is_empty() {

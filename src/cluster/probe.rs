@@ -63,7 +63,12 @@ impl Cluster {
         let server = authority.as_str().parse();
         let server = server.map_err(|_| "the URL's host must be {ip}:port".to_owned())?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        let mut http = Http::new(self.seat(node, &self.watch), server);
+        let mut seat = self.seat(node, &self.watch);
+        // A store that uses TLS may report its health on a plain port.
+        if seat.access.tls.is_some() && uri.scheme_str() != Some("https") {
+            seat.access = Default::default();
+        }
+        let mut http = Http::new(seat, server);
         let answer = http.ask(Method::GET, path, Vec::new()).await;
         let status = answer.map_err(|error| error.to_string())?.status;
         status

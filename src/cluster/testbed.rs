@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use super::nodes::Nodes;
 use super::{Cluster, disks};
 use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
 use crate::link::Link;
@@ -14,47 +15,26 @@ use crate::link::counters::LinkCounters;
 use crate::link::impositions::Imposed;
 use crate::node::NodeId;
 use crate::skew::Skew;
-use crate::targets::newest_leader;
 use crate::trouble::DiskFault;
 
 /// Grace period between SIGTERM and SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Leader polling intervals. A status request is cheap, but a `leader` command starts a process on
-/// each node.
-const LEADER_STATUS_POLL: Duration = Duration::from_millis(200);
-const LEADER_COMMAND_POLL: Duration = Duration::from_secs(2);
 
 impl Testbed for Cluster {
     fn nodes(&self) -> usize {
         self.members.len()
     }
 
-    /// Runs the target's `leader` command, if any. Otherwise returns the leader of the newest term.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        Box::pin(async {
-            if !self.target.description.leader.is_empty() {
-                return self.leader_by_command().await;
-            }
-            newest_leader(&self.statuses().await)
-        })
+        Box::pin(self.find_leader())
     }
 
     fn tells_leaders_every(&self) -> Option<Duration> {
-        match self.target.says_leader() {
-            true => Some(LEADER_STATUS_POLL),
-            false if self.target.description.leader.is_empty() => None,
-            false => Some(LEADER_COMMAND_POLL),
-        }
+        self.leader_poll()
     }
 
     fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
-        Box::pin(async move {
-            if !self.target.description.leader.is_empty() {
-                return self.leads_by_command(node).await;
-            }
-            let status = self.status(node).await;
-            status.is_some_and(|status| status.leader == Some(node))
-        })
+        Box::pin(self.is_leader(node))
     }
 
     fn hooks<'a>(

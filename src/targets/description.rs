@@ -3,7 +3,10 @@
 //! `docs/targets.md` documents every field for users.
 
 mod client;
+mod hosts;
+mod nodes;
 mod process;
+mod security;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,9 +25,11 @@ use super::template::Template;
 use crate::faults::FAMILIES;
 use crate::faults::testbed::Moment;
 use crate::names;
-use crate::typed::{self, Whole};
+use crate::typed;
 pub use client::{ClientKind, ClientPlacement, Database};
+pub use nodes::Nodes;
 pub use process::{On, Probe, ProcessKind, Start};
+pub use security::{LoginSettings, TlsSettings};
 
 /// The maximum size of a target file.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -37,6 +42,15 @@ pub struct Description {
     #[serde(default)]
     pub name: String,
     pub nodes: Nodes,
+    /// The fault families that may be injected on existing hosts.
+    #[serde(default, deserialize_with = "typed::list")]
+    pub allow: Vec<String>,
+    /// A command that opens a root shell on `{host}`. Defaults to `ssh`.
+    #[serde(default)]
+    pub shell: Argv,
+    /// The systemd service that runs the store on existing hosts. Detected by default.
+    #[serde(default)]
+    pub unit: Option<Template>,
     /// The port clients connect to.
     #[serde(default, deserialize_with = "typed::whole")]
     pub port: u16,
@@ -50,6 +64,11 @@ pub struct Description {
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
     pub client: ClientKind,
+    pub tls: Option<TlsSettings>,
+    pub login: Option<LoginSettings>,
+    /// True if a borrowed built-in client connects to the primary instead of its own node.
+    #[serde(skip)]
+    pub client_finds_primary: bool,
     #[serde(default)]
     pub clients: ClientPlacement,
     /// The default time limit for a node to resume serving requests.
@@ -69,6 +88,7 @@ pub struct Description {
     #[serde(default)]
     pub env: BTreeMap<String, Template>,
     /// The processes of a node, in start order.
+    #[serde(default)]
     pub process: Vec<ProcessKind>,
     /// A command whose first line of output is the version.
     #[serde(default)]
@@ -102,41 +122,6 @@ pub struct Description {
 
 /// A program and its arguments. An empty list means no command.
 pub type Argv = Vec<Template>;
-
-/// How many nodes a cluster has.
-#[derive(Debug, Clone, Copy, Deserialize)]
-#[serde(from = "NodesForm")]
-pub struct Nodes {
-    pub default: usize,
-    pub min: usize,
-    pub max: usize,
-}
-
-/// The syntax of `nodes` in a target file: either a number or a table.
-#[derive(Deserialize)]
-#[serde(
-    untagged,
-    expecting = "expected a number of nodes, or { default = 3, min = 1, max = 9 }"
-)]
-enum NodesForm {
-    Exactly(Whole),
-    Range {
-        default: Whole,
-        min: Whole,
-        max: Whole,
-    },
-}
-
-impl From<NodesForm> for Nodes {
-    fn from(form: NodesForm) -> Nodes {
-        let (default, min, max) = match form {
-            NodesForm::Exactly(nodes) => (nodes, nodes, nodes),
-            NodesForm::Range { default, min, max } => (default, min, max),
-        };
-        let [default, min, max] = [default, min, max].map(|Whole(nodes)| nodes as usize);
-        Nodes { default, min, max }
-    }
-}
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -216,13 +201,17 @@ impl Description {
                 "{problem} may only have letters, digits, - _ and ."
             ));
         }
-        let Nodes { default, min, max } = self.nodes;
+        let Nodes {
+            default, min, max, ..
+        } = self.nodes;
         if min == 0 || !(min..=max).contains(&default) {
             return Err(format!(
                 "`nodes` needs 1 <= min <= default <= max, but has {min}, {default} and {max}"
             ));
         }
-        if self.process.is_empty() || self.process.iter().any(|p| p.command.is_empty()) {
+        self.check_hosts()?;
+        let lacks_process = self.process.is_empty() && !self.has_hosts();
+        if lacks_process || self.process.iter().any(|p| p.command.is_empty()) {
             return Err(
                 "a target needs a [[process]], and each process needs a `command`".to_owned(),
             );
@@ -246,6 +235,7 @@ impl Description {
             return Err(names::missing("workload", unknown, known));
         }
         self.check_clients()?;
+        self.check_security()?;
         self.check_promises()?;
         self.check_options()?;
         let mut known: Vec<&str> = self.options.keys().map(String::as_str).collect();
@@ -336,6 +326,7 @@ impl Description {
         match store_named(&self.name).filter(|_| self.client == ClientKind::Embedded) {
             Some(store) => !store.has_leader,
             None if self.client == ClientKind::Embedded => self.leaderless,
+            None if matches!(self.client, ClientKind::BuiltIn(_)) && !self.leaderless => false,
             None => self.leader.is_empty(),
         }
     }
@@ -371,6 +362,9 @@ impl Description {
             .chain(client)
             .chain(self.env.values())
             .chain([&self.peers])
+            .chain(&self.shell)
+            .chain(&self.unit)
+            .chain(self.tls.iter().flat_map(|tls| &tls.name))
             .chain(processes)
     }
 
@@ -380,10 +374,12 @@ impl Description {
         let client = self.client.templates().into_iter();
         let mut templates = client.chain(self.env.values());
         let of_others = |text: &Template| text.names(&["peers", "others", "first"]);
-        self.clients == ClientPlacement::Outside && !templates.any(of_others)
+        self.clients == ClientPlacement::Outside
+            && !self.client_finds_primary
+            && !templates.any(of_others)
     }
 
-    /// Every program that the target runs, with its package if known.
+    /// Every program that the target runs on this machine, with its package if known.
     pub fn programs(&self) -> impl Iterator<Item = (&Template, Option<&str>)> {
         let client = match &self.client {
             ClientKind::Command(argv) => argv.first(),
@@ -411,7 +407,9 @@ impl Description {
                 .filter_map(|argv| argv.first())
                 .map(|program| (program, process.package.as_deref()))
         });
-        processes.chain(helpers).chain(client)
+        // Existing hosts have their own programs.
+        let on_nodes = processes.chain(helpers).filter(|_| !self.has_hosts());
+        on_nodes.chain(client)
     }
 }
 

@@ -10,9 +10,6 @@ mod leadership;
 mod lock;
 
 use futures_util::future::BoxFuture;
-use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use faultbench_workloads::{Call, Outcome};
@@ -20,6 +17,7 @@ use serde_json::{Value as Json, json};
 
 use super::outcomes::unsupported;
 use super::seat::ClientLocation;
+use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::node::NodeId;
 use crate::plan::Setting;
@@ -29,8 +27,7 @@ use kv::Kv;
 use leadership::Leadership;
 use lock::Lock;
 
-/// The client and peer ports. Both must match the target file.
-const PORT: u16 = 2379;
+/// Must match the target file.
 const PEER_PORT: u16 = 2380;
 /// The time limit for confirming the leader. It must be shorter than the status poll's timeout.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(150);
@@ -47,8 +44,7 @@ struct Choices {
 
 struct Etcd {
     choices: Choices,
-    /// Maps the known member ids to nodes.
-    members: Mutex<BTreeMap<String, NodeId>>,
+    members: MemberNames,
 }
 
 /// Creates the driver. Fails if the `lease` option is not a positive number of seconds.
@@ -63,17 +59,13 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
             fencing: is("fencing", "on"),
             lease: Duration::from_secs(lease),
         },
-        members: Mutex::default(),
+        members: MemberNames::default(),
     }))
-}
-
-fn server(address: Ipv4Addr) -> SocketAddr {
-    SocketAddr::from((address, PORT))
 }
 
 impl Driver for Etcd {
     fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
-        let gateway = Gateway::new(seat.clone(), server(seat.address()));
+        let gateway = Gateway::new(seat.clone(), seat.server());
         Box::new(Connection {
             kv: Kv {
                 gateway,
@@ -89,19 +81,17 @@ impl Driver for Etcd {
 
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut gateway = Gateway::new(seat.clone(), server(seat.address()));
+            let mut gateway = Gateway::new(seat.clone(), seat.server());
             let said = Leadership::said(&mut gateway).await.ok()?;
             // An isolated node cannot confirm the leader. Use the unconfirmed status in that case.
             let confirmed = said.clone().confirmed(&mut gateway, CONFIRMED_WITHIN).await;
-            let Leadership { leader, term } = confirmed.unwrap_or(said);
-            let leader = leader.as_deref();
-            if leader.is_some_and(|id| self.member(id).is_none())
-                && let Some(members) = members(&mut gateway, seat.addresses.len()).await
-            {
-                *self.members.lock().ok()? = members;
-            }
+            let Leadership {
+                member,
+                leader,
+                term,
+            } = confirmed.unwrap_or(said);
             Some(NodeStatus {
-                leader: leader.and_then(|id| self.member(id)),
+                leader: self.members.resolve(seat.node, &member, leader.as_deref()),
                 term: term as u64,
             })
         })
@@ -113,18 +103,12 @@ impl Driver for Etcd {
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            let mut gateway = Gateway::new(seat.clone(), server(seat.address()));
+            let mut gateway = Gateway::new(seat.clone(), seat.server());
             let url = format!("http://{}:{PEER_PORT}", seat.addresses[node.0]);
             replace(&mut gateway, &url)
                 .await
                 .map_err(GatewayError::reason)
         })
-    }
-}
-
-impl Etcd {
-    fn member(&self, id: &str) -> Option<NodeId> {
-        self.members.lock().ok()?.get(id).copied()
     }
 }
 
@@ -145,24 +129,6 @@ async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, GatewayErro
     let added = gateway.ask("/v3/cluster/member/add", &new).await?;
     let new = added["member"]["ID"].as_str().unwrap_or("(unknown id)");
     Ok(format!("member {new} was added"))
-}
-
-/// Maps member ids to nodes. `None` until every node has joined.
-async fn members(gateway: &mut Gateway, nodes: usize) -> Option<BTreeMap<String, NodeId>> {
-    let listed = gateway
-        .ask("/v3/cluster/member/list", &json!({}))
-        .await
-        .ok()?;
-    let member = |member: &Json| {
-        let id = member["ID"].as_str()?.to_owned();
-        Some((id, member["name"].as_str()?.parse().ok()?))
-    };
-    let members: BTreeMap<_, _> = listed["members"]
-        .as_array()?
-        .iter()
-        .filter_map(member)
-        .collect();
-    (members.len() == nodes).then_some(members)
 }
 
 struct Connection {

@@ -4,10 +4,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 
@@ -20,6 +22,8 @@ pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 pub struct Http {
     seat: ClientLocation,
     server: SocketAddr,
+    /// The `Authorization` header. Defaults to the target's login.
+    pub authorization: Option<String>,
     open: Option<SendRequest<Full<Bytes>>>,
 }
 
@@ -40,7 +44,15 @@ pub enum HttpError {
 
 impl Http {
     pub fn new(seat: ClientLocation, server: SocketAddr) -> Http {
+        let authorization = seat.access.login.as_ref().map(|login| match &login.user {
+            Some(user) => format!(
+                "Basic {}",
+                STANDARD.encode(format!("{user}:{}", login.password))
+            ),
+            None => format!("Bearer {}", login.password),
+        });
         Http {
+            authorization,
             seat,
             server,
             open: None,
@@ -55,7 +67,11 @@ impl Http {
         body: Vec<u8>,
     ) -> Result<Answer, HttpError> {
         let mut sender = self.sender().await?;
-        let request = Request::builder()
+        let mut request = Request::builder();
+        if let Some(authorization) = &self.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        let request = request
             .method(method)
             .uri(path)
             .header(HOST, self.server.to_string())

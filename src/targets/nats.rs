@@ -4,7 +4,6 @@
 
 mod wire;
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
@@ -15,17 +14,15 @@ use serde_json::{Value as Json, json};
 use super::drained::{Drained, in_time};
 use super::outcomes::{in_doubt, unavailable, unsupported};
 use super::seat::ClientLocation;
+use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use wire::{Message, Wire};
 
-/// Must match the target file.
-const PORT: u16 = 4222;
 /// JetStream's limit on replicas per stream.
 const REPLICAS_MAX: usize = 5;
-/// The names of the stream and the queue's consumer. The stream also uses its name as its subject.
-const STREAM: &str = "faultbench";
+/// The name of the queue's consumer.
 const QUEUE: &str = "queue";
 /// An unacknowledged message is redelivered after this time.
 const ACK_WAIT: Duration = Duration::from_secs(2);
@@ -40,15 +37,12 @@ const NO_RESPONDERS: u16 = 503;
 
 #[derive(Default)]
 struct Nats {
+    members: MemberNames,
     drained: Drained,
 }
 
 pub fn driver(_setting: &Setting, _options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(Nats::default()))
-}
-
-fn server(seat: &ClientLocation) -> SocketAddr {
-    SocketAddr::from((seat.address(), PORT))
 }
 
 impl Driver for Nats {
@@ -63,7 +57,7 @@ impl Driver for Nats {
     /// Creates the stream up front. If clients created it on demand, a lost stream would be hidden.
     fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let mut wire = Wire::open(seat, server(seat)).await?;
+            let mut wire = Wire::open(seat, seat.server()).await?;
             match stream_info(&mut wire).await {
                 Ok(_) => Ok(()),
                 Err(_) => create(&mut wire, seat.addresses.len()).await,
@@ -78,13 +72,17 @@ impl Driver for Nats {
     /// Reports the stream's leader. Uses the time of the leader's election as the term.
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut wire = Wire::open(seat, server(seat)).await.ok()?;
+            let mut wire = Wire::open(seat, seat.server()).await.ok()?;
             let stream = stream_info(&mut wire).await.ok()?;
             let cluster = &stream["cluster"];
+            // A standalone server reports no cluster.
+            let leader = if cluster.is_null() {
+                Some(&*wire.server_name)
+            } else {
+                cluster["leader"].as_str()
+            };
             Some(NodeStatus {
-                leader: cluster["leader"]
-                    .as_str()
-                    .and_then(|name| name.parse().ok()),
+                leader: self.members.resolve(seat.node, &wire.server_name, leader),
                 term: cluster["leader_since"].as_str().map_or(0, milliseconds),
             })
         })
@@ -92,7 +90,7 @@ impl Driver for Nats {
 
     fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Ok(mut wire) = Wire::open(seat, server(seat)).await else {
+            let Ok(mut wire) = Wire::open(seat, seat.server()).await else {
                 return false;
             };
             let Ok(stream) = stream_info(&mut wire).await else {
@@ -121,21 +119,21 @@ fn milliseconds(moment: &str) -> u64 {
 }
 
 async fn stream_info(wire: &mut Wire) -> Result<Json, String> {
-    request(wire, &format!("STREAM.INFO.{STREAM}"), &Json::Null).await
+    request(wire, &format!("STREAM.INFO.{}", wire.subject), &Json::Null).await
 }
 
 /// Creates the stream and the queue's consumer if they do not exist.
 async fn create(wire: &mut Wire, nodes: usize) -> Result<(), String> {
     let replicas = nodes.min(REPLICAS_MAX);
     let stream = json!({
-        "name": STREAM,
-        "subjects": [STREAM],
+        "name": wire.subject,
+        "subjects": [wire.subject],
         "num_replicas": replicas,
         "storage": "file",
     });
-    request(wire, &format!("STREAM.CREATE.{STREAM}"), &stream).await?;
+    request(wire, &format!("STREAM.CREATE.{}", wire.subject), &stream).await?;
     let queue = json!({
-        "stream_name": STREAM,
+        "stream_name": wire.subject,
         "config": {
             "name": QUEUE,
             "durable_name": QUEUE,
@@ -145,7 +143,12 @@ async fn create(wire: &mut Wire, nodes: usize) -> Result<(), String> {
             "num_replicas": replicas,
         },
     });
-    request(wire, &format!("CONSUMER.CREATE.{STREAM}.{QUEUE}"), &queue).await?;
+    request(
+        wire,
+        &format!("CONSUMER.CREATE.{}.{QUEUE}", wire.subject),
+        &queue,
+    )
+    .await?;
     Ok(())
 }
 
@@ -183,7 +186,7 @@ impl Client for Connection {
         Box::pin(async move {
             let mut wire = match self.open.take() {
                 Some(wire) => wire,
-                None => match Wire::open(&self.seat, server(&self.seat)).await {
+                None => match Wire::open(&self.seat, self.seat.server()).await {
                     Ok(wire) => wire,
                     Err(reason) => return unavailable(reason),
                 },
@@ -204,7 +207,9 @@ impl Client for Connection {
 async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome, String> {
     match call {
         Call::Add { element } | Call::Broadcast { element } | Call::Enqueue { element } => {
-            let answer = wire.ask(STREAM, element.to_string().as_bytes()).await?;
+            let answer = wire
+                .ask(&wire.subject.clone(), element.to_string().as_bytes())
+                .await?;
             if answer.status == Some(NO_RESPONDERS) {
                 return Ok(unavailable("no node accepts messages for the stream"));
             }
@@ -246,7 +251,7 @@ fn number(message: &Message) -> Result<i64, String> {
 /// Every message of the stream, in order.
 async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
     let consumer = json!({
-        "stream_name": STREAM,
+        "stream_name": wire.subject,
         "config": {
             "deliver_subject": wire.subscribe().await?,
             "ack_policy": "none",
@@ -254,7 +259,7 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
             "num_replicas": 1,
         },
     });
-    let what = format!("$JS.API.CONSUMER.CREATE.{STREAM}");
+    let what = format!("$JS.API.CONSUMER.CREATE.{}", wire.subject);
     wire.publish(&what, consumer.to_string().as_bytes()).await?;
     let mut all = Vec::new();
     // Messages may arrive before the response that says how many messages to expect.
@@ -284,7 +289,7 @@ struct Taken {
 /// Fetches up to `count` messages. Fails if the first response is an error, such as 503 (no
 /// responders) or 409 (leader changed).
 async fn take(wire: &mut Wire, count: usize) -> Result<Vec<Taken>, String> {
-    let next = format!("$JS.API.CONSUMER.MSG.NEXT.{STREAM}.{QUEUE}");
+    let next = format!("$JS.API.CONSUMER.MSG.NEXT.{}.{QUEUE}", wire.subject);
     let wanted = json!({ "batch": count, "no_wait": true }).to_string();
     let address = wire.publish(&next, wanted.as_bytes()).await?;
     let mut taken = Vec::new();
@@ -330,7 +335,7 @@ async fn acknowledge(wire: &mut Wire, taken: Vec<Taken>) -> Result<Vec<i64>, Str
 
 /// Empties the queue, including messages that other clients fetched but never acknowledged.
 async fn drain(wire: &mut Wire, drained: &Drained) -> Result<(), String> {
-    let what = format!("CONSUMER.INFO.{STREAM}.{QUEUE}");
+    let what = format!("CONSUMER.INFO.{}.{QUEUE}", wire.subject);
     loop {
         let taken = take(wire, DRAIN_BATCH_SIZE).await?;
         drained.add(taken.iter().map(|message| message.element));

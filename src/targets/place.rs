@@ -19,6 +19,7 @@ pub struct Place<'a> {
     pub description: &'a Description,
     /// The values of the target's options, including defaults.
     pub options: &'a Options,
+    pub run: &'a str,
 }
 
 impl Place<'_> {
@@ -47,6 +48,13 @@ impl Place<'_> {
             "quorum" => (nodes / 2 + 1).to_string(),
             "data" => self.data.display().to_string(),
             "dir" => self.description.dir.display().to_string(),
+            // A target file may define options with the following names.
+            _ if self.options.contains_key(name) => return None,
+            "run" => self.run.to_owned(),
+            "host" => match self.description.nodes.hosts.get(self.node.0) {
+                Some(host) => host.clone(),
+                None => return self.common("ip"),
+            },
             _ => return None,
         })
     }

@@ -17,7 +17,6 @@ use crate::plan::Setting;
 use crate::runner::client::Client;
 use wire::{Channel, Delivery, Published};
 
-const QUEUE: &str = "faultbench";
 /// The batch is small because every `basic.get` is slow, even on an empty queue. In a quorum queue,
 /// each of these requests must reach a majority of nodes.
 const DRAIN_BATCH_SIZE: usize = 20;
@@ -49,7 +48,7 @@ impl Driver for RabbitMq {
     fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut channel = Channel::open(seat).await?;
-            channel.declare(QUEUE, &self.kind).await
+            channel.declare(&self.kind).await
         })
     }
 }
@@ -73,7 +72,7 @@ impl Client for Connection {
             };
             let outcome = match call {
                 Call::Enqueue { element } => {
-                    let published = channel.publish(QUEUE, &element.to_string()).await;
+                    let published = channel.publish(&element.to_string()).await;
                     match published {
                         Ok(Published::Confirmed) => Outcome::Ok(None),
                         Ok(Published::Returned) => unavailable("the queue does not exist"),
@@ -104,7 +103,7 @@ impl Client for Connection {
 
 /// Dequeues one element, if any. The element stays queued unless it is acknowledged.
 async fn take(channel: &mut Channel) -> Result<Option<i64>, String> {
-    let messages = channel.get(QUEUE, 1).await?;
+    let messages = channel.get(1).await?;
     let Some(message) = messages.first() else {
         return Ok(None);
     };
@@ -117,7 +116,7 @@ async fn take(channel: &mut Channel) -> Result<Option<i64>, String> {
 async fn drain(channel: &mut Channel, drained: &Drained) -> Result<(), String> {
     let mut was_empty = false;
     loop {
-        let messages = channel.get(QUEUE, DRAIN_BATCH_SIZE).await?;
+        let messages = channel.get(DRAIN_BATCH_SIZE).await?;
         let elements: Vec<i64> = messages.iter().map(element).collect::<Result<_, _>>()?;
         drained.add(elements);
         match messages.last() {

@@ -47,6 +47,7 @@ pub async fn seat(conversations: Vec<Vec<Answer>>) -> ClientLocation {
         node: NodeId(0),
         addresses: Arc::new([Ipv4Addr::LOCALHOST]),
         network: Arc::new(Everywhere(server)),
+        access: Arc::default(),
     }
 }
 

@@ -7,10 +7,4 @@ pub mod resp;
 pub mod sentinel;
 mod wire;
 
-use std::net::{Ipv4Addr, SocketAddr};
-
-const PORT: u16 = 6379;
-
-fn server(address: Ipv4Addr) -> SocketAddr {
-    SocketAddr::from((address, PORT))
-}
+const SENTINEL_PORT: u16 = 26379;

@@ -10,6 +10,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::NodeCommand;
+use super::access::{Access, Stream};
 use crate::node::NodeId;
 
 /// Runs a connection handshake with a timeout. On failure, no request was sent.
@@ -31,6 +32,7 @@ pub struct ClientLocation {
     /// The addresses of all nodes, indexed by node.
     pub addresses: Arc<[Ipv4Addr]>,
     pub network: Arc<dyn Network>,
+    pub access: Arc<Access>,
 }
 
 /// The network as a client sees it.
@@ -56,17 +58,39 @@ impl ClientLocation {
         self.addresses[self.node.0]
     }
 
+    /// The store's address and port on the client's node.
+    pub fn server(&self) -> SocketAddr {
+        self.server_at(self.address())
+    }
+
+    pub fn server_at(&self, address: Ipv4Addr) -> SocketAddr {
+        SocketAddr::from((address, self.access.port))
+    }
+
     /// The node with this address.
     pub fn node_at(&self, address: &str) -> Option<NodeId> {
         let at = self.addresses.iter().position(|a| a.to_string() == address);
         at.map(NodeId)
     }
 
-    /// Connects to a server, with `TCP_NODELAY` set.
-    pub async fn dial(&self, to: SocketAddr) -> io::Result<TcpStream> {
+    /// Connects to a server, with TLS if the target uses it.
+    pub async fn dial(&self, to: SocketAddr) -> io::Result<Stream> {
+        self.secure(self.dial_tcp(to).await?, to).await
+    }
+
+    /// Starts TLS on a connection if the target uses it.
+    pub async fn secure(&self, stream: Stream, to: SocketAddr) -> io::Result<Stream> {
+        match &self.access.tls {
+            Some(tls) => tls.secure(stream, to.ip()).await,
+            None => Ok(stream),
+        }
+    }
+
+    /// Connects without TLS, with `TCP_NODELAY` set.
+    pub async fn dial_tcp(&self, to: SocketAddr) -> io::Result<Stream> {
         let stream = self.network.dial(self.node, to).await?;
         stream.set_nodelay(true)?;
-        Ok(stream)
+        Ok(Box::new(stream))
     }
 }
 

@@ -1,5 +1,8 @@
 //! Determines the leader from the status that each node reports.
 
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
 use serde::Serialize;
 
 use crate::node::{NodeId, names};
@@ -30,4 +33,17 @@ pub fn one_leads(statuses: &[Option<NodeStatus>]) -> Result<NodeId, String> {
 pub fn newest_leader(statuses: &[Option<NodeStatus>]) -> Option<NodeId> {
     let newest = statuses.iter().flatten().max_by_key(|status| status.term);
     newest?.leader
+}
+
+/// Maps a store's own member names to nodes. Each node reports its name along with its status.
+#[derive(Default)]
+pub struct MemberNames(Mutex<BTreeMap<String, NodeId>>);
+
+impl MemberNames {
+    /// Records that `node` is called `own_name`, then looks up the node called `leader`.
+    pub fn resolve(&self, node: NodeId, own_name: &str, leader: Option<&str>) -> Option<NodeId> {
+        let mut names = self.0.lock().ok()?;
+        names.insert(own_name.to_owned(), node);
+        names.get(leader?).copied()
+    }
 }

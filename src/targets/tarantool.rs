@@ -42,6 +42,25 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for Tarantool {
+    /// Creates the run's space on the primary.
+    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let create = format!(
+                "box.schema.space.create('{}', {{ is_sync = true, if_not_exists = true }})\
+                 :create_index('key', {{ parts = {{ 1, 'integer' }}, if_not_exists = true }}) \
+                 return ''",
+                seat.access.prefix
+            );
+            let created = Wire::open(seat, seat.addresses[0])
+                .await?
+                .run(&create)
+                .await;
+            created
+                .map(drop)
+                .map_err(|(Problem::Error(_, why) | Problem::Lost(why))| why)
+        })
+    }
+
     fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
             seat,
@@ -94,9 +113,10 @@ impl Connection {
         } else {
             String::new()
         };
+        let space = &self.seat.access.prefix;
         format!(
-            "{FUNCTIONS} box.begin() local answer = {expression} {mark} box.commit() \
-             return require('json').encode(answer)"
+            "local data = box.space.{space} {FUNCTIONS} box.begin() local answer = {expression} \
+             {mark} box.commit() return require('json').encode(answer)"
         )
     }
 }

@@ -8,6 +8,10 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("node", "the node's name: n1, n2, …"),
     ("n", "the node's number, starting at 1"),
     ("ip", "the node's address"),
+    (
+        "host",
+        "the node's entry in a list of hosts; otherwise the same as `ip`",
+    ),
     ("port", "the port of the target"),
     (
         "peers",
@@ -19,6 +23,10 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("quorum", "the size of a majority"),
     ("data", "the node's data directory, which survives a kill"),
     ("workload", "the name of the run's workload"),
+    (
+        "run",
+        "letters and digits that are unique to the run, for use in keys",
+    ),
     ("dir", "the directory of the target file"),
     ("faultbench", "the path of the faultbench executable"),
 ];

@@ -36,8 +36,11 @@ pub async fn detect(target: &Target) -> Option<String> {
         tracing::warn!("{program} did not print its version within {VERSION_TIMEOUT:?}");
         return None;
     };
-    let output = output.ok()?;
-    let text = String::from_utf8_lossy(&output.stdout);
+    first_line(&String::from_utf8_lossy(&output.ok()?.stdout))
+}
+
+/// Extracts the version from the output of a version command.
+pub fn first_line(text: &str) -> Option<String> {
     let line = text.lines().map(str::trim).find(|line| !line.is_empty())?;
     Some(line.chars().take(VERSION_CHARS_MAX).collect())
 }

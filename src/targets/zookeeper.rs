@@ -27,6 +27,10 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
     Ok(Box::new(ZooKeeper { sync }))
 }
 
+fn root(seat: &ClientLocation) -> String {
+    format!("/{}", seat.access.prefix)
+}
+
 impl Driver for ZooKeeper {
     fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
@@ -39,14 +43,14 @@ impl Driver for ZooKeeper {
     fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut session = Session::open(seat).await?;
-            let set = Request::Create {
-                path: SET,
-                data: String::new(),
-            };
-            match session.ask(&set).await {
-                Ok(_) | Err(Problem::Code(NODE_EXISTS)) => Ok(()),
-                Err(problem) => Err(problem.reason()),
+            for path in &[root(seat), format!("{}/{SET}", root(seat))] {
+                let data = String::new();
+                match session.ask(&Request::Create { path, data }).await {
+                    Ok(_) | Err(Problem::Code(NODE_EXISTS)) => {}
+                    Err(problem) => return Err(problem.reason()),
+                }
             }
+            Ok(())
         })
     }
 
@@ -76,7 +80,7 @@ impl Driver for ZooKeeper {
     fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             match Session::open(seat).await {
-                Ok(mut session) => session.ask(&Request::Sync { path: SET }).await.is_ok(),
+                Ok(mut session) => session.ask(&Request::Sync { path: "/" }).await.is_ok(),
                 Err(_) => false,
             }
         })
@@ -121,6 +125,7 @@ impl Client for Connection {
             };
             let mut tree = Tree {
                 session,
+                root: root(&self.seat),
                 sync: self.sync,
             };
             let made = tree.make(call).await;

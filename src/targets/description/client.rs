@@ -36,6 +36,10 @@ pub enum ClientKind {
     Embedded,
     /// Redis commands.
     Resp,
+    /// Redis commands, sent to this `redis://` or `rediss://` URL.
+    Redis(Template),
+    /// The client of the built-in target with this name.
+    BuiltIn(String),
     /// GET and PUT of JSON documents under this URL.
     Http(Template),
     /// A program that reads requests and writes responses as JSON lines.
@@ -98,10 +102,21 @@ impl<'de> Visitor<'de> for DatabaseForm {
 }
 
 impl ClientKind {
+    /// The URLs that the client connects to.
+    pub fn urls(&self) -> Vec<&Template> {
+        match self {
+            ClientKind::Http(url) | ClientKind::Redis(url) => vec![url],
+            ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
+                [&database.url].into_iter().chain(&database.reads).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     pub(super) fn templates(&self) -> Vec<&Template> {
         match self {
             ClientKind::Command(argv) => argv.iter().collect(),
-            ClientKind::Http(url) => vec![url],
+            ClientKind::Http(url) | ClientKind::Redis(url) => vec![url],
             ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
                 let choices = [&database.reads, &database.isolation, &database.row_locks];
                 let choices = choices.into_iter().flatten();
@@ -111,7 +126,7 @@ impl ClientKind {
                     .chain(&database.session)
                     .collect()
             }
-            ClientKind::Embedded | ClientKind::Resp => Vec::new(),
+            ClientKind::Embedded | ClientKind::Resp | ClientKind::BuiltIn(_) => Vec::new(),
         }
     }
 }

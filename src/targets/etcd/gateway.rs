@@ -1,6 +1,8 @@
 //! A client of etcd's JSON gateway, and builders for its requests.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,6 +10,7 @@ use faultbench_workloads::{Call, Outcome};
 use hyper::Method;
 use serde_json::{Value as Json, json};
 
+use crate::targets::access::Access;
 use crate::targets::http::{Http, HttpError};
 use crate::targets::outcomes::{in_doubt, unavailable};
 use crate::targets::seat::ClientLocation;
@@ -15,6 +18,8 @@ use crate::targets::seat::ClientLocation;
 /// A client of one etcd node.
 pub struct Gateway {
     http: Http,
+    server: SocketAddr,
+    access: Arc<Access>,
 }
 
 /// Why a request failed.
@@ -44,12 +49,42 @@ impl GatewayError {
 impl Gateway {
     pub fn new(seat: ClientLocation, server: SocketAddr) -> Gateway {
         Gateway {
+            server,
+            access: Arc::clone(&seat.access),
             http: Http::new(seat, server),
         }
     }
 
-    /// Sends a request and returns the JSON response.
+    /// The key of one of this run's objects.
+    pub fn key(&self, kind: &str, id: impl Display) -> String {
+        format!("{}/{kind}/{id}", self.access.prefix)
+    }
+
+    /// Sends a request and returns the JSON response. Logs in first if necessary.
     pub async fn ask(&mut self, path: &str, request: &Json) -> Result<Json, GatewayError> {
+        let access = Arc::clone(&self.access);
+        let Some(login) = &access.login else {
+            return self.post(path, request).await;
+        };
+        let tokens = || login.tokens.lock().expect("no holder of this lock panics");
+        self.http.authorization = tokens().get(&self.server).cloned();
+        if self.http.authorization.is_none() {
+            let credentials = json!({ "name": login.user, "password": login.password });
+            let answer = self.post("/v3/auth/authenticate", &credentials).await;
+            let answer = answer.map_err(|error| GatewayError::NotSent(error.reason()))?;
+            let token = answer["token"].as_str().unwrap_or_default();
+            tokens().insert(self.server, token.to_owned());
+            self.http.authorization = Some(token.to_owned());
+        }
+        let answer = self.post(path, request).await;
+        // A token becomes invalid when it expires, the node restarts, or permissions change.
+        if matches!(&answer, Err(GatewayError::InDoubt(reason)) if reason.contains("auth")) {
+            tokens().remove(&self.server);
+        }
+        answer
+    }
+
+    async fn post(&mut self, path: &str, request: &Json) -> Result<Json, GatewayError> {
         let body = request.to_string().into_bytes();
         let answer = self.http.ask(Method::POST, path, body).await;
         let answer = answer.map_err(|error| match error {

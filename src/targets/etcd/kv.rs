@@ -23,7 +23,7 @@ impl Kv {
     pub async fn register(&mut self, call: &Call) -> Outcome {
         match *call {
             Call::Read { key } => {
-                let request = gateway::get(&register(key), self.serializable);
+                let request = gateway::get(&self.gateway.key("register", key), self.serializable);
                 let read = self.range(&request).await;
                 let number =
                     |found: Vec<Found>| found.first().map(|f| f.value.parse().map(Value::Int));
@@ -34,9 +34,12 @@ impl Kv {
                     Err(refusal) => refusal.outcome(call),
                 }
             }
-            Call::Write { key, value } => self.put(call, &register(key), &value.to_string()).await,
+            Call::Write { key, value } => {
+                self.put(call, &self.gateway.key("register", key), &value.to_string())
+                    .await
+            }
             Call::Cas { key, old, new } => {
-                let key = register(key);
+                let key = self.gateway.key("register", key);
                 let holds = gateway::holds(&key, &old.to_string());
                 let write = gateway::put(&key, &new.to_string());
                 match self.commit(vec![holds], vec![write]).await {
@@ -52,11 +55,11 @@ impl Kv {
     /// Stores each element as a separate key.
     pub async fn set(&mut self, call: &Call) -> Outcome {
         match call {
-            Call::Add { element } => self.put(call, &format!("set/{element}"), "").await,
+            Call::Add { element } => self.put(call, &self.gateway.key("set", element), "").await,
             Call::ReadSet => {
-                let mut request = gateway::get_all("set/", self.serializable);
+                let mut request = gateway::get_all(&self.gateway.key("set", ""), self.serializable);
                 request["keys_only"] = true.into();
-                let element = |found: &Found| found.key.strip_prefix("set/")?.parse().ok();
+                let element = |found: &Found| found.key.rsplit('/').next()?.parse().ok();
                 match self.range(&request).await {
                     Ok(found) => {
                         let elements: Vec<i64> = found.iter().filter_map(element).collect();
@@ -72,7 +75,9 @@ impl Kv {
     pub async fn bank(&mut self, call: &Call) -> Outcome {
         match *call {
             Call::OpenAccounts { accounts, balance } => {
-                let keys: Vec<String> = (0..accounts).map(account).collect();
+                let keys: Vec<String> = (0..accounts)
+                    .map(|account| self.gateway.key("account", account))
+                    .collect();
                 let absent = keys.iter().map(|key| gateway::unchanged(key, 0)).collect();
                 let puts = keys
                     .iter()
@@ -84,7 +89,7 @@ impl Kv {
                 }
             }
             Call::ReadAccounts { .. } => {
-                let request = gateway::get_all("account/", self.serializable);
+                let request = gateway::get_all(&self.gateway.key("account", ""), self.serializable);
                 match self.range(&request).await {
                     Ok(found) => Outcome::Ok(Some(balances(&found))),
                     Err(refusal) => refusal.outcome(call),
@@ -96,7 +101,10 @@ impl Kv {
     }
 
     async fn transfer(&mut self, call: &Call, from: i64, to: i64, amount: i64) -> Outcome {
-        let keys = [account(from), account(to)];
+        let keys = [
+            self.gateway.key("account", from),
+            self.gateway.key("account", to),
+        ];
         for _ in 0..TRIES_MAX {
             let read = match self.snapshot(&keys, false).await {
                 Ok(read) => read,
@@ -125,7 +133,10 @@ impl Kv {
 
     /// Runs a transaction. Lists are stored as JSON arrays. A register is a one-element list.
     pub async fn transact(&mut self, call: &Call, steps: &[Step]) -> Outcome {
-        let mut keys: Vec<String> = steps.iter().map(|step| list(step.key())).collect();
+        let mut keys: Vec<String> = steps
+            .iter()
+            .map(|step| self.gateway.key("list", step.key()))
+            .collect();
         keys.sort();
         keys.dedup();
         let read_only = call.is_read();
@@ -137,7 +148,7 @@ impl Kv {
             let Ok(lists) = lists(&read) else {
                 return unavailable("a list is not a JSON array of numbers");
             };
-            let (found, changed) = apply(steps, lists, list);
+            let (found, changed) = apply(steps, lists, |key| self.gateway.key("list", key));
             let outcome = Outcome::Ok(call.txn_value(found.iter().map(Option::as_deref)));
             if read_only {
                 return outcome;
@@ -203,18 +214,6 @@ impl Kv {
     }
 }
 
-fn register(key: i64) -> String {
-    format!("register/{key}")
-}
-
-fn account(account: i64) -> String {
-    format!("account/{account}")
-}
-
-fn list(key: i64) -> String {
-    format!("list/{key}")
-}
-
 /// Builds one condition per key, requiring that the key is unchanged since it was read.
 fn conditions(keys: &[String], read: &BTreeMap<String, Found>) -> Vec<Json> {
     let revision = |key: &String| read.get(key).map_or(0, |found| found.mod_revision);
@@ -225,7 +224,7 @@ fn conditions(keys: &[String], read: &BTreeMap<String, Found>) -> Vec<Json> {
 
 fn balances(found: &[Found]) -> Value {
     let one = |found: &Found| {
-        let account = found.key.strip_prefix("account/")?.parse().ok()?;
+        let account = found.key.rsplit('/').next()?.parse().ok()?;
         Some((Value::Int(account), Value::Int(found.value.parse().ok()?)))
     };
     Value::Map(found.iter().filter_map(one).collect())

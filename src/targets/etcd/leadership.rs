@@ -22,6 +22,8 @@ const CONFIRMED_WITHIN: Duration = Duration::from_millis(400);
 /// The leader's member id and term.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leadership {
+    /// The id of the member that answered.
+    pub member: String,
     /// `None` if the node knows of no leader.
     pub leader: Option<String>,
     pub term: i64,
@@ -33,6 +35,10 @@ impl Leadership {
         let status = gateway.ask("/v3/maintenance/status", &json!({})).await?;
         let leader = status["leader"].as_str().filter(|id| *id != NO_LEADER);
         Ok(Leadership {
+            member: status["header"]["member_id"]
+                .as_str()
+                .unwrap_or_default()
+                .to_owned(),
             leader: leader.map(str::to_owned),
             term: gateway::number(&status["raftTerm"]).unwrap_or(0),
         })
@@ -47,7 +53,7 @@ impl Leadership {
     ) -> Result<Leadership, String> {
         let confirm = async {
             loop {
-                let read = gateway::get("leader", false);
+                let read = gateway::get(&gateway.key("leader", ""), false);
                 gateway.ask("/v3/kv/range", &read).await?;
                 let now = Leadership::said(gateway).await?;
                 if now == self {
@@ -73,6 +79,7 @@ pub async fn inspect(gateway: &mut Gateway) -> Outcome {
         Ok(Leadership {
             leader: Some(leader),
             term,
+            ..
         }) => Outcome::Ok(Some(Value::List(vec![
             Value::str(&leader),
             Value::Int(term),

@@ -17,8 +17,8 @@ use futures_util::future::BoxFuture;
 use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
+use super::Choices;
 use super::gateway::{self, Gateway, GatewayError};
-use super::{Choices, server};
 use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
 use crate::targets::outcomes::{declined, unavailable};
 use crate::targets::seat::ClientLocation;
@@ -66,7 +66,7 @@ impl Lock {
             // Even if the lease was granted, no lock was acquired.
             Err(refusal) => return unavailable(refusal.reason()),
         };
-        let request = json!({ "name": name(lock), "lease": session.id });
+        let request = json!({ "name": self.name(lock), "lease": session.id });
         let locked = self.gateway.ask("/v3/lock/lock", &request);
         match tokio::time::timeout(QUEUE_FOR, locked).await {
             Ok(Ok(_)) if session.lease.is_lost() => declined("its lease ended meanwhile"),
@@ -129,7 +129,7 @@ impl Lock {
     /// because a declined operation counts as evidence of availability. The query must time out
     /// before the runner does. Otherwise, the runner would drop this client and any lock it holds.
     async fn not_held(&mut self, lock: i64) -> Outcome {
-        let request = json!({ "key": name(lock) });
+        let request = json!({ "key": self.name(lock) });
         let lost = until_lost(self.held.as_ref());
         let asked = self.gateway.ask("/v3/kv/range", &request);
         let asked = tokio::time::timeout(QUEUE_FOR, asked);
@@ -149,6 +149,10 @@ impl Lock {
     pub async fn until_lost(&mut self) {
         until_lost(self.held.as_ref()).await;
         self.held = None;
+    }
+
+    fn name(&self, lock: i64) -> String {
+        gateway::bytes(&self.gateway.key("lock", lock))
     }
 
     async fn grant(&mut self) -> Result<Session, GatewayError> {
@@ -182,11 +186,7 @@ async fn until_lost(held: Option<&Held>) {
 }
 
 fn gateway_of(seat: &ClientLocation) -> Gateway {
-    Gateway::new(seat.clone(), server(seat.address()))
-}
-
-fn name(lock: i64) -> String {
-    gateway::bytes(&format!("lock/{lock}"))
+    Gateway::new(seat.clone(), seat.server())
 }
 
 /// Renews one lease.

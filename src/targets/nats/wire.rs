@@ -8,9 +8,10 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
-use tokio::net::TcpStream;
 
+use crate::targets::access::Stream;
 use crate::targets::seat::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
@@ -24,7 +25,10 @@ static CLIENTS: AtomicU64 = AtomicU64::new(0);
 
 /// A connection to one server, with an inbox for replies.
 pub struct Wire {
-    stream: BufStream<TcpStream>,
+    stream: BufStream<Stream>,
+    /// The subject of the run's stream, which is also the stream's name.
+    pub subject: String,
+    pub server_name: String,
     /// The prefix of the subjects that this connection subscribes to.
     inbox: String,
     asked: u64,
@@ -45,21 +49,45 @@ impl Wire {
     /// Connects to `server`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
-            let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
+            let stream = seat
+                .dial_tcp(server)
+                .await
+                .map_err(|error| error.to_string())?;
             let client = CLIENTS.fetch_add(1, Ordering::Relaxed);
             let mut wire = Wire {
                 stream: BufStream::new(stream),
-                inbox: format!("_INBOX.faultbench.{}.{client}", std::process::id()),
+                subject: seat.access.prefix.clone(),
+                server_name: String::new(),
+                inbox: format!("_INBOX.{}.{client}", seat.access.prefix),
                 asked: 0,
             };
-            let greeting = "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true}";
-            let inbox = &wire.inbox;
-            let greeting = format!("{greeting}\r\nSUB {inbox}.* 1\r\nPING\r\n");
+            // The server sends its first line before the TLS handshake.
+            if seat.access.tls.is_some() {
+                wire.greeting_line().await?;
+                let secured = seat.secure(wire.stream.into_inner(), server).await;
+                wire.stream = BufStream::new(secured.map_err(|error| error.to_string())?);
+            }
+            let mut options = json!({ "verbose": false, "headers": true, "no_responders": true });
+            if let Some(login) = &seat.access.login {
+                let secret = if login.user.is_some() { "pass" } else { "auth_token" };
+                options["user"] = json!(login.user);
+                options[secret] = json!(login.password);
+            }
+            let greeting = format!("CONNECT {options}\r\nSUB {}.* 1\r\nPING\r\n", wire.inbox);
             wire.send(greeting.as_bytes()).await?;
-            while wire.line().await? != "PONG" {}
+            while wire.greeting_line().await? != "PONG" {}
             Ok(wire)
         };
         connected(server, CONNECT_WITHIN, open).await
+    }
+
+    /// Reads a line of the handshake, and records the server's name if the line has it.
+    async fn greeting_line(&mut self) -> Result<String, String> {
+        let line = self.line().await?;
+        if let Some(Ok(info)) = line.strip_prefix("INFO ").map(serde_json::from_str::<Json>) {
+            self.server_name = info["server_name"].as_str().unwrap_or_default().to_owned();
+        }
+        if line.starts_with("-ERR") { Err(line) } else { Ok(line) }
     }
 
     /// Subscribes to a new subject and returns it. Streams do not deliver to wildcard subscriptions

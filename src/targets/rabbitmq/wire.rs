@@ -8,12 +8,10 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, TryGetError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufStream};
-use tokio::net::TcpStream;
 
+use crate::targets::access::Stream;
 use crate::targets::seat::{ClientLocation, connected};
 
-/// Must match the target file.
-const PORT: u16 = 5672;
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The server splits larger content into several frames.
 const FRAME_BYTES_MAX: usize = 128 << 10;
@@ -82,13 +80,15 @@ pub struct Delivery {
 
 /// A connection with a single channel. The channel uses RabbitMQ's "publisher confirms" mode.
 pub struct Channel {
-    stream: BufStream<TcpStream>,
+    stream: BufStream<Stream>,
+    /// The name of the run's queue.
+    queue: String,
 }
 
 impl Channel {
     /// Connects to `seat.node`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation) -> Result<Channel, String> {
-        let server = SocketAddr::from((seat.address(), PORT));
+        let server = seat.server();
         connected(server, CONNECT_WITHIN, Channel::greet(seat, server)).await
     }
 
@@ -96,6 +96,7 @@ impl Channel {
         let stream = seat.dial(server).await.map_err(error_text)?;
         let mut channel = Channel {
             stream: BufStream::new(stream),
+            queue: seat.access.prefix.clone(),
         };
         let version = b"AMQP\x00\x00\x09\x01";
         channel
@@ -109,10 +110,18 @@ impl Channel {
         // No client properties.
         login.put_u32(0);
         put_short(&mut login, "PLAIN");
-        put_long(&mut login, "\0guest\0guest");
+        let given = seat.access.login.as_ref();
+        let user = given
+            .and_then(|given| given.user.as_deref())
+            .unwrap_or("guest");
+        let password = given.map_or("guest", |given| &given.password);
+        put_long(&mut login, &format!("\0{user}\0{password}"));
         put_short(&mut login, "en_US");
         channel.call(CONNECTION, START_OK, &login).await?;
-        let tune = channel.expect(TUNE).await?;
+        let tune = channel
+            .expect(TUNE)
+            .await
+            .map_err(|error| format!("the login failed: {error}"))?;
         let mut tuned = tune.arguments;
         // Accept the server's channel and frame limits, and disable heartbeats.
         tuned.truncate(6);
@@ -131,11 +140,11 @@ impl Channel {
     }
 
     /// Declares a durable queue. Fails if the queue exists with different settings.
-    pub async fn declare(&mut self, queue: &str, kind: &str) -> Result<(), String> {
+    pub async fn declare(&mut self, kind: &str) -> Result<(), String> {
         const DURABLE: u8 = 2;
         let mut arguments = Vec::new();
         arguments.put_u16(0);
-        put_short(&mut arguments, queue);
+        put_short(&mut arguments, &self.queue);
         arguments.put_u8(DURABLE);
         let mut options = Vec::new();
         put_short(&mut options, "x-queue-type");
@@ -148,13 +157,13 @@ impl Channel {
     }
 
     /// Publishes a message and waits for confirmation. On failure, the outcome is unknown.
-    pub async fn publish(&mut self, queue: &str, body: &str) -> Result<Published, String> {
+    pub async fn publish(&mut self, body: &str) -> Result<Published, String> {
         const MANDATORY: u8 = 1;
         let mut arguments = Vec::new();
         arguments.put_u16(0);
         // The default exchange routes by queue name.
         put_short(&mut arguments, "");
-        put_short(&mut arguments, queue);
+        put_short(&mut arguments, &self.queue);
         arguments.put_u8(MANDATORY);
         let mut header = Vec::new();
         header.put_u16(PUBLISH.0);
@@ -176,10 +185,10 @@ impl Channel {
     }
 
     /// Fetches up to `count` messages. On failure, fetched messages return to the queue.
-    pub async fn get(&mut self, queue: &str, count: usize) -> Result<Vec<Delivery>, String> {
+    pub async fn get(&mut self, count: usize) -> Result<Vec<Delivery>, String> {
         let mut arguments = Vec::new();
         arguments.put_u16(0);
-        put_short(&mut arguments, queue);
+        put_short(&mut arguments, &self.queue);
         // Require acknowledgements.
         arguments.put_u8(0);
         for _ in 0..count {

@@ -11,7 +11,6 @@ use faultbench_workloads::{Call, Outcome};
 
 use super::commands::{Done, Durability, TAG, perform};
 use super::sentinel::durability;
-use super::server;
 use super::wire::Wire;
 use crate::node::NodeId;
 use crate::plan::Setting;
@@ -49,7 +48,7 @@ impl Driver for Cluster {
     /// Reports the primary that owns the keys, according to `seat.node`.
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut node = Wire::open(seat, server(seat.address())).await.ok()?;
+            let mut node = Wire::open(seat, seat.server()).await.ok()?;
             let slot = node.ask(&[&"CLUSTER", &"KEYSLOT", &TAG]).await.ok()?;
             let slot = slot.int().ok()??.try_into().ok()?;
             let nodes = node.ask(&[&"CLUSTER", &"NODES"]).await.ok()?;
@@ -134,7 +133,7 @@ impl ClusterClient {
         let NodeId(own) = self.seat.node;
         let mut last = String::new();
         for at in (own..nodes).chain(0..own) {
-            match Wire::open(&self.seat, server(self.seat.addresses[at])).await {
+            match Wire::open(&self.seat, self.seat.server_at(self.seat.addresses[at])).await {
                 Ok(connection) => return Ok(connection),
                 Err(reason) => last = reason,
             }

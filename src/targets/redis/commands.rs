@@ -62,13 +62,13 @@ async fn wait(redis: &mut Wire, durability: Durability, outcome: Outcome) -> Out
 async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
     let number = |number: Option<i64>| Some(number.map_or(Value::Nil, Value::Int));
     let value = match call {
-        Call::Read { key } => number(redis.ask(&[&"GET", &register(*key)]).await?.int()?),
+        Call::Read { key } => number(redis.ask(&[&"GET", &register(redis, *key)]).await?.int()?),
         Call::Write { key, value } => {
-            redis.ask(&[&"SET", &register(*key), value]).await?;
+            redis.ask(&[&"SET", &register(redis, *key), value]).await?;
             None
         }
         Call::Cas { key, old, new } => {
-            let key = register(*key);
+            let key = register(redis, *key);
             let is_set = redis.ask(&[&"EVAL", &CAS, &1, &key, old, new]).await?;
             if is_set.int()? != Some(1) {
                 return Ok(declined("it held another value"));
@@ -76,29 +76,34 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
             None
         }
         Call::Add { element } => {
-            redis.ask(&[&"SADD", &key("set"), element]).await?;
+            redis.ask(&[&"SADD", &key(redis, "set"), element]).await?;
             None
         }
         Call::ReadSet => {
-            let elements = redis.ask(&[&"SMEMBERS", &key("set")]).await?.ints()?;
+            let elements = redis
+                .ask(&[&"SMEMBERS", &key(redis, "set")])
+                .await?
+                .ints()?;
             Some(ints(&elements))
         }
         Call::Txn { ops } => transact(redis, call, ops).await?,
         Call::Increment { by } => {
-            redis.ask(&[&"INCRBY", &key("counter"), by]).await?;
+            redis.ask(&[&"INCRBY", &key(redis, "counter"), by]).await?;
             None
         }
         Call::ReadCounter => {
-            let read = redis.ask(&[&"GET", &key("counter")]).await?.int()?;
+            let read = redis.ask(&[&"GET", &key(redis, "counter")]).await?.int()?;
             number(Some(read.unwrap_or(0)))
         }
         Call::Enqueue { element } => {
-            redis.ask(&[&"RPUSH", &key("queue"), element]).await?;
+            redis
+                .ask(&[&"RPUSH", &key(redis, "queue"), element])
+                .await?;
             None
         }
-        Call::Dequeue => number(redis.ask(&[&"LPOP", &key("queue")]).await?.int()?),
+        Call::Dequeue => number(redis.ask(&[&"LPOP", &key(redis, "queue")]).await?.int()?),
         Call::Drain => {
-            let queue = key("queue");
+            let queue = key(redis, "queue");
             let all = command(&[&"LRANGE", &queue, &0, &-1]);
             let replies = redis.transact(&[all, command(&[&"DEL", &queue])]).await?;
             let all = replies.into_iter().next().unwrap_or(Reply::Nil);
@@ -116,12 +121,12 @@ async fn transact(
     steps: &[Step],
 ) -> Result<Option<Value>, WireError> {
     let of_step = |step: &Step| {
-        let list = key(&format!("list:{}", step.key()));
+        let list = key(redis, &format!("list:{}", step.key()));
         match step {
             Step::Append { element, .. } => command(&[&"RPUSH", &list, element]),
             Step::Read { .. } => command(&[&"LRANGE", &list, &0, &-1]),
-            Step::Write { key, value } => command(&[&"SET", &register(*key), value]),
-            Step::ReadRegister { key } => command(&[&"GET", &register(*key)]),
+            Step::Write { key, value } => command(&[&"SET", &register(redis, *key), value]),
+            Step::ReadRegister { key } => command(&[&"GET", &register(redis, *key)]),
         }
     };
     let commands: Vec<String> = steps.iter().map(of_step).collect();
@@ -136,10 +141,11 @@ async fn transact(
     Ok(call.txn_value(found.iter().map(Option::as_deref)))
 }
 
-fn key(name: &str) -> String {
-    format!("{TAG}:{name}")
+/// The key of one of this run's objects.
+pub fn key(redis: &Wire, name: &str) -> String {
+    format!("{TAG}:{}:{name}", redis.prefix)
 }
 
-fn register(register: i64) -> String {
-    key(&format!("register:{register}"))
+fn register(redis: &Wire, register: i64) -> String {
+    key(redis, &format!("register:{register}"))
 }

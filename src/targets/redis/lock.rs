@@ -11,7 +11,7 @@ use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::commands::TAG;
+use super::commands;
 use super::wire::{Reply, Wire, WireError, Word};
 use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
 use crate::targets::outcomes::{declined, in_doubt, unavailable, unsupported};
@@ -97,7 +97,7 @@ impl Locks {
         redis: &mut Wire,
         lock: i64,
     ) -> Result<Outcome, WireError> {
-        let (key, lease) = (key(lock), self.lease.as_millis());
+        let (key, lease) = (key(redis, lock), self.lease.as_millis());
         let asked = Instant::now();
         let set = [&"SET" as Word, &key, &self.token, &"NX", &"PX", &lease];
         if redis.ask(&set).await? == Reply::Nil {
@@ -122,7 +122,7 @@ impl Locks {
     }
 
     async fn release(&self, redis: &mut Wire, lock: i64) -> Result<Outcome, WireError> {
-        let key = key(lock);
+        let key = key(redis, lock);
         let released = redis
             .ask(&[&"EVAL", &RELEASE, &1, &key, &self.token])
             .await?;
@@ -133,8 +133,8 @@ impl Locks {
     }
 }
 
-fn key(lock: i64) -> String {
-    format!("{TAG}:lock:{lock}")
+fn key(redis: &Wire, lock: i64) -> String {
+    commands::key(redis, &format!("lock:{lock}"))
 }
 
 /// Waits until the lock is lost, or forever if no lock is held.

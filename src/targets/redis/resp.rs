@@ -1,5 +1,7 @@
 //! A client for any store that speaks the Redis protocol. It talks only to its own node.
 
+use std::net::SocketAddr;
+
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 
@@ -9,17 +11,28 @@ use crate::runner::client::Client;
 use crate::targets::outcomes::unavailable;
 use crate::targets::seat::ClientLocation;
 
+/// Parses the URL of a `redis` client. The error omits the URL, which may contain a password.
+pub fn server(url: &str) -> Result<SocketAddr, String> {
+    let server = url
+        .strip_prefix("redis://")
+        .or(url.strip_prefix("rediss://"));
+    let server = server.and_then(|server| server.trim_end_matches('/').parse().ok());
+    server.ok_or_else(|| {
+        "expected redis://{ip}:PORT or rediss://{ip}:PORT; credentials belong in `login`".to_owned()
+    })
+}
+
 pub struct RespClient {
     seat: ClientLocation,
-    port: u16,
+    server: SocketAddr,
     open: Option<Wire>,
 }
 
 impl RespClient {
-    pub fn new(seat: ClientLocation, port: u16) -> RespClient {
+    pub fn new(server: SocketAddr, seat: ClientLocation) -> RespClient {
         RespClient {
             seat,
-            port,
+            server,
             open: None,
         }
     }
@@ -27,13 +40,10 @@ impl RespClient {
     async fn make(&mut self, call: &Call) -> Outcome {
         let mut connection = match self.open.take() {
             Some(connection) => connection,
-            None => {
-                let server = (self.seat.address(), self.port).into();
-                match Wire::open(&self.seat, server).await {
-                    Ok(connection) => connection,
-                    Err(reason) => return unavailable(reason),
-                }
-            }
+            None => match Wire::open(&self.seat, self.server).await {
+                Ok(connection) => connection,
+                Err(reason) => return unavailable(reason),
+            },
         };
         match perform(&mut connection, call, Durability::default()).await {
             Done::Refused(error) => unavailable(error),

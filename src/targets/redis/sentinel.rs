@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use faultbench_workloads::{Call, Outcome};
 
+use super::SENTINEL_PORT;
 use super::commands::{Done, Durability, perform};
 use super::lock::Locks;
-use super::server;
 use super::wire::{Reply, Wire, WireError, Word};
 use crate::node::NodeId;
 use crate::plan::Setting;
@@ -21,13 +21,13 @@ use crate::targets::outcomes::unavailable;
 use crate::targets::seat::ClientLocation;
 use crate::targets::{Driver, NodeStatus, Options};
 
-const SENTINEL_PORT: u16 = 26379;
-/// The name under which sentinels monitor the primary. Must match the target file.
+/// The name under which sentinels monitor the primary. The `master-name` option overrides it.
 const WATCHED: &str = "faultbench";
 /// How long to wait for a sentinel before trying the next.
 const SENTINEL_WITHIN: Duration = Duration::from_millis(300);
 
 struct Sentinel {
+    watched: String,
     durability: Durability,
     /// How long a lock lasts without a renewal.
     lease: Duration,
@@ -35,6 +35,10 @@ struct Sentinel {
 
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(Sentinel {
+        watched: options
+            .get("master-name")
+            .map_or(WATCHED, String::as_str)
+            .to_owned(),
         durability: durability(options)?,
         lease: Duration::from_secs(number(options, "lease")?.max(1).into()),
     }))
@@ -57,6 +61,7 @@ fn number(options: &Options, name: &str) -> Result<u32, String> {
 impl Driver for Sentinel {
     fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         Box::new(SentinelClient {
+            watched: self.watched.clone(),
             durability: self.durability,
             locks: Locks::new(self.lease),
             seat,
@@ -72,7 +77,7 @@ impl Driver for Sentinel {
     fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut sentinel = Wire::open(seat, sentinel(seat.address())).await.ok()?;
-            let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &WATCHED]).await;
+            let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &self.watched]).await;
             let watched = watched.ok()?.list().ok()?;
             let field = |name: &str| {
                 watched
@@ -83,7 +88,7 @@ impl Driver for Sentinel {
             };
             let address = field("ip")?;
             let leader = seat.node_at(address)?;
-            let mut own = Wire::open(seat, server(seat.address())).await.ok()?;
+            let mut own = Wire::open(seat, seat.server()).await.ok()?;
             let follows = Role::of(&mut own).await.ok()?.fits(leader, address, seat);
             let term = field("config-epoch")?.parse().ok()?;
             follows.then_some(NodeStatus {
@@ -125,6 +130,7 @@ impl Role {
 }
 
 struct SentinelClient {
+    watched: String,
     durability: Durability,
     locks: Locks,
     seat: ClientLocation,
@@ -167,7 +173,7 @@ impl Client for SentinelClient {
 impl SentinelClient {
     async fn find_primary(&self) -> Result<Wire, String> {
         let address = self.ask_sentinels().await?;
-        let mut primary = Wire::open(&self.seat, server(address)).await?;
+        let mut primary = Wire::open(&self.seat, self.seat.server_at(address)).await?;
         match Role::of(&mut primary).await {
             Ok(role) if role.is_primary() => Ok(primary),
             Ok(_) => Err(format!(
@@ -195,7 +201,11 @@ impl SentinelClient {
 
     async fn ask_sentinel(&self, address: Ipv4Addr) -> Result<Ipv4Addr, String> {
         let mut connection = Wire::open(&self.seat, sentinel(address)).await?;
-        let ask = [&"SENTINEL" as Word, &"GET-MASTER-ADDR-BY-NAME", &WATCHED];
+        let ask = [
+            &"SENTINEL" as Word,
+            &"GET-MASTER-ADDR-BY-NAME",
+            &self.watched,
+        ];
         match connection.ask(&ask).await.and_then(Reply::list).as_deref() {
             Ok([address, _port]) => {
                 let address = address.text().and_then(|address| address.parse().ok());

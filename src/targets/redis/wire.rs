@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
-use tokio::net::TcpStream;
 
+use crate::targets::access::{Login, Stream};
 use crate::targets::seat::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
@@ -40,8 +40,10 @@ const REFUSALS: &[&str] = &[
 
 /// A connection to one server. Do not reuse it after an error.
 pub struct Wire {
-    stream: BufStream<TcpStream>,
+    stream: BufStream<Stream>,
     pub server: SocketAddr,
+    /// The prefix of the run's keys.
+    pub prefix: String,
 }
 
 /// Why a command failed.
@@ -80,9 +82,35 @@ impl Wire {
         let open = async {
             let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
             let stream = BufStream::new(stream);
-            Ok(Wire { stream, server })
+            let prefix = seat.access.prefix.clone();
+            let mut wire = Wire {
+                stream,
+                server,
+                prefix,
+            };
+            if let Some(login) = &seat.access.login {
+                wire.log_in(login).await?;
+            }
+            Ok(wire)
         };
         connected(server, CONNECT_WITHIN, open).await
+    }
+
+    async fn log_in(&mut self, login: &Login) -> Result<(), String> {
+        let reply = match &login.user {
+            Some(user) => self.ask(&[&"AUTH", user, &login.password]).await,
+            None => self.ask(&[&"AUTH", &login.password]).await,
+        };
+        match reply {
+            Ok(_) => Ok(()),
+            // Sentinels often need no login. If one does, the next command fails.
+            Err(_) if self.server.port() == super::SENTINEL_PORT => Ok(()),
+            // A generic error may quote the command, including the password.
+            Err(WireError::Unclear(why)) if why.starts_with("ERR") => {
+                Err("the server rejected AUTH; check `login`".to_owned())
+            }
+            Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why),
+        }
     }
 
     /// Sends a command and waits for the reply.
@@ -259,8 +287,12 @@ mod tests {
             }
         };
         let open = async || {
-            let stream = BufStream::new(TcpStream::connect(server).await.unwrap());
-            Wire { stream, server }
+            let stream: Stream = Box::new(tokio::net::TcpStream::connect(server).await.unwrap());
+            Wire {
+                stream: BufStream::new(stream),
+                server,
+                prefix: String::new(),
+            }
         };
         let ask = async {
             let reply = open().await.reply().await;

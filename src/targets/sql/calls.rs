@@ -4,7 +4,7 @@ use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 
 use super::error::{SqlError, unreadable};
-use super::tables::{ELEMENTS, LISTS, REGISTERS};
+use super::tables::Tables;
 use super::{Answer, Connection, Dialect};
 use crate::targets::outcomes::{declined, unsupported};
 
@@ -14,6 +14,7 @@ const COUNTER: i64 = 0;
 pub struct Calls<'a> {
     pub connection: &'a mut dyn Connection,
     pub dialect: &'a dyn Dialect,
+    pub tables: &'a Tables,
     /// The suffix for each `SELECT` in a transaction, such as ` FOR UPDATE`.
     pub locks: &'a str,
 }
@@ -21,20 +22,22 @@ pub struct Calls<'a> {
 impl Calls<'_> {
     /// Runs an operation. A definite failure may leave a transaction open.
     pub async fn make(&mut self, call: &Call) -> Result<Outcome, SqlError> {
+        let registers = &self.tables.registers;
+        let elements = &self.tables.elements;
         let done = Ok(Outcome::Ok(None));
         match *call {
             Call::Read { key } => {
-                let read = self.run(&select(REGISTERS, key)).await?.numbers(0)?;
+                let read = self.run(&select(registers, key)).await?.numbers(0)?;
                 ok(read.first().map_or(Value::Nil, |value| Value::Int(*value)))
             }
             Call::ReadCounter => {
-                let read = self.run(&select(REGISTERS, COUNTER)).await?.numbers(0)?;
+                let read = self.run(&select(registers, COUNTER)).await?.numbers(0)?;
                 ok(Value::Int(read.first().copied().unwrap_or(0)))
             }
             Call::Write { key, value } => self.write(key, value).await.and(done),
             Call::Cas { key, old, new } => {
                 let update =
-                    format!("UPDATE {REGISTERS} SET v = {new} WHERE k = {key} AND v = {old}");
+                    format!("UPDATE {registers} SET v = {new} WHERE k = {key} AND v = {old}");
                 match self.run(&update).await?.affected {
                     0 => Ok(declined("it held another value")),
                     _ => done,
@@ -43,21 +46,21 @@ impl Calls<'_> {
             Call::Increment { by } => self.increment(COUNTER, by).await.and(done),
             Call::Inc { key } => self.increment(key, 1).await.and(done),
             Call::Add { element } | Call::Broadcast { element } | Call::Enqueue { element } => {
-                let insert = format!("INSERT INTO {ELEMENTS} VALUES ({element})");
+                let insert = format!("INSERT INTO {elements} VALUES ({element})");
                 self.run(&insert).await.and(done)
             }
             Call::ReadSet => {
-                let read = self.run(&format!("SELECT k FROM {ELEMENTS}")).await?;
+                let read = self.run(&format!("SELECT k FROM {elements}")).await?;
                 ok(ints(&read.numbers(0)?))
             }
             Call::OpenAccounts { accounts, balance } => {
                 let rows = (0..accounts).map(|account| format!("({account}, {balance})"));
                 let rows = rows.collect::<Vec<_>>().join(", ");
-                let same = format!("{REGISTERS}.v");
-                self.upsert(REGISTERS, &rows, &same).await.and(done)
+                let same = format!("{registers}.v");
+                self.upsert(registers, &rows, &same).await.and(done)
             }
             Call::ReadAccounts { .. } => {
-                let read = self.run(&format!("SELECT k, v FROM {REGISTERS}")).await?;
+                let read = self.run(&format!("SELECT k, v FROM {registers}")).await?;
                 let accounts = read.numbers(0)?.into_iter().map(Value::Int);
                 let balances = read.numbers(1)?.into_iter().map(Value::Int);
                 ok(Value::Map(accounts.zip(balances).collect()))
@@ -95,25 +98,29 @@ impl Calls<'_> {
     }
 
     async fn write(&mut self, key: i64, value: i64) -> Result<(), SqlError> {
+        let registers = &self.tables.registers;
         let row = format!("({key}, {value})");
-        self.upsert(REGISTERS, &row, &value.to_string()).await
+        self.upsert(registers, &row, &value.to_string()).await
     }
 
     async fn increment(&mut self, key: i64, by: i64) -> Result<(), SqlError> {
+        let registers = &self.tables.registers;
         let row = format!("({key}, {by})");
-        self.upsert(REGISTERS, &row, &format!("{REGISTERS}.v + {by}"))
+        self.upsert(registers, &row, &format!("{registers}.v + {by}"))
             .await
     }
 
     /// Runs the steps of a transaction and returns the values read.
     async fn steps(&mut self, steps: &[Step]) -> Result<Vec<Option<Vec<i64>>>, SqlError> {
+        let registers = &self.tables.registers;
+        let lists = &self.tables.lists;
         let mut all = Vec::new();
         for step in steps {
             all.push(match *step {
                 Step::Append { key, element } => {
                     let row = format!("({key}, '{element},')");
-                    let append = format!("CONCAT({LISTS}.v, '{element},')");
-                    self.upsert(LISTS, &row, &append).await?;
+                    let append = format!("CONCAT({lists}.v, '{element},')");
+                    self.upsert(lists, &row, &append).await?;
                     None
                 }
                 Step::Write { key, value } => {
@@ -121,11 +128,11 @@ impl Calls<'_> {
                     None
                 }
                 Step::Read { key } => {
-                    let read = self.locking(&select(LISTS, key)).await?;
+                    let read = self.locking(&select(lists, key)).await?;
                     Some(read.field().map_or(Ok(Vec::new()), list)?)
                 }
                 Step::ReadRegister { key } => {
-                    Some(self.locking(&select(REGISTERS, key)).await?.numbers(0)?)
+                    Some(self.locking(&select(registers, key)).await?.numbers(0)?)
                 }
             });
         }
@@ -151,9 +158,10 @@ impl Calls<'_> {
 
     /// Returns whether the source account had enough money.
     async fn move_money(&mut self, from: i64, to: i64, amount: i64) -> Result<bool, SqlError> {
+        let registers = &self.tables.registers;
         let mut balances = [0; 2];
         for (balance, account) in balances.iter_mut().zip([from, to]) {
-            let read = self.locking(&select(REGISTERS, account)).await?;
+            let read = self.locking(&select(registers, account)).await?;
             let missing = || unreadable(None);
             *balance = *read.numbers(0)?.first().ok_or_else(missing)?;
         }
@@ -162,7 +170,7 @@ impl Calls<'_> {
         }
         let after = [balances[0] - amount, balances[1] + amount];
         for (balance, account) in after.iter().zip([from, to]) {
-            let update = format!("UPDATE {REGISTERS} SET v = {balance} WHERE k = {account}");
+            let update = format!("UPDATE {registers} SET v = {balance} WHERE k = {account}");
             self.run(&update).await?;
         }
         Ok(true)
@@ -177,11 +185,12 @@ impl Calls<'_> {
     }
 
     async fn take_in_transaction(&mut self, which: &str) -> Result<Vec<i64>, SqlError> {
-        let select = format!("SELECT k FROM {ELEMENTS}{which} FOR UPDATE SKIP LOCKED");
+        let elements = &self.tables.elements;
+        let select = format!("SELECT k FROM {elements}{which} FOR UPDATE SKIP LOCKED");
         let taken = self.run(&select).await?.numbers(0)?;
         if !taken.is_empty() {
             let keys: Vec<_> = taken.iter().map(i64::to_string).collect();
-            let delete = format!("DELETE FROM {ELEMENTS} WHERE k IN ({})", keys.join(", "));
+            let delete = format!("DELETE FROM {elements} WHERE k IN ({})", keys.join(", "));
             self.run(&delete).await?;
         }
         Ok(taken)

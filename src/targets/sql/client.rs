@@ -6,7 +6,7 @@ use faultbench_workloads::{Call, Outcome};
 
 use super::calls::Calls;
 use super::error::SqlError;
-use super::tables::{CREATE, MARKS, READ_MARKER};
+use super::tables::Tables;
 use super::{Connection, Dialect};
 use crate::runner::client::Client;
 use crate::targets::description::Database;
@@ -16,6 +16,7 @@ use crate::targets::template::Template;
 pub struct SqlClient {
     seat: ClientLocation,
     dialect: &'static dyn Dialect,
+    tables: Tables,
     settings: Result<Settings, String>,
     /// The open connections, indexed by `ALL` and `READS`. `READS` is used only if reads have a
     /// separate URL.
@@ -41,6 +42,7 @@ impl SqlClient {
         render: impl Fn(&Template) -> String,
     ) -> SqlClient {
         SqlClient {
+            tables: Tables::new(&seat.access.prefix),
             seat,
             dialect,
             settings: Settings::of(dialect, database, render),
@@ -51,16 +53,17 @@ impl SqlClient {
     /// Creates any missing tables and checks that reads can see them. Any error except
     /// `Misconfigured` is worth retrying.
     pub async fn prepare(&mut self) -> Result<(), SqlError> {
+        let (create, read_marker) = (self.tables.create(), self.tables.read_marker());
         let connection = self.connection(ALL).await?;
-        if connection.run(READ_MARKER).await.is_err() {
-            for table in CREATE {
+        if connection.run(&read_marker).await.is_err() {
+            for table in &create {
                 connection.run(table).await?;
             }
         }
         if self.reads_elsewhere() {
             self.connection(READS)
                 .await?
-                .run(READ_MARKER)
+                .run(&read_marker)
                 .await
                 .map(drop)
         } else {
@@ -74,11 +77,12 @@ impl SqlClient {
     }
 
     async fn see_mark(&mut self) -> Result<bool, SqlError> {
+        let (marks, read_marker) = (&self.tables.marks, self.tables.read_marker());
         let or_update = self.dialect.or_update();
-        let mark = format!("INSERT INTO {MARKS} VALUES (0, 0) {or_update} v = {MARKS}.v + 1");
+        let mark = format!("INSERT INTO {marks} VALUES (0, 0) {or_update} v = {marks}.v + 1");
         let connection = self.connection(ALL).await?;
         connection.run(&mark).await?;
-        let made = connection.run(READ_MARKER).await?.numbers(0)?;
+        let made = connection.run(&read_marker).await?.numbers(0)?;
         if !self.reads_elsewhere() {
             return Ok(true);
         }
@@ -86,7 +90,7 @@ impl SqlClient {
             let seen = self
                 .connection(READS)
                 .await?
-                .run(READ_MARKER)
+                .run(&read_marker)
                 .await?
                 .numbers(0)?;
             if seen >= made {
@@ -132,6 +136,7 @@ impl SqlClient {
         let mut calls = Calls {
             connection: &mut *connection,
             dialect: self.dialect,
+            tables: &self.tables,
             locks: match (purpose, &self.settings) {
                 (ALL, Ok(settings)) => settings.locks,
                 _ => "",

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Error, Opts, OptsBuilder, Row, Value};
+use mysql_async::{ClientIdentity, Conn, Error, Opts, OptsBuilder, Row, SslOpts, Value};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
+use crate::targets::access::{Access, Tls};
 use crate::targets::seat::ClientLocation;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
@@ -51,11 +52,11 @@ impl Dialect for Mysql {
     /// Ignores the client's location, because MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
-        _seat: &'a ClientLocation,
+        seat: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         Box::pin(async move {
-            let opened = Conn::new(options(url).map_err(SqlError::Misconfigured)?);
+            let opened = Conn::new(options(url, &seat.access).map_err(SqlError::Misconfigured)?);
             match tokio::time::timeout(CONNECT_WITHIN, opened).await {
                 Ok(Ok(connection)) => Ok(Box::new(Open(connection)) as _),
                 Ok(Err(Error::Server(error))) if MISCONFIGURED.contains(&error.code) => {
@@ -71,13 +72,35 @@ impl Dialect for Mysql {
     }
 }
 
-fn options(url: &str) -> Result<Opts, String> {
+fn tls_options(tls: &Tls, server: IpAddr) -> SslOpts {
+    let identity = tls
+        .identity
+        .clone()
+        .map(|(cert, key)| ClientIdentity::new(cert.into(), key.into()));
+    SslOpts::default()
+        .with_root_certs(tls.ca.iter().map(|ca| ca.clone().into()).collect())
+        .with_disable_built_in_roots(tls.ca.is_some())
+        .with_client_identity(identity)
+        .with_danger_tls_hostname_override(Some(tls.name(server)))
+}
+
+fn options(url: &str, access: &Access) -> Result<Opts, String> {
     // Do not print the URL, which may contain a password.
     let said = Opts::from_url(url).map_err(|error| format!("invalid database URL: {error}"))?;
-    if said.ip_or_hostname().parse::<IpAddr>().is_err() {
+    let Ok(server) = said.ip_or_hostname().parse() else {
         return Err("the host in the database URL must be an IP address such as {ip}".to_owned());
+    };
+    let mut options = OptsBuilder::from_opts(said);
+    if let Some(tls) = &access.tls {
+        options = options.ssl_opts(tls_options(tls, server));
     }
-    let options = OptsBuilder::from_opts(said)
+    if let Some(login) = &access.login {
+        options = options.pass(Some(&login.password));
+        if let Some(user) = &login.user {
+            options = options.user(Some(user));
+        }
+    }
+    let options = options
         .prefer_socket(false)
         .max_allowed_packet(Some(PACKET_BYTES_MAX))
         .wait_timeout(Some(IDLE_S))
@@ -151,13 +174,13 @@ mod tests {
 
     #[test]
     fn a_url_names_an_address() {
-        assert!(options("mysql://me@10.77.0.1:3306/db").is_ok());
+        assert!(options("mysql://me@10.77.0.1:3306/db", &Access::default()).is_ok());
         for wrong in [
             "mysql://me@localhost/db",
             "postgresql://me@10.77.0.1/db",
             "?",
         ] {
-            assert!(options(wrong).is_err(), "{wrong}");
+            assert!(options(wrong, &Access::default()).is_err(), "{wrong}");
         }
     }
 }

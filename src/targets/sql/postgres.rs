@@ -4,13 +4,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
-use tokio_postgres::config::Host;
+use tokio_postgres::config::{Host, SslMode};
 use tokio_postgres::error::{DbError, Severity};
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
+use crate::targets::access::Stream;
 use crate::targets::seat::ClientLocation;
 
 const PORT: u16 = 5432;
@@ -80,11 +82,21 @@ impl Drop for Open {
 
 impl Open {
     async fn new(seat: &ClientLocation, url: &str) -> Result<Open, SqlError> {
-        let (config, server) = server(url).map_err(SqlError::Misconfigured)?;
+        let (mut config, server) = server(url).map_err(SqlError::Misconfigured)?;
+        if let Some(login) = &seat.access.login {
+            config.password(&login.password);
+            if let Some(user) = &login.user {
+                config.user(user);
+            }
+        }
+        if seat.access.tls.is_some() {
+            // The library gets a connection that is already encrypted.
+            config.ssl_mode(SslMode::Disable);
+        }
         let refused = |error: std::io::Error| {
             SqlError::Refused(format!("cannot connect to {server}: {error}"))
         };
-        let stream = seat.dial(server).await.map_err(refused)?;
+        let stream = dial(seat, server).await.map_err(refused)?;
         let (client, connection) = config
             .connect_raw(stream, NoTls)
             .await
@@ -117,8 +129,25 @@ impl Connection for Open {
     }
 }
 
+/// Connects, and negotiates TLS if the target uses it.
+async fn dial(seat: &ClientLocation, server: SocketAddr) -> std::io::Result<Stream> {
+    const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
+    let mut stream = seat.dial_tcp(server).await?;
+    if seat.access.tls.is_some() {
+        stream.write_all(&SSL_REQUEST).await?;
+        if stream.read_u8().await? != b'S' {
+            return Err(std::io::Error::other("the server does not offer TLS"));
+        }
+    }
+    seat.secure(stream, server).await
+}
+
 /// Parses a URL into the settings and the server's address.
 fn server(url: &str) -> Result<(Config, SocketAddr), String> {
+    // The library does not know these modes. Certificates are verified in every mode.
+    let url = url
+        .replace("sslmode=verify-full", "sslmode=require")
+        .replace("sslmode=verify-ca", "sslmode=require");
     let parsed = url.parse::<Config>();
     // Do not print the URL, which may contain a password.
     let config = parsed.map_err(|error| format!("invalid database URL: {}", whole(&error)))?;

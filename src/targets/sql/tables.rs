@@ -1,21 +1,42 @@
-//! The SQL schema. Each run has one workload and a fresh database, so workloads can share tables.
+//! The SQL schema. Each run has one workload and its own tables, so workloads can share a schema.
 
-/// Stores one number per key, for registers, counters and accounts.
-pub const REGISTERS: &str = "faultbench_registers";
-/// The elements of the set or the queue.
-pub const ELEMENTS: &str = "faultbench_elements";
-/// Stores one list per key, as text with a comma after each number.
-pub const LISTS: &str = "faultbench_lists";
-/// A counter that is incremented to check whether a node has caught up.
-pub const MARKS: &str = "faultbench_marks";
+/// The names of a run's tables.
+pub struct Tables {
+    /// Stores one number per key, for registers, counters and accounts.
+    pub registers: String,
+    /// The elements of the set or the queue.
+    pub elements: String,
+    /// Stores one list per key, as text with a comma after each number.
+    pub lists: String,
+    /// A counter that is incremented to check whether a node has caught up.
+    pub marks: String,
+}
 
-/// Creates any missing tables.
-pub const CREATE: &[&str] = &[
-    "CREATE TABLE IF NOT EXISTS faultbench_registers (k BIGINT PRIMARY KEY, v BIGINT NOT NULL)",
-    "CREATE TABLE IF NOT EXISTS faultbench_elements (k BIGINT PRIMARY KEY)",
-    "CREATE TABLE IF NOT EXISTS faultbench_lists (k BIGINT PRIMARY KEY, v TEXT NOT NULL)",
-    "CREATE TABLE IF NOT EXISTS faultbench_marks (k BIGINT PRIMARY KEY, v BIGINT NOT NULL)",
-];
+impl Tables {
+    pub fn new(prefix: &str) -> Tables {
+        Tables {
+            registers: format!("{prefix}_registers"),
+            elements: format!("{prefix}_elements"),
+            lists: format!("{prefix}_lists"),
+            marks: format!("{prefix}_marks"),
+        }
+    }
 
-/// Reads the marker. Its table is created last, so success means that all tables exist.
-pub const READ_MARKER: &str = "SELECT v FROM faultbench_marks WHERE k = 0";
+    /// The statements that create any missing tables.
+    pub fn create(&self) -> [String; 4] {
+        [
+            (&self.registers, ", v BIGINT NOT NULL"),
+            (&self.elements, ""),
+            (&self.lists, ", v TEXT NOT NULL"),
+            (&self.marks, ", v BIGINT NOT NULL"),
+        ]
+        .map(|(name, value)| {
+            format!("CREATE TABLE IF NOT EXISTS {name} (k BIGINT PRIMARY KEY{value})")
+        })
+    }
+
+    /// Reads the marker. Its table is created last, so success means that all tables exist.
+    pub fn read_marker(&self) -> String {
+        format!("SELECT v FROM {} WHERE k = 0", self.marks)
+    }
+}

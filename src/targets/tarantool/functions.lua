@@ -1,4 +1,4 @@
-local data = box.space.data
+-- The client sets `data` to the run's space.
 local function read(key)
     local row = data:get(key)
     return row and row[2] or box.NULL

@@ -4,18 +4,16 @@
 //! The `tarantool-rs` crate (0.0.10) is unsuitable because it requires Tarantool 2.10. It also
 //! opens its own sockets, so it cannot connect from a node's side of a partition.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, TryGetError};
 use futures_util::TryFutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
+use crate::targets::access::Stream;
 use crate::targets::seat::{ClientLocation, connected};
 
-/// Must match the target file.
-const PORT: u16 = 3301;
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 const GREETING_BYTES: usize = 128;
 /// Large enough for a read of the whole set.
@@ -53,12 +51,12 @@ impl From<TryGetError> for Problem {
 }
 
 /// A connection to one server.
-pub struct Wire(TcpStream);
+pub struct Wire(Stream);
 
 impl Wire {
     /// Connects to `address`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation, address: Ipv4Addr) -> Result<Wire, String> {
-        let server = SocketAddr::from((address, PORT));
+        let server = seat.server_at(address);
         let open = async {
             let mut stream = seat.dial(server).await?;
             stream.read_exact(&mut [0; GREETING_BYTES]).await?;
@@ -71,6 +69,7 @@ impl Wire {
     /// Runs a Lua script on the server and returns its string result.
     pub async fn run(&mut self, lua: &str) -> Result<String, Problem> {
         self.0.write_all(&request(lua)).await?;
+        self.0.flush().await?;
         // The server always encodes the length in five bytes.
         self.0.read_u8().await?;
         let length = self.0.read_u32().await? as usize;

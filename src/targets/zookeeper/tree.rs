@@ -10,13 +10,15 @@ use super::wire::{ANY, BAD_VERSION, NO_NODE, NODE_EXISTS, Problem, Request, Sess
 use crate::targets::optimistic::{TRIES_MAX, apply, contended};
 use crate::targets::outcomes::{declined, unavailable, unsupported};
 
-/// The parent znode of the set's elements.
-pub const SET: &str = "/set";
+/// The parent znode of the set's elements, below the run's root.
+pub const SET: &str = "set";
 const EMPTY: &str = "[]";
 
 /// The tree as a session sees it.
 pub struct Tree {
     pub session: Session,
+    /// The znode that holds all of the run's data.
+    pub root: String,
     /// Whether the server catches up with the leader before it answers a read.
     pub sync: bool,
 }
@@ -25,28 +27,36 @@ impl Tree {
     pub async fn make(&mut self, call: &Call) -> Result<Outcome, Problem> {
         match *call {
             Call::Read { key } => {
-                let path = register(key);
+                let path = self.path("register", key);
                 self.catch_up(&path).await?;
                 let held = self.session.get(&path).await?;
                 let value = held.map_or(Ok(Value::Nil), |held| number(&held).map(Value::Int));
                 Ok(Outcome::Ok(Some(value?)))
             }
-            Call::Write { key, value } => self.write(&register(key), value).await,
-            Call::Cas { key, old, new } => self.compare_and_set(&register(key), old, new).await,
+            Call::Write { key, value } => self.write(&self.path("register", key), value).await,
+            Call::Cas { key, old, new } => {
+                self.compare_and_set(&self.path("register", key), old, new)
+                    .await
+            }
             Call::Add { element } | Call::Broadcast { element } => {
-                let path = format!("{SET}/{element}");
+                let path = format!("{}/{SET}/{element}", self.root);
                 self.create(&path, String::new()).await?;
                 Ok(Outcome::Ok(None))
             }
             Call::ReadSet => {
-                self.catch_up(SET).await?;
-                let names = self.session.children(SET).await?;
+                let set = format!("{}/{SET}", self.root);
+                self.catch_up(&set).await?;
+                let names = self.session.children(&set).await?;
                 let elements = names.iter().filter_map(|name| name.parse().ok());
                 Ok(Outcome::Ok(Some(ints(&elements.collect::<Vec<_>>()))))
             }
             Call::Txn { ref ops } => self.transact(call, ops).await,
             _ => Ok(unsupported(call)),
         }
+    }
+
+    fn path(&self, kind: &str, key: i64) -> String {
+        format!("{}/{kind}-{key}", self.root)
     }
 
     async fn catch_up(&mut self, path: &str) -> Result<(), Problem> {
@@ -106,7 +116,7 @@ impl Tree {
             let lists = read
                 .iter()
                 .map(|(path, (items, _))| (path.clone(), items.clone()));
-            let (found, changed) = apply(steps, lists.collect(), list);
+            let (found, changed) = apply(steps, lists.collect(), |key| self.path("list", key));
             let parts: Vec<Request> = read
                 .iter()
                 .map(|(path, (_, version))| part(path, *version, changed.get(path)))
@@ -128,7 +138,8 @@ impl Tree {
         steps: &[Step],
     ) -> Result<BTreeMap<String, (Vec<i64>, i32)>, Problem> {
         let mut read = BTreeMap::new();
-        for path in steps.iter().map(|step| list(step.key())) {
+        for step in steps {
+            let path = self.path("list", step.key());
             let held = match self.session.get(&path).await? {
                 Some(held) => held,
                 None => self.make_empty(&path).await?,
@@ -166,14 +177,6 @@ fn part<'a>(path: &'a str, version: i32, changed: Option<&Vec<i64>>) -> Request<
         },
         None => Request::Check { path, version },
     }
-}
-
-fn register(key: i64) -> String {
-    format!("/register-{key}")
-}
-
-fn list(key: i64) -> String {
-    format!("/list-{key}")
 }
 
 fn number(held: &Znode) -> Result<i64, Problem> {

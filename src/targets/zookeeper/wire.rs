@@ -11,13 +11,11 @@ use bytes::{Buf, BufMut, TryGetError};
 use faultbench_workloads::{Call, Outcome};
 use futures_util::TryFutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
+use crate::targets::access::Stream;
 use crate::targets::outcomes::{declined, in_doubt, unavailable};
 use crate::targets::seat::{ClientLocation, connected};
 
-/// Must match the target file.
-const PORT: u16 = 2181;
 /// Allows time for the servers to agree on the new session.
 const OPEN_WITHIN: Duration = Duration::from_secs(1);
 /// The session timeout, set to the maximum that the target file allows. A long timeout is harmless,
@@ -172,7 +170,7 @@ pub struct Znode {
 
 /// A session with one server.
 pub struct Session {
-    stream: TcpStream,
+    stream: Stream,
     requests: i32,
     /// Whether the session has become unusable because it expired or a request went unanswered.
     has_ended: bool,
@@ -181,7 +179,7 @@ pub struct Session {
 impl Session {
     /// Opens a session with `seat.node`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation) -> Result<Session, String> {
-        let server = server(seat.address());
+        let server = seat.server();
         let greetings = Session::greet(seat, server).map_err(|problem| problem.reason());
         connected(server, OPEN_WITHIN, greetings).await
     }
@@ -297,7 +295,8 @@ impl Session {
         let mut framed = Vec::new();
         framed.put_i32(record.len() as i32);
         framed.put_slice(record);
-        Ok(self.stream.write_all(&framed).await?)
+        self.stream.write_all(&framed).await?;
+        Ok(self.stream.flush().await?)
     }
 
     async fn receive(&mut self) -> Result<Vec<u8>, Problem> {
@@ -311,14 +310,11 @@ impl Session {
     }
 }
 
-fn server(address: Ipv4Addr) -> SocketAddr {
-    SocketAddr::from((address, PORT))
-}
-
 /// The output of the `srvr` command. `None` if the server does not answer.
 pub async fn about(seat: &ClientLocation, address: Ipv4Addr) -> Option<String> {
-    let mut stream = seat.dial(server(address)).await.ok()?;
+    let mut stream = seat.dial(seat.server_at(address)).await.ok()?;
     stream.write_all(b"srvr").await.ok()?;
+    stream.flush().await.ok()?;
     let mut text = String::new();
     stream.read_to_string(&mut text).await.ok()?;
     Some(text)

@@ -71,6 +71,7 @@ fn client(script: Script, database: &str) -> SqlClient {
         node: NodeId(0),
         addresses: [std::net::Ipv4Addr::LOCALHOST].into(),
         network: Arc::new(Nowhere),
+        access: Arc::default(),
     };
     let database: Database = toml::from_str(database).unwrap();
     let render = |text: &Template| text.render(|_| None);

@@ -1,0 +1,87 @@
+//! `client = { built-in = "NAME" }`: a target file that uses the client of a built-in target.
+
+use super::description::{ClientKind, ClientPlacement, Description};
+use crate::names;
+
+/// The targets that lend their clients, each with the options that configure its client.
+const LENDERS: [(&str, &[&str]); 7] = [
+    ("etcd", &["reads", "fencing", "lease"]),
+    ("nats", &[]),
+    ("rabbitmq", &["queue"]),
+    ("redis-cluster", &["wait", "wait-ms"]),
+    ("redis-sentinel", &["wait", "wait-ms", "lease"]),
+    ("tarantool", &["reads"]),
+    ("zookeeper", &["sync"]),
+];
+const WITHOUT_LOGIN: [&str; 2] = ["tarantool", "zookeeper"];
+
+/// Completes a target file with the client's options and the known properties of the store.
+pub fn complete(file: &mut Description) -> Result<(), String> {
+    let ClientKind::BuiltIn(name) = &file.client else {
+        return Ok(());
+    };
+    let Some((name, options)) = LENDERS.iter().find(|(known, _)| known == name) else {
+        let known = LENDERS.iter().map(|(name, _)| *name);
+        return Err(names::missing("built-in client", name, known));
+    };
+    let lender = super::describe(name)?;
+    if let Some(workload) = file
+        .workloads
+        .iter()
+        .find(|w| !lender.workloads.contains(w))
+    {
+        let known = lender.workloads.iter().map(String::as_str);
+        return Err(names::missing(
+            &format!("workload of the {name} client"),
+            workload,
+            known,
+        ));
+    }
+    if file.login.is_some() && WITHOUT_LOGIN.contains(name) {
+        return Err(format!(
+            "the {name} client does not support `login`; use a client program"
+        ));
+    }
+    for &option in *options {
+        file.options
+            .entry(option.to_owned())
+            .or_insert_with(|| lender.options[option].clone());
+    }
+    if file.assume.is_empty() {
+        file.assume = lender.assume;
+    }
+    if file.port == 0 {
+        file.port = lender.port;
+    }
+    file.notices = file.notices.or(lender.notices);
+    file.recovery_deadline = file.recovery_deadline.or(lender.recovery_deadline);
+    file.leaderless = lender.leaderless || !lender.leader.is_empty();
+    file.client_finds_primary = lender.clients == ClientPlacement::Beside;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn completed(client: &str, workloads: &str) -> Result<Description, String> {
+        let text = format!(
+            "nodes = ['a']\nport = 1\nworkloads = [{workloads}]\nclient.built-in = '{client}'"
+        );
+        let mut file = Description::parse(&text, "mine", "/".into())?;
+        complete(&mut file).map(|()| file)
+    }
+
+    #[test]
+    fn a_file_gets_only_the_options_of_the_client() {
+        for (name, options) in LENDERS {
+            assert_eq!(completed(name, "").unwrap().options.len(), options.len());
+        }
+        assert!(completed("raft", "").unwrap_err().contains("zookeeper"));
+        assert!(
+            completed("nats", "'bank'")
+                .unwrap_err()
+                .contains("nats client")
+        );
+    }
+}

@@ -1,0 +1,222 @@
+//! The rules for target files whose `nodes` are existing hosts.
+
+use super::{Argv, ClientPlacement, Description, ProcessKind};
+use crate::faults::{FAMILIES, Scope};
+use crate::names;
+use crate::plan::{Plan, Setting};
+use crate::targets::template::Template;
+
+/// The fault families that work on existing hosts.
+const SUPPORTED: [&str; 6] = [
+    "partition",
+    "loss",
+    "pause",
+    "kill",
+    "restart",
+    "rolling-restart",
+];
+/// The families after which the store has to be started again.
+const STOPPING: [&str; 3] = ["kill", "restart", "rolling-restart"];
+
+/// The default `shell`. It never prompts, and it notices a dead connection within seconds.
+const SSH: [&str; 7] = [
+    "ssh",
+    "-T",
+    "-oBatchMode=yes",
+    "-oConnectTimeout=10",
+    "-oServerAliveInterval=2",
+    "{host}",
+    r#"exec sh -c '[ "$(id -u)" = 0 ] && exec sh; exec sudo -n env "SSH_CONNECTION=$SSH_CONNECTION" sh'"#,
+];
+
+impl Description {
+    /// Whether the cluster is already running on other hosts.
+    pub fn has_hosts(&self) -> bool {
+        !self.nodes.hosts.is_empty()
+    }
+
+    /// The command that opens a root shell on `{host}`.
+    pub fn shell_command(&self) -> Argv {
+        if self.shell.is_empty() {
+            SSH.map(Template::of).into()
+        } else {
+            self.shell.clone()
+        }
+    }
+
+    pub fn uses_ssh(&self) -> bool {
+        self.shell_command()[0] == Template::of("ssh")
+    }
+
+    fn allows(&self, family: &str) -> bool {
+        !self.has_hosts() || self.allow.iter().any(|allowed| allowed == family)
+    }
+
+    pub fn allows_faults_on(&self, scope: Scope) -> bool {
+        FAMILIES
+            .iter()
+            .any(|family| family.strikes == scope && self.allows(family.name))
+    }
+
+    pub fn allows_stopping(&self) -> bool {
+        STOPPING.iter().any(|family| self.allows(family))
+    }
+
+    /// The fault families that `allow` does not list.
+    pub fn forbidden(&self) -> Vec<&'static str> {
+        let families = FAMILIES.iter().map(|family| family.name);
+        families.filter(|family| !self.allows(family)).collect()
+    }
+
+    /// Fails if the run requests anything that the hosts do not allow.
+    pub(in crate::targets) fn check_setting(&self, setting: &Setting) -> Result<(), String> {
+        if self.has_hosts() && (!setting.network.are_none() || setting.virtual_time.is_some()) {
+            return Err("existing hosts do not support --network or --virtual".to_owned());
+        }
+        if self.has_hosts() && setting.mixed && setting.nemesis.is_empty() {
+            return Err(
+                "`--nemesis all` picks from `allow` in the target file, which is empty".into(),
+            );
+        }
+        let mut requested = FAMILIES
+            .iter()
+            .filter(|family| setting.nemesis.iter().any(|r| r.is_of(family)));
+        requested.try_for_each(|family| self.check_allowed(family.name))
+    }
+
+    /// Fails if the plan has a forbidden fault. An edited plan may have faults that its setting
+    /// does not request.
+    pub fn check_plan(&self, plan: &Plan) -> Result<(), String> {
+        plan.faults
+            .iter()
+            .try_for_each(|planned| self.check_allowed(planned.fault.family()))
+    }
+
+    fn check_allowed(&self, family: &str) -> Result<(), String> {
+        if self.allows(family) {
+            return Ok(());
+        }
+        check_supported(family)?;
+        Err(format!(
+            "target {} does not allow the fault {family}; to permit it, add \"{family}\" to `allow` \
+             in the target file",
+            self.name
+        ))
+    }
+
+    pub(super) fn check_hosts(&self) -> Result<(), String> {
+        let require = |holds: bool, problem: &str| holds.then_some(()).ok_or(problem.to_owned());
+        if !self.has_hosts() {
+            return require(
+                self.allow.is_empty() && self.shell.is_empty() && self.unit.is_none(),
+                "`allow`, `shell` and `unit` need a list of hosts, such as nodes = [\"db1\", \"db2\"]",
+            );
+        }
+        // A name becomes an argument of `ssh`, and may become part of a script in `shell`.
+        let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@:/".contains(c);
+        for (n, host) in self.nodes.hosts.iter().enumerate() {
+            require(
+                host.starts_with(|c: char| c.is_ascii_alphanumeric()) && host.chars().all(plain),
+                &format!(
+                    "the host {host:?} must start with a letter or digit, and may also have - _ . @ : /"
+                ),
+            )?;
+            require(
+                !self.nodes.hosts[..n].contains(host),
+                &format!("`nodes` lists {host} twice"),
+            )?;
+        }
+        self.allow
+            .iter()
+            .try_for_each(|family| check_supported(family))?;
+        require(
+            self.port != 0,
+            "existing hosts need the `port` on which the store listens",
+        )?;
+        require(
+            self.clients == ClientPlacement::Outside,
+            "clients of existing hosts run on this machine; remove `clients`",
+        )?;
+        require(
+            !self
+                .shell
+                .iter()
+                .any(|word| word.names(&["ip", "first", "peers", "others"])),
+            "addresses are unknown until `shell` has run; use {host} or {n} in `shell`",
+        )?;
+        require(
+            !self.templates().any(|text| text.names(&["data"])),
+            "existing hosts have no {data}; write the path instead",
+        )?;
+        let only_starts =
+            |process: &ProcessKind| process.templates().count() == process.command.len();
+        require(
+            self.process.len() <= 1 && self.process.iter().all(only_starts),
+            "existing hosts take at most one [[process]], with only `command` and `user`",
+        )
+    }
+}
+
+fn check_supported(family: &str) -> Result<(), String> {
+    if SUPPORTED.contains(&family) {
+        return Ok(());
+    }
+    Err(names::missing(
+        "fault for existing hosts",
+        family,
+        SUPPORTED,
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str =
+        "nodes = ['db1', 'me@db2']\nport = 1\nworkloads = ['set']\nclient = 'resp'\n";
+
+    fn parse(text: &str) -> Result<Description, String> {
+        Description::parse(text, "staging", "/".into())
+    }
+
+    #[test]
+    fn nothing_is_allowed_by_default() {
+        let description = parse(FILE).unwrap();
+        assert_eq!(description.nodes.default, 2);
+        assert_eq!(description.forbidden().len(), FAMILIES.len());
+    }
+
+    #[test]
+    fn mistakes_are_reported() {
+        for (text, by, expected) in [
+            ("db1", "-oProxyCommand", "must start with a letter"),
+            ("db1", "db1; true", "must start with a letter"),
+            ("me@db2", "db1", "lists db1 twice"),
+            ("port = 1", "", "need the `port`"),
+            ("port = 1", "port = 1\nallow = ['clock']", "rolling-restart"),
+            (
+                "port = 1",
+                "port = 1\nshell = ['ssh', '{ip}']",
+                "use {host}",
+            ),
+            (
+                "port = 1",
+                "port = 1\nwipe = ['ls', '{data}/']",
+                "no {data}",
+            ),
+            (
+                "'resp'",
+                "'resp'\n[[process]]\ncommand = ['a']\ninit = ['b']",
+                "only `command`",
+            ),
+            (
+                "['db1', 'me@db2']",
+                "2\nallow = ['kill']",
+                "need a list of hosts",
+            ),
+        ] {
+            let problem = parse(&FILE.replace(text, by)).expect_err(by);
+            assert!(problem.contains(expected), "{problem}");
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Faults take effect on the hosts, and verdicts are right.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::site::{ALL_FAULTS, ETCD, NSENTER, REDIS, START, Site, observed};
+use crate::trials::{Outcome, Test, skip, tests};
+
+pub const TESTS: &[Test] = tests![
+    linearizable_etcd_is_valid_twice => etcd_twice("linearizable", 0),
+    serializable_etcd_is_caught_twice => etcd_twice("serializable", 1),
+    every_fault_is_observed_and_undone,
+    ssh_survives_a_partition_of_its_jump_host,
+    systemd_does_not_restart_a_killed_store_early,
+    a_gate_runs_in_network_namespaces_of_containers,
+    outside_interference_is_reported,
+];
+
+/// The members talk on the second network, so dropping their packets takes all of their addresses.
+fn etcd_twice(reads: &str, code: i32) -> Outcome {
+    let site = Site::new("etcd", "hosts; etcd_cluster")?;
+    site.target(&[ETCD, NSENTER, "allow = ['partition']"]);
+    let before = site.sh("state");
+    let args = format!(
+        "--with reads={reads} -c 18 --time-limit 12s --schedule 'partition on leader 9s at 1s'"
+    );
+    let dropped = ["packets dropped, on 4 of 4 links"];
+    observed(&site.run(code, &args), &dropped);
+    site.expect(code, "faultbench replay store/latest");
+    observed(&site.evidence(), &dropped);
+    assert_eq!(site.sh("state"), before);
+    Ok(())
+}
+
+fn every_fault_is_observed_and_undone() -> Outcome {
+    let site = Site::new("etcd", "hosts; etcd_cluster")?;
+    let hook = "hook = [{ when = 'end', fault = 'kill', on = 'first', command = ['sh', '-c', \
+                'echo {host} $FAULTBENCH_STRUCK $(ip -br -4 address show eth1) >{dir}/hook'] }]";
+    site.target(&[
+        ETCD,
+        NSENTER,
+        ALL_FAULTS,
+        START,
+        hook,
+        "version = ['etcd', '--version']",
+    ]);
+    let before = site.sh("state");
+    let schedule = "loss=30% on n1 3s at 1s; loss=30%x3 on n2 3s at 2s; pause on n1 2s at 6s; \
+                    kill on n2 2s at 9s; restart on n3 2s at 14s; rolling-restart 2s at 20s";
+    let evidence = site.run(0, &format!("--time-limit 24s --schedule '{schedule}'"));
+    observed(
+        &evidence,
+        &[
+            "lost",
+            "lost",
+            "every thread of n1",
+            "n2 exited after SIGKILL",
+            "n3 exited",
+            "SIGTERM",
+        ],
+    );
+    assert_eq!(site.sh("state"), before);
+    site.sh("grep '^db1 n2 .* 10.1.0.1/' hook; grep 'fb_down KILL' store/latest/run.log; ls store/latest/*.html");
+    assert!(
+        site.results()["target_version"]
+            .as_str()
+            .unwrap()
+            .starts_with("etcd")
+    );
+    Ok(())
+}
+
+fn ssh_survives_a_partition_of_its_jump_host() -> Outcome {
+    let site = Site::new("redis-server ssh sshd", "hosts; redis_servers; ssh_servers")?;
+    site.target(&[REDIS, "allow = ['partition', 'pause']"]);
+    let evidence = site.run(
+        0,
+        "--time-limit 6s --schedule 'partition on n1 4s at 1s; pause on n2 1s at 2s'",
+    );
+    observed(&evidence, &["dropped", "every thread of n2"]);
+    site.target(&[REDIS, "nodes = ['db1', 'locked']"]);
+    for message in [
+        "cannot open a root shell on locked (n2)",
+        "Permission denied",
+    ] {
+        site.refuses(255, "faultbench probe site.toml", message);
+    }
+    Ok(())
+}
+
+/// A control group below the test's own.
+struct Cgroup(PathBuf);
+
+impl Cgroup {
+    fn new() -> Option<Cgroup> {
+        let mounts = fs::read_to_string("/proc/mounts").ok()?;
+        let root = mounts
+            .lines()
+            .find(|line| line.contains(" cgroup2 "))?
+            .split(' ')
+            .nth(1)?;
+        let own = fs::read_to_string("/proc/self/cgroup").ok()?;
+        let own = own.lines().find_map(|line| line.strip_prefix("0::"))?;
+        let path = format!("{root}{own}/faultbench-test-{}", std::process::id());
+        fs::create_dir(&path).ok().map(|()| Cgroup(path.into()))
+    }
+}
+
+impl Drop for Cgroup {
+    fn drop(&mut self) {
+        fn remove(group: &Path) {
+            fs::read_dir(group)
+                .into_iter()
+                .flatten()
+                .flatten()
+                .for_each(|child| remove(&child.path()));
+            let _ = fs::remove_dir(group);
+        }
+        remove(&self.0);
+    }
+}
+
+fn systemd_does_not_restart_a_killed_store_early() -> Outcome {
+    let Some(cgroup) = Cgroup::new() else {
+        return skip("systemd needs a writable control group");
+    };
+    let setup = format!("systemd_host 1 {}", cgroup.0.display());
+    let site = Site::new("redis-server /lib/systemd/systemd setpriv", &setup)?;
+    site.target(&["nodes = ['db1']", "client = 'resp'", NSENTER, ALL_FAULTS]);
+    let before = site.sh("state");
+    // A fault would be indeterminate if a client got an answer while the store should be down.
+    let evidence = site.run(
+        0,
+        "--time-limit 12s --schedule 'kill on n1 3s at 1s; restart on n1 2s at 7s'",
+    );
+    observed(&evidence, &["store.service stopped", "SIGTERM"]);
+    site.start("--time-limit 9s --schedule 'kill on n1 4s at 1s'");
+    site.sh("retry grep 'begin: kill' output; kill -KILL $(cat controller)");
+    site.until(|state| state == before);
+    Ok(())
+}
+
+/// This `shell` uses this machine's tools and process table, as the recipe for Docker does.
+fn a_gate_runs_in_network_namespaces_of_containers() -> Outcome {
+    let site = Site::new("redis-server", "hosts; redis_servers")?;
+    let shell = "shell = ['sh', '-c', 'exec nsenter -t $(cat {host}.pid) -n sh']";
+    site.target(&[REDIS, shell, "allow = ['partition', 'pause']"]);
+    let before = site.sh("state");
+    let case = "[[case]]\ntarget = 'site.toml'\nworkload = 'register'\nrate = 40\ntime-limit = '4s'\n\
+                schedule = 'partition on n3 2s at 1s; pause on n2 2s at 1s'\nseeds = '1-2'\nminimum = { faults = 2 }\n";
+    site.write("gate.toml", case);
+    site.sh("faultbench gate gate.toml");
+    assert_eq!(site.sh("state"), before);
+    site.write("gate.toml", &format!("{case}[[case]]\ntarget = 'raft'"));
+    site.refuses(254, "faultbench gate gate.toml", "run them separately");
+    Ok(())
+}
+
+fn outside_interference_is_reported() -> Outcome {
+    let site = Site::new("redis-server redis-cli", "hosts; redis_servers")?;
+    let hook = "hook = [{ when = 'begin', on = 'others', command = ['sh', '-c', \
+                'nft delete table inet faultbench; redis-cli -p 7000 shutdown'] }]";
+    site.target(&[REDIS, NSENTER, ALL_FAULTS, START, hook]);
+    let evidence = site.run(255, "--time-limit 4s --schedule 'partition on n1 2s at 1s'");
+    assert_eq!(evidence[0]["state"], "indeterminate");
+    let results = site.results().to_string();
+    for message in [
+        "were removed during the fault",
+        "db2 (n2) exited unexpectedly",
+        "db3 (n3): the store is down: run",
+    ] {
+        assert!(results.contains(message), "{results}");
+    }
+    Ok(())
+}

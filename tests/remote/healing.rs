@@ -1,0 +1,92 @@
+//! Hosts heal themselves when the controller is gone.
+
+use std::time::Duration;
+
+use crate::site::{ALL_FAULTS, NSENTER, REDIS, START, Site};
+use crate::trials::{Outcome, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    faults_end_after_the_cables_are_pulled,
+    faults_end_after_the_controller_is_killed,
+    a_kill_at_a_random_moment_leaves_nothing,
+    an_interrupt_heals_at_once,
+];
+
+/// Starts three simultaneous faults. Returns the earlier state of the hosts.
+fn start_faults(site: &Site) -> String {
+    let before = site.sh("state");
+    site.start("--recovery-deadline 10s --time-limit 12s --schedule 'partition on n1 10s at 1s; pause on n2 10s at 1s; kill on n3 10s at 1s'");
+    site.sh("for fault in partition pause kill; do retry grep \"begin: $fault\" output; done");
+    before
+}
+
+fn is_faulty(state: &str) -> bool {
+    ["table inet faultbench", "stopped", "closed"]
+        .iter()
+        .all(|sign| state.contains(sign))
+}
+
+fn faults_end_after_the_controller_is_killed() -> Outcome {
+    let site = Site::new("redis-server", "hosts; redis_servers")?;
+    site.target(&[REDIS, NSENTER, ALL_FAULTS, START]);
+    let before = start_faults(&site);
+    assert!(is_faulty(&site.sh("kill -KILL $(cat controller); state")));
+    // The kernel must end the partition even without the timer that removes the table.
+    site.sh("on db1 sh -c 'kill -KILL $(grep -las [f]aultbench-timer /proc/[0-9]*/cmdline | cut -d/ -f3)'");
+    let connect = "on db3 timeout 1 redis-cli -h 10.2.0.1 -p 7000 ping";
+    site.expect(124, connect);
+    site.sh(&format!(
+        "retry {connect}; on db1 nft delete table inet faultbench"
+    ));
+    site.until(|state| state == before);
+    Ok(())
+}
+
+fn faults_end_after_the_cables_are_pulled() -> Outcome {
+    let site = Site::new("redis-server ssh sshd", "hosts; redis_servers; ssh_servers")?;
+    site.target(&[REDIS, ALL_FAULTS, START]);
+    let before = start_faults(&site);
+    assert!(is_faulty(
+        &site.sh("for n in 1 2 3; do ip link set db$n-1 down; done; state")
+    ));
+    site.until(|state| state == before);
+    site.sh("for n in 1 2 3; do ip link set db$n-1 up; done");
+    let evidence = site.evidence();
+    assert!(
+        evidence
+            .iter()
+            .map(|evidence| &evidence["state"])
+            .eq(["indeterminate"; 3]),
+        "{evidence:?}"
+    );
+    Ok(())
+}
+
+fn an_interrupt_heals_at_once() -> Outcome {
+    let site = Site::new("redis-server", "hosts; redis_servers")?;
+    site.target(&[REDIS, NSENTER, ALL_FAULTS, START]);
+    let before = start_faults(&site);
+    site.sh("kill -TERM $(cat controller)");
+    assert_eq!(site.results()["interrupted"], true);
+    assert_eq!(site.sh("state"), before);
+    Ok(())
+}
+
+/// `FAULTBENCH_KILLS` sets the number of runs.
+fn a_kill_at_a_random_moment_leaves_nothing() -> Outcome {
+    let runs = std::env::var("FAULTBENCH_KILLS").map_or(1, |runs| runs.parse().unwrap());
+    let site = Site::new("redis-server ssh sshd", "hosts; redis_servers; ssh_servers")?;
+    site.target(&[REDIS, ALL_FAULTS, START]);
+    let before = site.sh("state");
+    for _ in 0..runs {
+        site.start("--nemesis partition,loss,pause:one,kill:one,restart:one --overlap --fault-duration 1s --fault-gap 500ms");
+        let after = Duration::from_millis(rand::random_range(0..10_000));
+        std::thread::sleep(after);
+        // The pause lets commands that were already sent take effect.
+        let state = site.sh("kill -KILL $(cat controller); sleep 1; state");
+        let signs = ["faultbench {", "stopped", "closed"].map(|sign| state.matches(sign).count());
+        eprintln!("killed after {after:?}; tables, paused stores and closed ports: {signs:?}");
+        site.until(|state| state == before);
+    }
+    Ok(())
+}
