@@ -130,6 +130,22 @@ exec /opt/faultbench gate 'ci/every night.toml' --resume --unjudged --store=stor
     }
 
     #[test]
+    fn kubernetes_fits_long_names_and_retries_each_shard() {
+        let job = Job {
+            name: "long".repeat(20),
+            began_s: 1_800_000_000,
+            ..job(toml::from_str("image = 'bench'").unwrap())
+        };
+        let stream = Kubernetes.describe(&job).unwrap();
+        let job: serde_json::Value = stream.rsplit("---\n").next().unwrap().parse().unwrap();
+        assert_eq!(
+            job["metadata"]["name"].as_str().unwrap().len() + "-99999".len(),
+            63
+        );
+        assert_eq!(job["spec"]["backoffLimitPerIndex"], 3);
+    }
+
+    #[test]
     fn kubernetes_requires_an_image_and_gets_a_valid_name() {
         let refusal = Kubernetes.describe(&job(Resources::default())).unwrap_err();
         assert!(refusal.contains("--image NAME"), "{refusal}");

@@ -10,6 +10,8 @@ pub const TESTS: &[Test] = tests![
     only_unexpected_results_fail_a_gate_and_are_kept,
     shards_merge_into_one_verdict,
     pod_journals_are_read_from_logs,
+    a_journal_survives_its_pod,
+    a_slurm_job_is_followed_on_its_own_cluster,
     dead_workers_are_reported_with_their_output,
     missing_expected_anomaly_fails_the_gate,
     invalid_case_is_reported_before_any_run,
@@ -126,6 +128,46 @@ fn pod_journals_are_read_from_logs() -> Outcome {
     assert!(ended.stderr.contains("[2/2] as expected"), "{ended}");
     let created = fs::read_to_string(lab.path("created")).unwrap();
     assert!(created.contains("--shard $part/2"), "{created}");
+    Ok(())
+}
+
+/// A pod that is evicted, along with its log, after the log has been read once.
+const EVICTING_KUBECTL: &str = r#"#!/bin/sh
+test -e pod && phase=Failed || phase=Running
+case "$*" in
+create*) cat > /dev/null; echo job.batch/gate ;;
+"get --output=json job gate") echo '{"status": {"conditions": [{"type": "'$phase'", "status": "True"}]}}' ;;
+"get --output=json pods"*) echo '{"items": [{"metadata": {"name": "pod"}, "status": {"phase": "'$phase'"}}]}' ;;
+"logs pod") test $phase = Running && faultbench gate gate.toml --store pod && cat pod/gate/gate/*.jsonl ;;
+esac
+"#;
+const ONE_RUN: &str = "[[case]]\ntime-limit = '2s'\nrate = 100";
+
+fn a_journal_survives_its_pod() -> Outcome {
+    let lab = Lab::new()?;
+    stand_in(&lab, "kubectl", EVICTING_KUBECTL);
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_faultbench"), lab.path("faultbench")).unwrap();
+    let ended = gate(&lab, ONE_RUN, &["--on=kubernetes", "--image=faultbench"]);
+    assert_eq!(ended.code, Some(0), "{ended}");
+    Ok(())
+}
+
+/// The job exists only on the cluster `far`, where it is pending during the first poll.
+const FAR_SQUEUE: &str = r#"#!/bin/sh
+test "$*" = "--noheader --jobs 7 --clusters far" || { echo Invalid job id >&2; exit 1; }
+echo "CLUSTER: far"
+test -e polled && SLURM_ARRAY_TASK_ID=1 exec sh job >&2
+touch polled
+echo "7_1 PD"
+"#;
+
+fn a_slurm_job_is_followed_on_its_own_cluster() -> Outcome {
+    let lab = Lab::new()?;
+    stand_in(&lab, "sbatch", "#!/bin/sh\ncat > job; echo '7;far'");
+    stand_in(&lab, "squeue", FAR_SQUEUE);
+    let ended = gate(&lab, ONE_RUN, &["--on=slurm", "--workers=1"]);
+    assert_eq!(ended.code, Some(0), "{ended}");
+    assert!(ended.stderr.contains("scancel 7 --clusters far"), "{ended}");
     Ok(())
 }
 

@@ -1,9 +1,12 @@
 //! Kubernetes: an Indexed Job with one pod per shard.
 //!
-//! Pods share no directory with this machine. Each pod prints its journal before it exits, and we
-//! read the journal from the pod's log.
+//! Pods share no directory with this machine. Each pod prints its journal as it grows, and again
+//! before it exits. We copy the records from the pod's log, so they survive the pod.
 
-use std::fs;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
 
 use serde_json::{Value, json};
 
@@ -14,6 +17,12 @@ use crate::shell::quote;
 
 /// The number of retries per shard, for pods that are lost.
 const RETRIES: u32 = 3;
+
+/// How often to copy the journal of a running pod.
+const COPY_EVERY: Duration = Duration::from_secs(5);
+
+/// A pod's host name, `faultbench-GATE-SECONDS-INDEX`, is limited to 63 characters.
+const GATE_NAME_CHARS_MAX: usize = 63 - "faultbench--1234567890-99999".len();
 
 /// Mount points for the gate file and the runs.
 const GATE: &str = "/gate";
@@ -77,7 +86,9 @@ impl Engine for Kubernetes {
                 "completionMode": "Indexed",
                 "completions": count,
                 "parallelism": count,
-                "backoffLimit": RETRIES as usize * count,
+                "backoffLimitPerIndex": RETRIES,
+                // Only Kubernetes before 1.29, which ignores the limit per index, reaches this.
+                "backoffLimit": (RETRIES as usize + 1) * count,
                 "template": {"spec": pod}
             }
         });
@@ -86,6 +97,12 @@ impl Engine for Kubernetes {
     }
 
     fn submit(&self, described: &str) -> Result<String, String> {
+        // If the job were rejected later, its ConfigMap would stay behind.
+        ask(
+            "kubectl",
+            &["create", "--dry-run=server", "--filename=-"],
+            described,
+        )?;
         let made = ask(
             "kubectl",
             &["create", "--output=name", "--filename=-"],
@@ -117,16 +134,24 @@ impl Engine for Kubernetes {
             };
             let journal = folder.path().join(format!("{name}.jsonl"));
             let has_ended = phase == "Succeeded" || phase == "Failed";
-            if !has_ended || journal.exists() {
+            let complete = journal.with_extension("complete");
+            let age = fs::metadata(&journal)
+                .and_then(|file| file.modified())
+                .ok()
+                .and_then(|at| at.elapsed().ok());
+            let is_due = phase == "Running" && age.is_none_or(|age| age >= COPY_EVERY);
+            if !(has_ended || is_due) || journal.exists() && complete.exists() {
                 continue;
             }
-            let log = ask("kubectl", &["logs", name], "")?;
-            let records = log.lines().filter(|line| is_record(line));
-            let records: String = records.map(|line| format!("{line}\n")).collect();
-            // Write atomically, because any existing journal file is treated as complete.
-            let half = journal.with_extension("half");
-            let written = fs::write(&half, records).and_then(|()| fs::rename(&half, &journal));
-            written.map_err(|error| format!("{}: {error}", journal.display()))?;
+            let log = match ask("kubectl", &["logs", name], "") {
+                Ok(log) => log,
+                Err(problem) if phase == "Succeeded" => return Err(problem),
+                // An evicted pod has no log. Its replacement repeats the missing runs.
+                Err(_) => continue,
+            };
+            let copied = copy_records(&log, &journal)
+                .and_then(|()| if has_ended { fs::write(complete, "") } else { Ok(()) });
+            copied.map_err(|error| format!("{}: {error}", journal.display()))?;
         }
         Ok(())
     }
@@ -145,6 +170,23 @@ impl Engine for Kubernetes {
     }
 }
 
+/// Appends the log's new records to the journal. Keeps records that log rotation has removed.
+fn copy_records(log: &str, journal: &Path) -> io::Result<()> {
+    let old = if journal.exists() { fs::read_to_string(journal)? } else { String::new() };
+    let mut known: BTreeSet<&str> = old.lines().collect();
+    let new = log
+        .lines()
+        .filter(|line| known.insert(line) && is_record(line));
+    let all: String = old
+        .lines()
+        .chain(new)
+        .flat_map(|line| [line, "\n"])
+        .collect();
+    // Write atomically, so that an interruption cannot leave half a record.
+    let half = journal.with_extension("half");
+    fs::write(&half, all).and_then(|()| fs::rename(&half, journal))
+}
+
 fn is_record(line: &str) -> bool {
     serde_json::from_str::<Record>(line).is_ok()
 }
@@ -159,11 +201,21 @@ fn script(job: &Job) -> String {
     let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
     let count = job.resources.count();
     format!(
-        "part=$((JOB_COMPLETION_INDEX + 1))\n\
-         faultbench gate {GATE}/gate.toml --resume {} --store {STORE}/$part --shard $part/{count}\n\
-         code=$?\n\
-         cat {STORE}/$part/gate/gate/*.jsonl\n\
-         exit $code\n",
+        r#"part=$((JOB_COMPLETION_INDEX + 1))
+journal() {{ cat {STORE}/$part/gate/gate/*.jsonl 2>/dev/null; }}
+printed=0
+while sleep 1; do
+    lines=$(journal | wc -l)
+    journal | head -n $lines | tail -n +$((printed + 1))
+    printed=$lines
+done &
+faultbench gate {GATE}/gate.toml --resume {} --store {STORE}/$part --shard $part/{count}
+code=$?
+kill $!
+echo
+journal
+exit $code
+"#,
         args.join(" ")
     )
 }
@@ -173,6 +225,10 @@ fn label(name: &str) -> String {
     let allowed = |c: char| {
         if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' }
     };
-    let name: String = name.chars().map(allowed).take(40).collect();
+    let name: String = name
+        .chars()
+        .map(allowed)
+        .take(GATE_NAME_CHARS_MAX)
+        .collect();
     name.trim_matches('-').to_owned()
 }

@@ -49,14 +49,19 @@ impl Engine for Slurm {
 
     fn submit(&self, described: &str) -> Result<String, String> {
         let answer = ask("sbatch", &["--parsable"], described)?;
-        // With several clusters, the id is followed by `;` and the cluster name.
-        let id = answer.trim().split(';').next().unwrap_or_default();
-        Ok(id.to_owned())
+        Ok(answer.trim().to_owned())
     }
 
     fn is_over(&self, id: &str) -> Result<bool, String> {
-        match ask("squeue", &["--noheader", "--jobs", id], "") {
-            Ok(tasks) => Ok(tasks.trim().is_empty()),
+        match ask(
+            "squeue",
+            &[&["--noheader", "--jobs"], &selector(id)[..]].concat(),
+            "",
+        ) {
+            // With --clusters, some versions print the cluster's name despite --noheader.
+            Ok(tasks) => Ok(tasks
+                .lines()
+                .all(|line| line.trim().is_empty() || line.starts_with("CLUSTER:"))),
             // Slurm forgets a job a few minutes after it ends.
             Err(problem) if problem.contains("Invalid job id") => Ok(true),
             Err(problem) => Err(problem),
@@ -75,6 +80,14 @@ impl Engine for Slurm {
     }
 
     fn cancel(&self, id: &str) -> String {
-        format!("scancel {id}")
+        format!("scancel {}", selector(id).join(" "))
+    }
+}
+
+/// The arguments that select a job. With `--clusters`, `sbatch` prints the id as `NUMBER;CLUSTER`.
+fn selector(id: &str) -> Vec<&str> {
+    match id.split_once(';') {
+        Some((number, cluster)) => vec![number, "--clusters", cluster],
+        None => vec![id],
     }
 }
