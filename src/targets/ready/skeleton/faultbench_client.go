@@ -1,0 +1,123 @@
+// This file speaks faultbench's client protocol, and decides between ok, fail and info.
+//
+//	the client returns                            answer
+//	no error                                      ok
+//	Declined or Unavailable                       fail
+//	another error while connecting or reading     fail
+//	another error at any other time               info
+//
+// Never retry a write, and disable the driver's retries: a retry can apply a write twice.
+
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"log"
+	"os"
+)
+
+// A Client is a connection to the store.
+type Client interface {
+	// Call performs one operation, and returns the value of an ok answer.
+	Call(Request) (any, error)
+	Close() error
+}
+
+// A Request is one operation of the workload.
+type Request struct {
+	ID    uint64
+	F     string
+	Key   int64
+	Value json.RawMessage
+}
+
+// Value decodes a request's value. A wrong type is a bug in the client, and ends the program.
+func Value[T any](request Request) (value T) {
+	if err := json.Unmarshal(request.Value, &value); err != nil {
+		log.Fatalf("cannot decode the value %s of %q: %v", request.Value, request.F, err)
+	}
+	return value
+}
+
+// Declined means that the store processed the request and refused it, as when a compare-and-set
+// does not match.
+type Declined string
+
+func (reason Declined) Error() string { return string(reason) }
+
+// Unavailable means that the store could not process the request. The request has no effect, now
+// or later, as when a transaction breaks off before its commit.
+type Unavailable string
+
+func (reason Unavailable) Error() string { return string(reason) }
+
+// Serve answers requests until stdin is closed. After any error except Declined, Serve closes the
+// client and connects again, so that a late response cannot answer a later request.
+func Serve(connect func() (Client, error)) {
+	requests, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	// A stray fmt.Println must not be mistaken for an answer.
+	os.Stdout = os.Stderr
+	current := session{connect: connect}
+	for {
+		var request Request
+		if err := requests.Decode(&request); err == io.EOF {
+			return
+		} else if err != nil {
+			log.Fatalf("cannot read a request: %v", err)
+		}
+		value, err := current.call(request)
+		if err := answers.Encode(classify(request, value, err)); err != nil {
+			log.Fatalf("cannot answer %q: %v", request.F, err)
+		}
+	}
+}
+
+type session struct {
+	connect func() (Client, error)
+	client  Client
+}
+
+func (s *session) call(request Request) (any, error) {
+	if s.client == nil {
+		client, err := s.connect()
+		if err != nil {
+			return nil, Unavailable(err.Error())
+		}
+		s.client = client
+	}
+	value, err := s.client.Call(request)
+	if err != nil && !errors.As(err, new(Declined)) {
+		s.client.Close()
+		s.client = nil
+	}
+	return value, err
+}
+
+func classify(request Request, value any, err error) map[string]any {
+	answer := map[string]any{"id": request.ID}
+	switch {
+	case err == nil:
+		answer["type"], answer["value"] = "ok", value
+	case errors.As(err, new(Declined)):
+		answer["type"], answer["error"] = "fail", err.Error()
+	case errors.As(err, new(Unavailable)) || onlyReads(request):
+		answer["type"], answer["error"] = "fail", "unavailable: "+err.Error()
+	default:
+		answer["type"], answer["error"] = "info", err.Error()
+	}
+	return answer
+}
+
+func onlyReads(request Request) bool {
+	if request.F != "txn" {
+		return request.F == "read" || request.F == "inspect" || request.F == "breaker"
+	}
+	for _, step := range Value[[][3]any](request) {
+		if step[0] != "r" {
+			return false
+		}
+	}
+	return true
+}
