@@ -105,7 +105,8 @@ pub(super) trait Nodes: System {
         let deadline = Instant::now() + within;
         for node in NodeId::all(self.nodes()) {
             let seat = self.monitor(node);
-            let caught_up = || timeout(Self::STATUS_WITHIN, self.target().has_caught_up(&seat));
+            let limit = seat.with_handshake(Self::STATUS_WITHIN);
+            let caught_up = || timeout(limit, self.target().has_caught_up(&seat));
             while caught_up().await != Ok(true) {
                 if Instant::now() >= deadline {
                     return Err(format!("{node} had not caught up after {within:.1?}"));

@@ -109,7 +109,12 @@ impl Http {
             let greeted = handshake(TokioIo::new(stream)).await;
             greeted.map_err(|error| error.to_string())
         };
-        let opened = connected(self.server, CONNECT_WITHIN, greetings).await;
+        let opened = connected(
+            self.server,
+            self.seat.with_handshake(CONNECT_WITHIN),
+            greetings,
+        )
+        .await;
         let (sender, connection) = opened.map_err(HttpError::NotSent)?;
         // The task exits when the sender is dropped.
         tokio::spawn(connection);

@@ -13,6 +13,8 @@ use super::NodeCommand;
 use super::access::{Access, Stream};
 use crate::node::NodeId;
 
+const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
+
 /// Runs a connection handshake with a timeout. On failure, no request was sent.
 pub async fn connected<T>(
     server: SocketAddr,
@@ -65,6 +67,13 @@ impl ClientLocation {
 
     pub fn server_at(&self, address: Ipv4Addr) -> SocketAddr {
         SocketAddr::from((address, self.access.port))
+    }
+
+    /// Extends a time limit for connecting if the target uses TLS or a login. Both add round trips,
+    /// and password hashing is slow by design.
+    pub fn with_handshake(&self, limit: Duration) -> Duration {
+        let is_plain = self.access.tls.is_none() && self.access.login.is_none();
+        if is_plain { limit } else { limit + HANDSHAKE_WITHIN }
     }
 
     /// The node with this address.

@@ -12,25 +12,30 @@ pub const TESTS: &[Test] = tests![
     an_interrupt_heals_at_once,
 ];
 
-/// Starts three simultaneous faults. Returns the earlier state of the hosts.
-fn start_faults(site: &Site) -> String {
+/// Starts three simultaneous faults, then runs `mishap`. Returns the earlier state of the hosts.
+fn during_faults(site: &Site, mishap: &str) -> String {
     let before = site.sh("state");
-    site.start("--recovery-deadline 10s --time-limit 12s --schedule 'partition on n1 10s at 1s; pause on n2 10s at 1s; kill on n3 10s at 1s'");
-    site.sh("for fault in partition pause kill; do retry grep \"begin: $fault\" output; done");
+    let faults = ["partition on n1", "pause on n2", "kill on n3"];
+    let schedule = faults.map(|fault| format!("{fault} 20s at 1s")).join("; ");
+    site.start(&format!("--time-limit 22s --schedule '{schedule}'"));
+    let wait = r#"for fault in partition pause kill; do retry grep "begin: $fault" output; done"#;
+    site.sh(&format!("{wait}; {mishap}"));
     before
 }
 
-fn is_faulty(state: &str) -> bool {
-    ["table inet faultbench", "stopped", "closed"]
-        .iter()
-        .all(|sign| state.contains(sign))
+#[track_caller]
+fn assert_faulty(site: &Site) {
+    let state = site.sh("state");
+    for sign in ["table inet faultbench", "stopped", "closed"] {
+        assert!(state.contains(sign), "{state}{}", site.read("output"));
+    }
 }
 
 fn faults_end_after_the_controller_is_killed() -> Outcome {
     let site = Site::new("redis-server", "hosts; redis_servers")?;
     site.target(&[REDIS, NSENTER, ALL_FAULTS, START]);
-    let before = start_faults(&site);
-    assert!(is_faulty(&site.sh("kill -KILL $(cat controller); state")));
+    let before = during_faults(&site, "kill -KILL $(cat controller)");
+    assert_faulty(&site);
     // The kernel must end the partition even without the timer that removes the table.
     site.sh("on db1 sh -c 'kill -KILL $(grep -las [f]aultbench-timer /proc/[0-9]*/cmdline | cut -d/ -f3)'");
     let connect = "on db3 timeout 1 redis-cli -h 10.2.0.1 -p 7000 ping";
@@ -45,10 +50,8 @@ fn faults_end_after_the_controller_is_killed() -> Outcome {
 fn faults_end_after_the_cables_are_pulled() -> Outcome {
     let site = Site::new("redis-server ssh sshd", "hosts; redis_servers; ssh_servers")?;
     site.target(&[REDIS, ALL_FAULTS, START]);
-    let before = start_faults(&site);
-    assert!(is_faulty(
-        &site.sh("for n in 1 2 3; do ip link set db$n-1 down; done; state")
-    ));
+    let before = during_faults(&site, "for n in 1 2 3; do ip link set db$n-1 down; done");
+    assert_faulty(&site);
     site.until(|state| state == before);
     site.sh("for n in 1 2 3; do ip link set db$n-1 up; done");
     let evidence = site.evidence();
@@ -65,8 +68,7 @@ fn faults_end_after_the_cables_are_pulled() -> Outcome {
 fn an_interrupt_heals_at_once() -> Outcome {
     let site = Site::new("redis-server", "hosts; redis_servers")?;
     site.target(&[REDIS, NSENTER, ALL_FAULTS, START]);
-    let before = start_faults(&site);
-    site.sh("kill -TERM $(cat controller)");
+    let before = during_faults(&site, "kill -TERM $(cat controller)");
     assert_eq!(site.results()["interrupted"], true);
     assert_eq!(site.sh("state"), before);
     Ok(())

@@ -38,7 +38,10 @@ impl Site {
                 .output();
             output.is_ok_and(|output| output.status.success())
         };
-        for program in programs.split(' ').chain(["nft", "ip", "ss", "nsenter"]) {
+        for program in programs
+            .split(' ')
+            .chain(["nft", "ip", "ss", "nsenter", "runuser"])
+        {
             if !succeeds(&format!("command -v {program}")) {
                 return skip(format!("{program} is not installed"));
             }

@@ -62,10 +62,10 @@ exec etcd --name member$1 --data-dir /run/etcd$1 \
 END
 }
 
-# Three independent servers.
+# Three independent servers. Their wrapper stops itself whenever its child is stopped.
 redis_servers() {
     deploy 7000 <<'END'
-exec redis-server --port 7000 --protected-mode no --save ''
+exec runuser -u root -- redis-server --port 7000 --protected-mode no --save ''
 END
 }
 

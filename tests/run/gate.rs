@@ -141,7 +141,7 @@ create*) cat > /dev/null; echo job.batch/gate ;;
 "logs pod") test $phase = Running && faultbench gate gate.toml --store pod && cat pod/gate/gate/*.jsonl ;;
 esac
 "#;
-const ONE_RUN: &str = "[[case]]\ntime-limit = '2s'\nrate = 100";
+const ONE_RUN: &str = "[[case]]\ntime-limit = '3s'";
 
 fn a_journal_survives_its_pod() -> Outcome {
     let lab = Lab::new()?;

@@ -52,6 +52,8 @@ fn target_files(found: &mut BTreeSet<String>) {
             "client = { mysql = { quux = 1 } }",
         ),
         ("target-file options.NAME", "[options.reads]\nquux = 1"),
+        ("target-file tls", "[tls]\nquux = 1"),
+        ("target-file login", "[login]\nquux = 1"),
         ("target-file hook", "[[hook]]\nquux = 1"),
         ("target-file hook.when =", "[[hook]]\nwhen = 'quux'"),
         ("target-file hook.on =", "[[hook]]\non = 'quux'"),

@@ -87,12 +87,22 @@ fb_unit() {
     done
 }
 
+# Wrappers such as su and sudo stop themselves when their child stops. Prints those wrappers.
+fb_wrappers() {
+    for fb_pid in $(fb_listeners); do
+        set -- $(fb_stat "/proc/$fb_pid/stat")
+        while set -- $(fb_stat "/proc/$3/stat") && [ "$2" = T ]; do echo "$1:$4"; done
+    done
+}
+
+fb_continue() { fb_signal CONT "$@" $(fb_wrappers); }
+
 # fb_pause SECONDS: prints the numbers of processes and threads, or nothing if none was running.
 fb_pause() {
     fb_seconds=$1
     set -- $(fb_store)
     fb_all_stopped "$@" && return
-    fb_arm pause "$fb_seconds" "fb_signal CONT $*"
+    fb_arm pause "$fb_seconds" "fb_continue $*"
     fb_signal STOP "$@"
     fb_wait 5 fb_all_stopped "$@" || {
         fb_resume
@@ -105,7 +115,7 @@ fb_pause() {
 fb_resume() {
     set -- $(fb_store)
     fb_any_stopped "$@" || echo early
-    fb_signal CONT "$@"
+    fb_continue "$@"
     fb_disarm pause
 }
 
@@ -118,10 +128,12 @@ fb_down() {
     fb_arm start "$fb_seconds" "fb_listens || { $fb_code; }"
     if [ "$fb_how" = TERM ]; then
         if [ "$fb_service" ]; then systemctl stop --no-block "$fb_service"; else fb_signal TERM "$@"; fi
-        fb_signal CONT "$@"
+        fb_continue "$@"
         fb_wait 8 fb_gone "$@" || fb_how=KILL
     fi
+    fb_stopped=$(fb_wrappers)
     fb_signal KILL "$@"
+    fb_signal CONT $fb_stopped
     [ -z "$fb_service" ] || systemctl stop "$fb_service" || exit
     fb_disarm pause
     fb_wait 5 fb_gone "$@" ||

@@ -2,7 +2,6 @@
 
 use super::{Argv, ClientPlacement, Description, ProcessKind};
 use crate::faults::{FAMILIES, Scope};
-use crate::names;
 use crate::plan::{Plan, Setting};
 use crate::targets::template::Template;
 
@@ -161,10 +160,9 @@ fn check_supported(family: &str) -> Result<(), String> {
     if SUPPORTED.contains(&family) {
         return Ok(());
     }
-    Err(names::missing(
-        "fault for existing hosts",
-        family,
-        SUPPORTED,
+    Err(format!(
+        "existing hosts do not support the fault {family:?}; choose from {}",
+        SUPPORTED.join(", ")
     ))
 }
 

@@ -78,7 +78,7 @@ impl Wire {
             while wire.greeting_line().await? != "PONG" {}
             Ok(wire)
         };
-        connected(server, CONNECT_WITHIN, open).await
+        connected(server, seat.with_handshake(CONNECT_WITHIN), open).await
     }
 
     /// Reads a line of the handshake, and records the server's name if the line has it.

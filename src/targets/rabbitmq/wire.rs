@@ -89,7 +89,12 @@ impl Channel {
     /// Connects to `seat.node`. On failure, no request was sent.
     pub async fn open(seat: &ClientLocation) -> Result<Channel, String> {
         let server = seat.server();
-        connected(server, CONNECT_WITHIN, Channel::greet(seat, server)).await
+        connected(
+            server,
+            seat.with_handshake(CONNECT_WITHIN),
+            Channel::greet(seat, server),
+        )
+        .await
     }
 
     async fn greet(seat: &ClientLocation, server: SocketAddr) -> Result<Channel, String> {

@@ -93,7 +93,7 @@ impl Wire {
             }
             Ok(wire)
         };
-        connected(server, CONNECT_WITHIN, open).await
+        connected(server, seat.with_handshake(CONNECT_WITHIN), open).await
     }
 
     async fn log_in(&mut self, login: &Login) -> Result<(), String> {

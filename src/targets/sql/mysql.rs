@@ -56,15 +56,16 @@ impl Dialect for Mysql {
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         Box::pin(async move {
+            let within = seat.with_handshake(CONNECT_WITHIN);
             let opened = Conn::new(options(url, &seat.access).map_err(SqlError::Misconfigured)?);
-            match tokio::time::timeout(CONNECT_WITHIN, opened).await {
+            match tokio::time::timeout(within, opened).await {
                 Ok(Ok(connection)) => Ok(Box::new(Open(connection)) as _),
                 Ok(Err(Error::Server(error))) if MISCONFIGURED.contains(&error.code) => {
                     Err(SqlError::Misconfigured(error.to_string()))
                 }
                 Ok(Err(error)) => Err(SqlError::Refused(whole(&error))),
                 Err(_) => {
-                    let late = format!("no connection within {CONNECT_WITHIN:?}");
+                    let late = format!("no connection within {within:?}");
                     Err(SqlError::Refused(late))
                 }
             }

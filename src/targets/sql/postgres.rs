@@ -61,8 +61,9 @@ impl Dialect for Postgres {
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         Box::pin(async move {
-            let opened = tokio::time::timeout(CONNECT_WITHIN, Open::new(seat, url)).await;
-            let late = |_| SqlError::Refused(format!("no connection within {CONNECT_WITHIN:?}"));
+            let within = seat.with_handshake(CONNECT_WITHIN);
+            let opened = tokio::time::timeout(within, Open::new(seat, url)).await;
+            let late = |_| SqlError::Refused(format!("no connection within {within:?}"));
             opened.map_err(late)?.map(|open| Box::new(open) as _)
         })
     }

@@ -63,7 +63,7 @@ impl Wire {
             Ok(Wire(stream))
         };
         let open = open.map_err(|error: std::io::Error| error.to_string());
-        connected(server, CONNECT_WITHIN, open).await
+        connected(server, seat.with_handshake(CONNECT_WITHIN), open).await
     }
 
     /// Runs a Lua script on the server and returns its string result.

@@ -181,7 +181,7 @@ impl Session {
     pub async fn open(seat: &ClientLocation) -> Result<Session, String> {
         let server = seat.server();
         let greetings = Session::greet(seat, server).map_err(|problem| problem.reason());
-        connected(server, OPEN_WITHIN, greetings).await
+        connected(server, seat.with_handshake(OPEN_WITHIN), greetings).await
     }
 
     async fn greet(seat: &ClientLocation, server: SocketAddr) -> Result<Session, Problem> {
