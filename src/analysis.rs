@@ -19,6 +19,7 @@ use faultbench_checkers::registry::{
     self, Asked, Judged, ModelKind, Understood, Words, model_named,
 };
 use faultbench_checkers::statistics::{Collector, Statistics};
+use faultbench_workloads::maelstrom;
 
 use crate::plan::Setting;
 use crate::targets;
@@ -51,10 +52,15 @@ impl Request {
         let claim = workload.claim();
         let model = model_named(claim.model);
         let claims = setting.claims().map_err(|error| error.to_string())?;
-        let known = targets::describe(&setting.target)?.assumed();
+        let known = match setting.target.as_str() {
+            maelstrom::TARGET => maelstrom::assumed(),
+            target => targets::describe(target)?.assumed(),
+        };
         Ok(Request {
             asked: Asked {
                 model,
+                // In virtual time, calls can be so fast that a guess would pick another unit.
+                time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },
             is_init_unknown: false,

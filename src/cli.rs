@@ -21,6 +21,8 @@ mod index;
 mod input;
 #[cfg(feature = "run")]
 mod list;
+#[cfg(can_run)]
+mod maelstrom;
 mod man;
 #[cfg(can_run)]
 mod matrix;
@@ -97,6 +99,8 @@ enum Command {
     Findings(findings::FindingsArgs),
     #[cfg(can_run)]
     Sim(sim::SimArgs),
+    #[cfg(can_run)]
+    Maelstrom(maelstrom::MaelstromArgs),
     Check(check::CheckArgs),
     Convert(convert::ConvertArgs),
     Fixture(fixture::FixtureArgs),
@@ -164,6 +168,8 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Command::Findings(args) => findings::main(&args),
         #[cfg(can_run)]
         Command::Sim(args) => sim::main(&args),
+        #[cfg(can_run)]
+        Command::Maelstrom(args) => maelstrom::main(&args),
         Command::Check(args) => check::main(&args),
         Command::Convert(args) => convert::main(&args),
         Command::Fixture(args) => fixture::main(&args),

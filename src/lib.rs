@@ -29,6 +29,8 @@ pub mod glossary;
 pub mod host;
 pub mod link;
 pub mod log;
+#[cfg(can_run)]
+pub mod maelstrom;
 mod names;
 pub mod node;
 #[cfg(can_run)]

@@ -2,8 +2,22 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde::{Deserialize, Serialize};
+
+/// The number in the first node's name.
+static FIRST_NUMBER: AtomicUsize = AtomicUsize::new(1);
+
+/// Names the nodes `n0`, `n1`, … for the rest of this process. Maelstrom nodes rely on these names,
+/// and reports must agree with the nodes' own logs.
+pub fn number_from_zero() {
+    FIRST_NUMBER.store(0, Ordering::Relaxed);
+}
+
+fn first_number() -> usize {
+    FIRST_NUMBER.load(Ordering::Relaxed)
+}
 
 /// The zero-based index of a cluster member. Its text form is `n1`, `n2`, and so on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -18,7 +32,7 @@ impl NodeId {
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0 + 1)
+        write!(f, "n{}", self.0 + first_number())
     }
 }
 
@@ -34,8 +48,12 @@ impl FromStr for NodeId {
     fn from_str(text: &str) -> Result<NodeId, String> {
         let digits = text.strip_prefix(['n', 'N']).unwrap_or(text);
         match digits.parse::<usize>() {
-            Ok(number) if number > 0 => Ok(NodeId(number - 1)),
-            _ => Err(format!("{text:?} is not a node; nodes are named n1, n2, …")),
+            Ok(number) if number >= first_number() => Ok(NodeId(number - first_number())),
+            _ => Err(format!(
+                "{text:?} is not a node; nodes are named {}, {}, …",
+                NodeId(0),
+                NodeId(1)
+            )),
         }
     }
 }

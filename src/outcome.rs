@@ -117,6 +117,7 @@ impl FinishedRun {
             times_ms: self.times,
             dir: String::new(),
             explanations: Vec::new(),
+            messages: None,
         };
         results.sentence += &sentence::evidence(&results);
         results

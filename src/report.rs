@@ -13,6 +13,7 @@ pub mod html;
 pub mod index;
 pub mod layout;
 pub mod markup;
+pub mod messages;
 pub mod outage;
 pub mod probe;
 pub mod progress;

@@ -37,6 +37,9 @@ pub struct Results {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
     pub statistics: Option<Statistics>,
+    /// The traffic between Maelstrom nodes; `None` in other runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages: Option<Messages>,
     pub warnings: Vec<String>,
     pub faults: Vec<FaultRecord>,
     /// Whether the load phase was stopped early.
@@ -81,6 +84,27 @@ impl fmt::Display for VirtualRun {
             None => Ok(()),
         }
     }
+}
+
+/// The measurements that Maelstrom's exercises ask for.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Messages {
+    /// All messages, including those to and from clients.
+    pub all: u64,
+    /// Messages between nodes, or between a node and a service.
+    pub between_servers: u64,
+    /// `between_servers` divided by the number of client operations.
+    pub per_op: f64,
+    /// Whether latencies measure how long reads missed an acknowledged element. Otherwise they are
+    /// the response times of the slowest kind of operation.
+    pub is_stable_latency: bool,
+    pub latency_median_ms: Option<u64>,
+    pub latency_max_ms: Option<u64>,
+    /// Whether the nodes ran on the virtual clock.
+    pub virtual_time: bool,
+    /// The length of the run on the nodes' clock and on the host's clock.
+    pub node_time_ms: u64,
+    pub real_time_ms: u64,
 }
 
 /// How long things took, in milliseconds.

@@ -41,7 +41,16 @@ pub struct ReplayArgs {
 pub fn main(args: ReplayArgs) -> CommandResult {
     let started = Instant::now();
     let path = if args.run.is_dir() { RunDir::open(&args.run).plan() } else { args.run };
+    let is_maelstrom = crate::maelstrom::adopt_names(&path);
     let mut plan = Plan::load(&path).map_err(Failure::usage)?;
+    if is_maelstrom {
+        if args.virtual_time.are_given() {
+            return Err(Failure::usage(
+                "Maelstrom nodes have their own virtual time; omit --virtual and its options",
+            ));
+        }
+        return super::maelstrom::replay(&plan, args.times, &args.output);
+    }
     if args.virtual_time.are_given() {
         // The original options would not reproduce this run.
         plan.setting.asked.clear();

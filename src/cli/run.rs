@@ -82,7 +82,7 @@ pub struct OutputOptions {
     /// Time limit for checking the history; if it is exceeded, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
           value_parser = crate::duration::parse)]
-    budget: Duration,
+    pub budget: Duration,
 
     /// Keep the nodes' data even if the run passes
     #[arg(long)]

@@ -10,6 +10,7 @@ use super::fabric::{FabricArg, enter_sandbox};
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
 use crate::log;
+use crate::maelstrom;
 use crate::plan::Plan;
 use crate::report::html;
 use crate::report::layout::fitted;
@@ -72,9 +73,11 @@ pub struct ShrinkArgs {
 
 pub fn main(args: &ShrinkArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
+    // Maelstrom nodes need no namespaces.
+    let fallback = maelstrom::adopt_names(&run.plan()).then_some(FabricArg::Loopback);
     if !Plan::load(&run.plan()).is_ok_and(|plan| plan.setting.is_deterministic()) {
         // The sandbox stops all child processes when this process exits or is killed.
-        enter_sandbox(args.fabric)?;
+        enter_sandbox(args.fabric.or(fallback))?;
         log::init(0);
     }
     let how = ShrinkOptions {
@@ -100,6 +103,13 @@ impl ShrinkOptions {
     pub fn shrink(&self, run: &Path) -> CommandResult {
         let shrunk = self.find(run)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&report::text(shrunk)));
+        if shrunk.plan.setting.target == maelstrom::TARGET {
+            let messages = maelstrom::show_smallest(&shrunk.plan, Path::new(&shrunk.run));
+            let messages = messages.map_err(Failure::harness)?;
+            if !self.json {
+                out!("{messages}");
+            }
+        }
         Ok(Exit::Valid)
     }
 

@@ -31,6 +31,8 @@ mod shim;
 #[cfg(target_arch = "x86_64")]
 mod tracee;
 #[cfg(target_arch = "x86_64")]
+pub mod virtual_time;
+#[cfg(target_arch = "x86_64")]
 mod watch;
 
 #[cfg(not(target_arch = "x86_64"))]
@@ -46,6 +48,8 @@ use nix::time::{ClockId, clock_gettime};
 use elsewhere::Image;
 #[cfg(not(target_arch = "x86_64"))]
 use elsewhere::Watch;
+#[cfg(not(target_arch = "x86_64"))]
+pub use elsewhere::virtual_time;
 #[cfg(target_arch = "x86_64")]
 use image::Image;
 #[cfg(target_arch = "x86_64")]

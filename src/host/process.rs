@@ -4,7 +4,7 @@
 //! Each signal also goes to all descendants, even if they are in another session or process group.
 
 mod resources;
-mod tree;
+pub(super) mod tree;
 mod user;
 
 use std::collections::BTreeSet;

@@ -122,14 +122,19 @@ pub fn write(path: &Path, story: &PageContent<'_>, collector: Collector) -> io::
 
 /// Inserts the smallest plan into an existing page. Fails if the page lacks the `smallest` section.
 pub fn add_smallest(path: &Path, section: &str) -> io::Result<()> {
+    fill_section(path, "smallest", section)
+}
+
+/// Replaces the contents of the section `id` in an existing page.
+pub fn fill_section(path: &Path, id: &str, section: &str) -> io::Result<()> {
     // History values are escaped, so they cannot match this marker.
-    const BEGIN: &str = "<section id=\"smallest\">";
+    let begin = format!("<section id=\"{id}\">");
     const END: &str = "</section>";
     let page = std::fs::read_to_string(path)?;
-    let parts = page.split_once(BEGIN);
+    let parts = page.split_once(&begin);
     let parts = parts.and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
     let (before, after) = parts.ok_or_else(|| io::Error::other("an older faultbench wrote it"))?;
-    std::fs::write(path, [before, BEGIN, "\n", section, END, after].concat())
+    std::fs::write(path, [before, &begin, "\n", section, END, after].concat())
 }
 
 /// Renders a page of at most [`PAGE_BYTES_MAX`] bytes.

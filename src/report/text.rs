@@ -52,6 +52,9 @@ fn summarize(results: &Results, in_full: bool) -> String {
     for (name, line) in service::faults(results, in_full) {
         field(&mut out, &name, &line);
     }
+    for (name, line) in results.messages.iter().flat_map(super::messages::lines) {
+        field(&mut out, name, &line);
+    }
     if !results.setting.network.are_none() {
         field(&mut out, "network", &results.setting.network.to_string());
     }

@@ -71,7 +71,6 @@ impl Recorded {
                 .map(|(_, at)| *at)
         };
         let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
-        let load_end = begin_of(Phase::Heal).unwrap_or(i64::MAX);
         // The run adapted a derived plan to the actual leader. Repeat that adjustment here.
         let plan = plan.clone();
         let plan = match leaders.first() {
@@ -85,7 +84,7 @@ impl Recorded {
             leaders,
             load_begin,
         };
-        recorded.take_calls(history, load_begin..load_end)?;
+        recorded.take_calls(history)?;
         for fault in std::mem::take(&mut recorded.plan.faults) {
             let mut seen = timeline.windows().iter();
             if let Some(window) = seen.find(|window| window.fault == u64::from(fault.id)) {
@@ -106,7 +105,7 @@ impl Recorded {
     }
 
     /// Replaces the planned calls with the calls recorded in the load phase.
-    fn take_calls(&mut self, history: &[Op], load: Range<i64>) -> Result<(), String> {
+    fn take_calls(&mut self, history: &[Op]) -> Result<(), String> {
         let planned = self.plan.ops.iter();
         let known = planned.map(|PlannedOp { call, .. }| {
             let signature = signature(call.f().into(), call.key(), call.value());
@@ -116,7 +115,11 @@ impl Recorded {
         self.plan.ops.clear();
         let mut pairing = Pairing::default();
         let mut places: HashMap<usize, usize> = HashMap::new();
+        // In virtual time, a call can have the same time as the start of the next phase.
+        let mut timeline = Timeline::default();
         for op in history {
+            timeline.push(op);
+            let is_load = matches!(timeline.phases().last(), Some((Phase::Load, _)));
             let paired = pairing.place(op).map_err(|error| error.to_string())?;
             let (Some(call), Some(time)) = (paired.call(), op.time) else {
                 pairing.take(op, paired);
@@ -126,7 +129,7 @@ impl Recorded {
                 let events = &mut self.calls[*place];
                 events.indices.push(op.index);
                 events.end = time;
-            } else if op.kind == OpType::Invoke && load.contains(&time) {
+            } else if op.kind == OpType::Invoke && is_load {
                 let call_made =
                     known.get(&signature(op.f.clone(), op.key.clone(), op.value.clone()));
                 let (Some(call_made), Some(by)) = (call_made, maker(op)) else {
@@ -135,7 +138,7 @@ impl Recorded {
                 };
                 places.insert(call.number, self.calls.len());
                 self.plan.ops.push(PlannedOp {
-                    at_us: (time - load.start) as u64 / 1000,
+                    at_us: (time - self.load_begin) as u64 / 1000,
                     by: Some(by),
                     call: call_made.clone(),
                 });

@@ -35,15 +35,18 @@ pub fn section(shrunk: &Shrunk) -> String {
     };
     let known = known(shrunk);
     let known: String = known.iter().map(|(name, what)| row(name, what)).collect();
+    let gate = match gate_case(shrunk).join("\n").as_str() {
+        "" => String::new(),
+        case => format!("<p>In a gate:</p>\n<pre>{}</pre>\n", escape(case)),
+    };
     format!(
         "<h2>The smallest failing plan</h2>\n\
          <p>{} (<a href=\"{SMALLEST}\">the plan</a>)</p>\n{}\
          <details><summary>How to run this plan again</summary>\n\
          <div class=\"table\" tabindex=\"0\"><table>\n{known}</table></div>\n\
-         <p>In a gate:</p>\n<pre>{}</pre>\n</details>\n",
+         {gate}</details>\n",
         escape(&sizes(shrunk)),
         words::explained(&shrunk.example),
-        escape(&gate_case(shrunk).join("\n")),
     )
 }
 
@@ -120,7 +123,11 @@ fn shown_by(seen: &Reproduction) -> String {
 }
 
 /// The lines of a gate case that runs the plan and expects its anomalies.
-fn gate_case(shrunk: &Shrunk) -> [String; 5] {
+fn gate_case(shrunk: &Shrunk) -> Vec<String> {
+    // Gates do not run Maelstrom nodes.
+    if shrunk.plan.setting.target == crate::maelstrom::TARGET {
+        return Vec::new();
+    }
     let mut anomalies = shrunk.reproduction.anomalies.clone();
     anomalies.insert(shrunk.violation.anomaly.clone());
     let anomalies: Vec<String> = anomalies
@@ -129,7 +136,7 @@ fn gate_case(shrunk: &Shrunk) -> [String; 5] {
         .map(|a| a.to_string())
         .collect();
     let file = toml::Value::String(shrunk.file.clone());
-    [
+    vec![
         "[[case]]".to_owned(),
         format!("plan = {file}"),
         format!("expect = [{}]", anomalies.join(", ")),

@@ -13,6 +13,8 @@ mod gate;
 #[cfg(target_os = "linux")]
 mod lab;
 #[cfg(target_os = "linux")]
+mod maelstrom;
+#[cfg(target_os = "linux")]
 mod main_job;
 #[cfg(target_os = "linux")]
 mod manual;
@@ -40,6 +42,12 @@ fn main() -> std::process::ExitCode {
     if std::env::args().any(|arg| arg == starts::SERVE_IN_SILENCE) {
         starts::serve_in_silence();
     }
+    if let Some(mode) = std::env::args()
+        .skip_while(|arg| arg != maelstrom::node::FLAG)
+        .nth(1)
+    {
+        maelstrom::node::serve(mode);
+    }
     // Runs mostly wait, so two tests can share a core.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
@@ -59,7 +67,7 @@ fn main() -> std::process::ExitCode {
     ];
     let exit = trials::run(2 * cores, &tests);
     // The manual's simulations and shrinking would starve the databases above of CPU time.
-    let manual = trials::run(cores, &[manual::TESTS]);
+    let manual = trials::run(cores, &[manual::TESTS, maelstrom::TESTS]);
     if exit == std::process::ExitCode::SUCCESS { manual } else { exit }
 }
 

@@ -20,6 +20,8 @@ enum Returns {
     Steps,
     Leader,
     States,
+    /// Any value, which the checker interprets.
+    Anything,
 }
 
 impl Returns {
@@ -44,12 +46,14 @@ impl Returns {
             Call::Txn { .. } => Returns::Steps,
             Call::Inspect => Returns::Leader,
             Call::Breaker => Returns::States,
+            Call::Echo { .. } | Call::Send { .. } | Call::Poll { .. } => Returns::Anything,
         }
     }
 
     fn in_words(self) -> &'static str {
         match self {
             Returns::Nothing => "no value; report a declined call as `fail`",
+            Returns::Anything => "a value",
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
             Returns::Token => "a fencing token (a whole number) or null",
@@ -84,6 +88,7 @@ impl Call {
             }
             (Returns::Identifier, Some(id @ (Value::Int(_) | Value::Str(_)))) => Some(id.clone()),
             (Returns::Numbers, Some(value)) => numbers(value).map(|numbers| ints(&numbers)),
+            (Returns::Anything, value) => value.cloned(),
             (Returns::Balances, Some(value)) => balances(value),
             (Returns::Steps, Some(value)) => self.completed(value),
             (Returns::Leader, Some(said)) => match said.as_items() {

@@ -51,6 +51,12 @@ pub enum Call {
     Inspect,
     /// Asks the node for its circuit breaker's recent states and cooldown.
     Breaker,
+    /// Asks the node to repeat a text that contains `number`.
+    Echo { number: i64 },
+    /// Appends a message to the log `key`, and returns the message's offset.
+    Send { key: i64, message: i64 },
+    /// Reads the messages that the client has not seen yet from the logs `key` and `key + 1`.
+    Poll { key: i64 },
 }
 
 /// A step of a transaction, on lists or on registers.
@@ -124,6 +130,9 @@ impl Call {
             Call::Release { .. } => "release",
             Call::Inspect => "inspect",
             Call::Breaker => "breaker",
+            Call::Echo { .. } => "echo",
+            Call::Send { .. } => "send",
+            Call::Poll { .. } => "poll",
         }
     }
 
@@ -142,6 +151,7 @@ impl Call {
             | Call::Write { key, .. }
             | Call::Cas { key, .. }
             | Call::Inc { key }
+            | Call::Poll { key }
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
             _ => None,
@@ -163,6 +173,11 @@ impl Call {
             Call::Transfer { from, to, amount } => {
                 record(&[("from", from), ("to", to), ("amount", amount)])
             }
+            Call::Echo { number } => Value::str(&format!("Please echo {number}")),
+            Call::Send { key, message } => {
+                micro_op("send", &[Value::str(&key.to_string()), message.into()])
+            }
+            Call::Poll { .. } => micro_op("poll", &[]),
             _ => Value::Nil,
         }
     }
@@ -180,6 +195,13 @@ impl Call {
     pub fn ok_value(&self, returned: Option<Value>) -> Value {
         returned.unwrap_or_else(|| self.value())
     }
+}
+
+/// A transaction that consists of one micro-operation.
+pub fn micro_op(f: &str, arguments: &[Value]) -> Value {
+    Value::List(vec![Value::List(
+        [&[Value::keyword(f)], arguments].concat(),
+    )])
 }
 
 fn record(fields: &[(&str, i64)]) -> Value {

@@ -13,6 +13,7 @@ pub mod kv_mixed;
 pub mod last_write;
 pub mod leader_election;
 pub mod lock;
+pub mod maelstrom;
 pub mod monotonic;
 pub mod outcome;
 pub mod queue;
@@ -26,5 +27,5 @@ mod workload;
 
 pub use call::{Call, Step, ints};
 pub use outcome::{Failure, Outcome};
-pub use table::{WORKLOADS, WorkloadKind, workload_named};
-pub use workload::{Claim, Workload};
+pub use table::{WORKLOADS, workload_named};
+pub use workload::{Claim, Workload, WorkloadKind};

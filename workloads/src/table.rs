@@ -1,19 +1,10 @@
 //! The table of all workloads.
 
-use crate::workload::Workload;
+use crate::workload::WorkloadKind;
 use crate::{
-    bank, breaker, counter, kv_mixed, last_write, leader_election, lock, monotonic, queue,
-    register, sessions, set, transactions, unique_ids,
+    bank, breaker, counter, kv_mixed, last_write, leader_election, lock, maelstrom, monotonic,
+    queue, register, sessions, set, transactions, unique_ids,
 };
-
-/// A named workload and its constructor.
-#[derive(Debug, Clone, Copy)]
-pub struct WorkloadKind {
-    pub name: &'static str,
-    /// One line for `faultbench list`.
-    pub about: &'static str,
-    pub build: fn() -> Box<dyn Workload>,
-}
 
 pub const WORKLOADS: &[WorkloadKind] = &[
     WorkloadKind {
@@ -98,8 +89,12 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
 ];
 
+/// Looks in [`WORKLOADS`], and then among the workloads for Maelstrom nodes.
 pub fn workload_named(name: &str) -> Option<&'static WorkloadKind> {
-    WORKLOADS.iter().find(|kind| kind.name == name)
+    WORKLOADS
+        .iter()
+        .chain(maelstrom::WORKLOADS)
+        .find(|kind| kind.name == name)
 }
 
 #[cfg(test)]

@@ -4,6 +4,15 @@ use proptest::strategy::BoxedStrategy;
 
 use crate::call::Call;
 
+/// A named workload and its constructor.
+#[derive(Debug, Clone, Copy)]
+pub struct WorkloadKind {
+    pub name: &'static str,
+    /// One line for `faultbench list`.
+    pub about: &'static str,
+    pub build: fn() -> Box<dyn Workload>,
+}
+
 /// The property that a workload tests: a checker model and its parameters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {

@@ -45,3 +45,54 @@ impl Watch {
         match self {}
     }
 }
+
+/// Creating a `Timekeeper` fails too.
+pub mod virtual_time {
+    use std::time::Duration;
+
+    use super::{Image, Refused};
+
+    pub struct Timekeeper(Image);
+
+    impl Timekeeper {
+        pub fn new() -> Result<Timekeeper, Refused> {
+            Image::of_host().map(Timekeeper)
+        }
+
+        pub fn adopt(&mut self, _root: i32) -> Result<(), Refused> {
+            match self.0 {}
+        }
+
+        pub fn kill(&mut self, _root: i32) {
+            match self.0 {}
+        }
+
+        pub fn pause(&mut self, _root: i32) -> (usize, usize) {
+            match self.0 {}
+        }
+
+        pub fn resume(&mut self, _root: i32) {
+            match self.0 {}
+        }
+
+        pub fn note_input(&mut self, _root: i32) {
+            match self.0 {}
+        }
+
+        pub fn now(&self) -> Duration {
+            match self.0 {}
+        }
+
+        pub fn advance_to(&mut self, _time: Duration) {
+            match self.0 {}
+        }
+
+        pub fn next_deadline(&self) -> Option<Duration> {
+            match self.0 {}
+        }
+
+        pub fn run_until_idle(&mut self) -> Result<bool, String> {
+            match self.0 {}
+        }
+    }
+}

@@ -188,7 +188,7 @@ fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(
 
 /// Returns the location and value of the vDSO entry in the auxiliary vector. The initial stack
 /// holds argc, the arguments, 0, the environment, 0, and then type-value pairs.
-fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<(u64, u64)> {
+pub(super) fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<(u64, u64)> {
     let mut stack = BufReader::new(memory);
     stack.seek(SeekFrom::Start(stack_pointer))?;
     let mut next = || {

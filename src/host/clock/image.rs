@@ -20,6 +20,9 @@ const SHN_ABS: u16 = 0xfff1;
 /// The machine code of the instruction `syscall`.
 const SYSCALL: [u8; 2] = [0x0f, 0x05];
 
+/// Maps the name of a vDSO function to the address of its replacement in the shim.
+type Replacement = fn(&[u8]) -> Option<u64>;
+
 #[derive(Debug)]
 pub(super) struct Image {
     /// The shim (padded to whole pages) followed by the vDSO copy. The symbols in `others` are not
@@ -42,6 +45,11 @@ pub(super) struct Image {
 impl Image {
     /// Fails if the kernel provides no vDSO or its format is unknown.
     pub(super) fn of_host() -> Result<Image, Refused> {
+        Image::with_shim(shim::code(), shim::replacement)
+    }
+
+    /// Like [`Image::of_host`], with another shim. `code` must begin with room for a [`Table`].
+    pub(super) fn with_shim(code: &[u8], replacement: Replacement) -> Result<Image, Refused> {
         let strange = || Refused {
             call: "getauxval(AT_SYSINFO_EHDR)".to_owned(),
             errno: Errno::ENOEXEC as i32,
@@ -50,12 +58,12 @@ impl Image {
             way_round: "boot without `vdso=0`, or use another kernel".to_owned(),
         };
         own_vdso()
-            .and_then(|vdso| Image::of(&vdso))
+            .and_then(|vdso| Image::of(&vdso, code, replacement))
             .ok_or_else(strange)
     }
 
-    fn of(vdso: &[u8]) -> Option<Image> {
-        let mut bytes = shim::code().to_vec();
+    fn of(vdso: &[u8], code: &[u8], replacement: Replacement) -> Option<Image> {
+        let mut bytes = code.to_vec();
         bytes.resize(bytes.len().next_multiple_of(PAGE_BYTES), 0);
         let copy = bytes.len();
         bytes.extend_from_slice(vdso);
@@ -66,7 +74,7 @@ impl Image {
             clock_gettime: 0,
             gettimeofday: 0,
             syscall: find_syscall(vdso)?,
-            syscall_in_shim: find_syscall(shim::code())?,
+            syscall_in_shim: find_syscall(code)?,
             others: Vec::new(),
         };
         for symbol in symbols(vdso)? {
@@ -76,7 +84,7 @@ impl Image {
                 _ => {}
             }
             let place = copy + symbol.place;
-            match shim::replacement(symbol.name) {
+            match replacement(symbol.name) {
                 Some(address) => image.point_symbol_at(place, address),
                 None => image.others.push((place, symbol.value)),
             }
@@ -232,10 +240,11 @@ mod tests {
 
     #[test]
     fn rejects_invalid_images() {
-        assert!(Image::of(b"").is_none());
-        assert!(Image::of(&[0; 4096]).is_none());
+        let of = |vdso: &[u8]| Image::of(vdso, shim::code(), shim::replacement);
+        assert!(of(b"").is_none());
+        assert!(of(&[0; 4096]).is_none());
         let mut torn = own_vdso().unwrap();
         torn.truncate(1000);
-        assert!(Image::of(&torn).is_none());
+        assert!(of(&torn).is_none());
     }
 }

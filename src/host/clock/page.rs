@@ -136,7 +136,7 @@ impl Page {
     }
 }
 
-fn map(memory: BorrowedFd<'_>) -> Result<NonNull<Layout>, Errno> {
+pub(super) fn map<T>(memory: BorrowedFd<'_>) -> Result<NonNull<T>, Errno> {
     let access = libc::PROT_READ | libc::PROT_WRITE;
     // SAFETY: the kernel chooses an unused address, so existing memory is untouched.
     let address = unsafe {

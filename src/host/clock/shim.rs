@@ -10,7 +10,7 @@ pub(super) const PAGE: u64 = 0x5480_0000_0000;
 pub(super) const SHIM: u64 = PAGE + PAGE_BYTES as u64;
 
 /// Bit set of the wall clocks: REALTIME, its COARSE and ALARM variants, and TAI.
-const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
+pub(super) const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
     | 1 << libc::CLOCK_REALTIME_COARSE
     | 1 << libc::CLOCK_REALTIME_ALARM
     | 1 << libc::CLOCK_TAI;

@@ -11,6 +11,8 @@ const PTRACE_EVENT_STOP: i32 = 128;
 #[derive(Debug)]
 pub(super) struct Tracee {
     pid: i32,
+    /// The calling thread has no other tracees, so a wait can follow a change of the id.
+    is_alone: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,10 +27,21 @@ pub(super) enum Stop {
 
 impl Tracee {
     pub(super) fn seize(thread: i32) -> Result<Tracee, Errno> {
-        let tracee = Tracee { pid: thread };
+        let tracee = Tracee {
+            pid: thread,
+            is_alone: true,
+        };
         let options = libc::PTRACE_O_TRACEEXEC as usize;
         tracee.request(libc::PTRACE_SEIZE, 0, options)?;
         Ok(tracee)
+    }
+
+    /// One of several threads that the calling thread traces.
+    pub(super) fn among_others(thread: i32) -> Tracee {
+        Tracee {
+            pid: thread,
+            is_alone: false,
+        }
     }
 
     /// The thread id, which changes to the process id after an exec.
@@ -43,12 +56,13 @@ impl Tracee {
 
     /// Waits for the next stop. Fails with `ESRCH` if the tracee exited. Does not reap the tracee.
     pub(super) fn wait(&mut self) -> Result<Stop, Errno> {
-        let (pid, code, status) = event(libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT)?;
+        let only = (!self.is_alone).then_some(self.pid);
+        let (pid, code, status) = event(only, libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT)?;
         if code != libc::CLD_TRAPPED {
             return Err(Errno::ESRCH);
         }
         // If the thread id changed, the kernel rejects ptrace requests until we consume the event.
-        event(libc::WSTOPPED | libc::WNOHANG)?;
+        event(only, libc::WSTOPPED | libc::WNOHANG)?;
         self.pid = pid;
         Ok(match (status & 0xff, status >> 8) {
             (_, libc::PTRACE_EVENT_EXEC) => Stop::Executed,
@@ -103,6 +117,27 @@ impl Tracee {
         self.request(libc::PTRACE_DETACH, 0, 0)
     }
 
+    /// Attaches without stopping the thread.
+    pub(super) fn attach(&self, options: i32) -> Result<(), Errno> {
+        self.request(libc::PTRACE_SEIZE, 0, options as usize)
+    }
+
+    /// Resumes the tracee until its current system call returns.
+    pub(super) fn finish_call(&self) -> Result<(), Errno> {
+        self.request(libc::PTRACE_SYSCALL, 0, 0)
+    }
+
+    /// The id of the new thread, if the tracee is stopped in a fork or a clone.
+    pub(super) fn new_thread(&self) -> Result<i32, Errno> {
+        let mut id = 0_u64;
+        self.request(
+            libc::PTRACE_GETEVENTMSG,
+            0,
+            (&raw mut id).expose_provenance(),
+        )?;
+        Ok(id as i32)
+    }
+
     fn request(&self, request: libc::c_uint, address: usize, data: usize) -> Result<(), Errno> {
         // SAFETY: all pointers come from the methods above. Each pointer refers to live memory of
         // the size that the request expects.
@@ -110,16 +145,17 @@ impl Tracee {
     }
 }
 
-/// Returns the id, code and status from `waitid(2)`. The calling thread must have exactly one
-/// tracee and no children.
-fn event(kinds: i32) -> Result<(i32, i32, i32), Errno> {
+/// Returns the id, code and status from `waitid(2)`. Unless `only` names a thread, the event may
+/// come from any tracee or child of the calling thread.
+pub(super) fn event(only: Option<i32>, kinds: i32) -> Result<(i32, i32, i32), Errno> {
+    let (scope, id) = only.map_or((libc::P_ALL, 0), |id| (libc::P_PID, id as libc::id_t));
     let options = kinds | libc::__WALL | libc::__WNOTHREAD;
     loop {
         // SAFETY: a siginfo_t holds only integers and pointers, so zero is valid. waitid(2) fills
         // in the structure.
         let (result, event) = unsafe {
             let mut info: libc::siginfo_t = std::mem::zeroed();
-            let result = libc::waitid(libc::P_ALL, 0, &raw mut info, options);
+            let result = libc::waitid(scope, id, &raw mut info, options);
             (result, (info.si_pid(), info.si_code, info.si_status()))
         };
         match Errno::result(result) {

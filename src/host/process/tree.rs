@@ -196,7 +196,7 @@ fn state(thread: &Path) -> Option<char> {
 }
 
 /// Parses `pid (name) state …`. The name may contain any character, including parentheses.
-fn parse_state(stat: &[u8]) -> Option<char> {
+pub(in crate::host) fn parse_state(stat: &[u8]) -> Option<char> {
     let end_of_name = stat.iter().rposition(|&byte| byte == b')')?;
     Some(char::from(*stat.get(end_of_name + 2)?))
 }

@@ -7,6 +7,7 @@ use proptest::test_runner::TestRunner;
 
 use super::*;
 use crate::call::{Call, Step};
+use crate::workload::Workload;
 
 fn generate(workload: &dyn Workload, n: u64, runner: &mut TestRunner) -> Call {
     workload

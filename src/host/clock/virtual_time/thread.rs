@@ -1,0 +1,158 @@
+//! A traced thread and its current timed wait.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::time::Duration;
+
+use nix::errno::Errno;
+
+use super::calls::Call;
+use super::counter::Counter;
+use crate::host::clock::tracee::Tracee;
+use crate::host::process::tree::parse_state;
+
+/// A sleep up to this length is spent in the ptrace stop. This saves a second stop, but delays the
+/// thread's signals until the sleep ends.
+const HELD_SLEEP_MAX: Duration = Duration::from_millis(20);
+
+/// A sleep up to this length lets other threads run, rather than measuring time.
+const YIELD_MAX: Duration = Duration::from_micros(25);
+
+/// The kernel's internal results for interrupted calls, which only a tracer sees.
+const RESTARTS: std::ops::RangeInclusive<i64> = -516..=-512;
+/// The result that restarts a call, or fails it with EINTR if a signal handler runs.
+const RESTART_UNLESS_HANDLED: i64 = -514;
+
+pub enum State {
+    /// Running, or waiting for a CPU or a disk.
+    Busy,
+    Blocked,
+    Exited,
+}
+
+pub struct Thread {
+    pub tracee: Tracee,
+    pub process: i32,
+    stat: File,
+    syscall: File,
+    /// When the current wait times out; `None` once the thread has been woken.
+    pub deadline: Option<Duration>,
+    /// Whether the current wait is a sleep of at most [`YIELD_MAX`].
+    pub is_yielding: bool,
+    /// The original form and deadline of a call that runs without its timeout.
+    waiting: Option<(Call, Duration)>,
+    /// The deadline of an interrupted call that the kernel is about to restart.
+    restarting: Option<Duration>,
+}
+
+impl Thread {
+    pub fn new(id: i32) -> io::Result<Thread> {
+        let open = |name| File::open(format!("/proc/{id}/task/{id}/{name}"));
+        Ok(Thread {
+            tracee: Tracee::among_others(id),
+            process: status(id, "Tgid:", 10).map_or(id, |process| process as i32),
+            stat: open("stat")?,
+            syscall: open("syscall")?,
+            is_yielding: false,
+            deadline: None,
+            waiting: None,
+            restarting: None,
+        })
+    }
+
+    /// Whether the thread sleeps in a ptrace stop.
+    fn is_held(&self) -> bool {
+        self.deadline.is_some() && self.waiting.is_none()
+    }
+
+    /// A thread in a ptrace stop that has not been collected yet may appear to be blocked.
+    pub fn state(&self) -> State {
+        if self.is_held() {
+            return State::Blocked;
+        }
+        // `stat` alone would not do: it shows a thread as sleeping if the thread was preempted in a
+        // call such as wait4(2). A read of `syscall` waits until the thread has left the run queue.
+        let mut start = [0; 40];
+        let length = self.syscall.read_at(&mut start, 0).unwrap_or(0);
+        let word = str::from_utf8(&start[..length])
+            .ok()
+            .and_then(|text| text.split_ascii_whitespace().next());
+        match word {
+            Some("running") => return State::Busy,
+            Some(number) if number.parse() == Ok(libc::SYS_futex) => return State::Blocked,
+            _ => {}
+        }
+        let length = self.stat.read_at(&mut start, 0).unwrap_or(0);
+        match parse_state(&start[..length]) {
+            Some('S') => State::Blocked,
+            Some('Z') | None => State::Exited,
+            Some(_) => State::Busy,
+        }
+    }
+
+    /// Starts a call that the filter stopped.
+    pub fn enter(&mut self, call: Call, counter: &Counter) -> Result<(), Errno> {
+        let Some(deadline) = self.restarting.take().or_else(|| call.deadline(counter)) else {
+            if let Some(result) = call.read_clock(counter) {
+                self.tracee.set_registers(&call.returning(result))?;
+            }
+            return self.tracee.resume(0);
+        };
+        self.deadline = Some(deadline);
+        self.is_yielding = call.is_sleep() && deadline <= counter.now() + YIELD_MAX;
+        if call.is_sleep() && deadline <= counter.now() + HELD_SLEEP_MAX {
+            return self.tracee.set_registers(&call.time_out());
+        }
+        self.waiting = Some((call, deadline));
+        self.tracee.set_registers(&call.without_timeout())?;
+        self.tracee.finish_call()
+    }
+
+    /// Wakes the thread because its deadline has passed.
+    pub fn end_wait(&mut self) {
+        // These requests fail only if the thread was killed.
+        let _ = if self.is_held() { self.tracee.resume(0) } else { self.tracee.interrupt() };
+        self.deadline = None;
+    }
+
+    /// Gives a returning wait the result that it would have had with its timeout.
+    pub fn leave(&mut self, now: Duration) -> Result<(), Errno> {
+        self.deadline = None;
+        if let Some((call, deadline)) = self.waiting.take() {
+            let result = self.tracee.registers()?.rax as i64;
+            call.store_remaining(deadline.saturating_sub(now));
+            let registers = if result != -i64::from(libc::EINTR) && !RESTARTS.contains(&result) {
+                call.returning(result)
+            } else if deadline <= now {
+                call.time_out()
+            } else {
+                self.restarting = Some(deadline);
+                // The kernel restarts a call only on its way through signal handling.
+                self.tracee.interrupt()?;
+                libc::user_regs_struct {
+                    rax: RESTART_UNLESS_HANDLED as u64,
+                    ..call.registers
+                }
+            };
+            self.tracee.set_registers(&registers)?;
+        }
+        self.tracee.resume(0)
+    }
+
+    pub fn deliver(&mut self, signal: i32) -> Result<(), Errno> {
+        let handled = || status(self.tracee.pid(), "SigCgt:", 16).unwrap_or(u64::MAX);
+        self.restarting = self
+            .restarting
+            .filter(|_| handled() >> (signal - 1) & 1 == 0);
+        self.tracee.resume(signal)
+    }
+}
+
+/// A number from `proc_pid_status(5)`.
+fn status(thread: i32, field: &str, radix: u32) -> Option<u64> {
+    let status = fs::read(format!("/proc/{thread}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let value = status.lines().find_map(|line| line.strip_prefix(field))?;
+    u64::from_str_radix(value.trim(), radix).ok()
+}
