@@ -73,6 +73,7 @@ fn request() -> Request {
             model: model_named("register"),
             ..Asked::default()
         },
+        model_program: None,
         is_init_unknown: false,
         params: Params::default(),
         read: ReadOptions {

@@ -62,6 +62,8 @@ fn plan() -> Plan {
         workload: "register".into(),
         consistency: Vec::new(),
         promised: None,
+        custom_workload: None,
+        model: None,
         network: Conditions::default(),
         nemesis: Vec::new(),
         mixed: false,

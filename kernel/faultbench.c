@@ -17,7 +17,7 @@
 #define SYSCALL_NS_MIN 1024
 /* After this many calls without an idle moment, calls are slower, so that retry loops end sooner. */
 #define BUSY_CALLS 2048
-#define BUSY_FACTOR 16
+#define BUSY_FACTOR 8
 /* sched_yield(2) sleeps, so that the thread that the caller is waiting for can run. */
 #define YIELD_NS 50000
 /* After this many free system calls in a row, the next one takes time. */

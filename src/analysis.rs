@@ -1,20 +1,23 @@
 //! Reads and checks a history, whether it comes from a faultbench run or from another tool.
 
 mod intake;
+pub mod model_program;
 pub mod room;
 
 use std::collections::HashSet;
 use std::io::BufRead;
-use std::sync::OnceLock;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::Op;
 use faultbench_checkers::check::budget::{Budget, Workers};
 use faultbench_checkers::check::report::{Report, Validity};
-use faultbench_checkers::check::{OpError, Params};
+use faultbench_checkers::check::{Check, OpError, Params};
 use faultbench_checkers::consistency::Model;
 use faultbench_checkers::formats::{self, Format, OpReader, ReadError, ReadOptions};
 use faultbench_checkers::history::Paired;
+use faultbench_checkers::linearizable::custom;
 use faultbench_checkers::registry::{
     self, Asked, Judged, ModelKind, Understood, Words, model_named,
 };
@@ -25,11 +28,14 @@ use crate::plan::Setting;
 use crate::targets;
 use crate::verdict::{Verdict, VerdictInputs, judge};
 use intake::Intake;
+use model_program::ModelProgram;
 
 /// Options for analyzing a history.
 pub struct Request {
     /// Settings that the user chose. Other settings are inferred from the first operations.
     pub asked: Asked,
+    /// The program that implements a custom model.
+    pub model_program: Option<PathBuf>,
     pub params: Params,
     /// Infer each register's initial value from its reads.
     pub is_init_unknown: bool,
@@ -50,7 +56,8 @@ impl Request {
     pub fn of_run(setting: &Setting, limits: Limits) -> Result<Request, String> {
         let workload = setting.workload().map_err(|error| error.to_string())?;
         let claim = workload.claim();
-        let model = model_named(claim.model);
+        let (kind, model_program) = Request::model(setting.model.as_deref().unwrap_or(claim.model));
+        let model = Some(kind);
         let claims = setting.claims().map_err(|error| error.to_string())?;
         let known = match setting.target.as_str() {
             maelstrom::TARGET => maelstrom::assumed(),
@@ -63,9 +70,10 @@ impl Request {
                 time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },
+            model_program,
             is_init_unknown: false,
             params: Params {
-                total: claim.total,
+                total: claim.total.filter(|_| kind.name == claim.model),
                 assume: model.map_or(known, |model| model.relevant(known, &claims)),
                 consistency: claims,
                 ..Params::default()
@@ -74,12 +82,42 @@ impl Request {
                 format: Format::from_name("json-lines"),
                 ..ReadOptions::default()
             },
-            staleness: matches!(claim.model, "register" | "cas-register"),
+            staleness: matches!(kind.name, "register" | "cas-register"),
             is_drawn: false,
             on_violation: Box::new(|| {}),
             threads_max: usize::MAX,
             budget: limits,
         })
+    }
+
+    /// Looks up a built-in model by name, or a custom model by the path of its program.
+    pub fn model(name: &str) -> (&'static ModelKind, Option<PathBuf>) {
+        match model_named(name) {
+            Some(model) => (model, None),
+            None => (
+                &registry::CUSTOM,
+                (name != registry::CUSTOM.name).then(|| name.into()),
+            ),
+        }
+    }
+
+    /// Creates the check, and the place where a model program records its failure.
+    fn check(
+        &self,
+        model: &ModelKind,
+        params: &Params,
+    ) -> Result<(Check, Arc<OnceLock<String>>), String> {
+        let Some(path) = &self.model_program else {
+            return Ok((model.checker(params), Arc::default()));
+        };
+        let program = ModelProgram::start(path, self.budget.wall)?;
+        let failure = Arc::clone(&program.failure);
+        let object = path
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .replace('_', " ");
+        Ok((custom::check(&object, Box::new(program), params), failure))
     }
 
     /// The checker's parameters for this history. Fails if an option does not apply to the model.
@@ -265,8 +303,8 @@ impl Limits {
     }
 }
 
-/// The number of client operations to read ahead to detect the model. A transaction counts once per
-/// micro-operation, because reading ahead cannot use the fast parser for transactions.
+/// The number of client operations to read ahead to detect the model. Each step of a transaction
+/// counts as an operation, because transactions are slow to read ahead.
 const AHEAD_OPS: usize = 1000;
 
 /// Reads and checks one history. `source` is the history's name in messages.
@@ -300,7 +338,8 @@ pub fn analyse_watched(
     let statistics = if request.staleness { Collector::with_staleness() } else { Collector::new() };
     let statistics = statistics.observing(model.functions);
     let words = understood.words;
-    let mut intake = Intake::new(model.checker(&params), words.clone(), statistics, watch);
+    let (check, failure) = request.check(model, &params).map_err(problem)?;
+    let mut intake = Intake::new(check, words.clone(), statistics, watch);
     intake.forgiving = request.read.skip_bad_lines;
     intake.source = source;
     intake.take_all(
@@ -316,6 +355,9 @@ pub fn analyse_watched(
         workers: &Cores::new(request),
     };
     let mut report = intake.checker.finish(&budget);
+    if let Some(failure) = failure.get() {
+        return Err(problem(failure.clone()));
+    }
     report.assumed = params.assume.names();
     if intake.ok_ops == 0 && intake.left_out == 0 && report.validity == Validity::Unknown {
         report.unknown = Some(intake.outcomes.why_nothing_is_shown());

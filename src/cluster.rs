@@ -26,11 +26,13 @@ use futures_util::future::BoxFuture;
 use tokio::task::block_in_place;
 
 use crate::faults::Needs;
-use crate::faults::testbed::Testbed;
+use crate::faults::testbed::{StartMode, Testbed};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::node::NodeId;
+use crate::runner::checks::CheckRules;
 use crate::runner::client::{Client, System};
+use crate::shell::Output;
 use crate::targets::Target;
 use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement};
@@ -50,6 +52,7 @@ pub struct Cluster {
     disks: Disks,
     target: Target,
     members: Vec<Member>,
+    membership: Arc<tokio::sync::Mutex<()>>,
     addresses: Arc<[Ipv4Addr]>,
     access: Arc<Access>,
     /// The network that workload clients connect from.
@@ -113,6 +116,7 @@ impl Cluster {
             fabric,
             target,
             members,
+            membership: Arc::default(),
         })
     }
 
@@ -130,7 +134,7 @@ impl Cluster {
     }
 
     fn start_process(&self, node: NodeId, process: usize) -> Result<(), String> {
-        if self.members[node.0].lock().runs(process) {
+        if !self.is_member(node) || self.members[node.0].lock().runs(process) {
             return Ok(());
         }
         // Let other threads keep running clients while this one blocks.
@@ -190,10 +194,13 @@ impl Cluster {
     }
 
     /// Records unexpected process exits as crashes. An exit is only logged if a disk or memory
-    /// fault is active on the process's node.
+    /// fault is active on the process's node, or if the node was removed from the cluster.
     pub fn watch(&self) {
         for (node, crash) in self.ended() {
-            if self.disks.is_sick(node) || self.members[node.0].lock().starved {
+            if self.disks.is_sick(node)
+                || !self.is_member(node)
+                || self.members[node.0].lock().starved
+            {
                 tracing::info!("{crash}");
                 continue;
             }
@@ -249,6 +256,18 @@ impl System for Cluster {
         is_program.then(|| log::failure_excerpt(&[log]))
     }
 
+    fn checks(&self) -> Vec<CheckRules> {
+        self.target.description.checks(&self.target.workload)
+    }
+
+    fn run_check<'a>(
+        &'a self,
+        name: &'a str,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<Output, String>> {
+        Box::pin(self.check_output(name, node))
+    }
+
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(self.until_settled(within))
     }
@@ -282,6 +301,23 @@ impl Nodes for Cluster {
 
     fn monitor(&self, node: NodeId) -> ClientLocation {
         self.seat(node, &self.watch)
+    }
+
+    fn is_member(&self, node: NodeId) -> bool {
+        self.members[node.0].lock().manner != StartMode::Removed
+    }
+
+    async fn output(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        within: Duration,
+    ) -> Result<Output, String> {
+        let mut task = self.task(node, argv)?;
+        task.within = within;
+        tokio::task::spawn_blocking(|| task.output())
+            .await
+            .map_err(|error| error.to_string())?
     }
 
     async fn run_command(

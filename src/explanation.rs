@@ -78,8 +78,14 @@ impl Context<'_> {
         if let Some(nodes) = nodes(explanation.operations.iter().filter(|op| op.wrong)) {
             explanation.title += &format!(" on {nodes}");
         }
-        if let Some(fault) = fault::sentence(&explanation.operations, self.statistics, self.faults)
-        {
+        // A failed check has a time but no operations.
+        let moment = [Operation {
+            begin_ns: finding.time,
+            ..Operation::default()
+        }];
+        let is_check = finding.details["check"].is_string();
+        let operations = if is_check { &moment[..] } else { &explanation.operations };
+        if let Some(fault) = fault::sentence(operations, self.statistics, self.faults) {
             explanation.text += &format!(" {fault}");
         }
         explanation

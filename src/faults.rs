@@ -8,19 +8,20 @@ pub mod choice;
 mod clock;
 mod corrupt_file;
 mod cpu;
+mod custom;
 mod disk;
 pub mod evidence;
 pub mod in_place;
 mod kill;
 mod link_fault;
 mod lose_disk;
+pub mod membership;
 mod memory;
 mod packets;
 mod partition;
 mod pause;
 mod plain;
 mod power;
-mod replace;
 pub mod request;
 mod restart;
 mod rolling_restart;
@@ -40,8 +41,8 @@ use tokio::task::block_in_place;
 use crate::node::NodeId;
 use evidence::Injected;
 use link_fault::Effect;
+pub use membership::{GROW, REPLACE, SHRINK};
 use plain::Inject;
-pub use replace::FAMILY as REPLACE;
 pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;
 use whom::{NodeSelector, SelectedNodes};
@@ -61,6 +62,8 @@ pub const FAMILIES: &[&Family] = &[
     &UPGRADE,
     &CONFIG_DRIFT,
     &REPLACE,
+    &SHRINK,
+    &GROW,
     &lose_disk::FAMILY,
     &corrupt_file::FAMILY,
     &clock::FAMILY,
@@ -129,6 +132,8 @@ pub enum Strength {
     Only(fn() -> Arc<dyn Action>),
     /// No parameter. `inject` implements the fault.
     Plain { outage: Outage, inject: Inject },
+    /// No parameter. Commands in the target file implement the fault.
+    Commands,
     /// The parameter sets one field of [`Conditions`](crate::link::conditions::Conditions). The
     /// field has the same name as the family.
     OfPackets {

@@ -4,6 +4,8 @@
 //! a cluster of real processes and records a history. Checkers turn the history into a [`verdict`].
 //! A [`report`] presents the result. See `ARCHITECTURE.md` for a map of the modules.
 //!
+//! To test a store from `cargo test`, use [`Run`].
+//!
 //! Modules that start processes require Linux. Plans, the runner and history analysis are portable.
 #![deny(unsafe_code)]
 
@@ -27,6 +29,7 @@ pub mod glossary;
 #[cfg(can_run)]
 #[expect(unsafe_code)]
 pub mod host;
+mod in_tests;
 pub mod link;
 pub mod log;
 #[cfg(can_run)]
@@ -53,3 +56,7 @@ pub mod trouble;
 mod typed;
 pub mod verdict;
 pub mod version;
+
+pub use faultbench_checkers::check::report::Validity;
+pub use faultbench_checkers::linearizable::custom::{Operation, Specification};
+pub use in_tests::{Run, RunResult};

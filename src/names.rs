@@ -1,28 +1,6 @@
 //! Lenient name matching, and suggestions for unknown names.
 
-use std::collections::BTreeSet;
-use std::sync::Mutex;
-
-use serde::{Deserialize, Deserializer};
-
-/// A name from the code, or an interned name from a file.
-pub type Name = &'static str;
-
-/// Keeps one copy of each name for the life of the process.
-pub fn intern(name: &str) -> Name {
-    static NAMES: Mutex<BTreeSet<Name>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().expect("no holder of this lock panics");
-    let name = names
-        .get(name)
-        .copied()
-        .unwrap_or_else(|| name.to_owned().leak());
-    names.insert(name);
-    name
-}
-
-pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Name, D::Error> {
-    String::deserialize(deserializer).map(|name| intern(&name))
-}
+pub use faultbench_workloads::name::{Name, deserialize, intern};
 
 /// Minimum Jaro similarity, from 0 to 1, for a "did you mean" suggestion.
 const SIMILARITY_MIN: f64 = 0.8;

@@ -190,6 +190,7 @@ fn explain(dir: &RunDir, results: &mut Results) {
     results.explanations = context.explain(&report.findings, history);
     if report.validity == Validity::Invalid
         && report.claims.len() <= 1
+        && !report.failed_a_command()
         && let Some(models) = models_that_hold(dir, &results.setting)
     {
         let names: Vec<&str> = models.strongest().into_iter().map(Model::name).collect();

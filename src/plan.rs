@@ -4,6 +4,7 @@
 //! a plan. Each run saves its plan to a file, which `faultbench replay` can run again.
 
 pub mod file;
+mod generator;
 pub mod origin;
 pub mod schedule;
 pub mod script;
@@ -15,7 +16,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use faultbench_checkers::consistency::{self, Model as Consistency};
-use faultbench_checkers::registry::model_named;
+use faultbench_checkers::registry::{CUSTOM, model_named};
+use faultbench_workloads::custom::CustomWorkload;
 use faultbench_workloads::{Call, Workload, WorkloadKind, workload_named};
 use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
@@ -57,6 +59,12 @@ pub struct Setting {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leaderless: bool,
     pub workload: String,
+    /// The definition of a workload that comes from the target file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom_workload: Option<CustomWorkload>,
+    /// Replaces the workload's model: the name of a built-in model, or the path of a program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model: Option<String>,
     /// The consistency models to check. If empty, the workload's defaults apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consistency: Vec<String>,
@@ -131,10 +139,15 @@ impl Setting {
         let deadline = self.recovery_deadline_ms;
         in_range("--recovery-deadline in ms", deadline, 1, TIME_MS_MAX)?;
         let claims = self.claims()?;
-        let model = model_named(self.workload()?.claim().model);
-        model.map_or(Ok(()), |model| {
-            model.fits(&claims).map_err(PlanError::Consistency)
-        })
+        let model = model_named(
+            self.model
+                .as_deref()
+                .unwrap_or(self.workload()?.claim().model),
+        );
+        model
+            .unwrap_or(&CUSTOM)
+            .fits(&claims)
+            .map_err(PlanError::Consistency)
     }
 
     /// The number of operations needed to fill the time limit.
@@ -154,7 +167,28 @@ impl Setting {
     }
 
     pub fn workload(&self) -> Result<Box<dyn Workload>, PlanError> {
-        workload_kind(&self.workload).map(|kind| (kind.build)())
+        match &self.custom_workload {
+            Some(custom) => custom.build().map_err(PlanError::Workload),
+            None => workload_kind(&self.workload).map(|kind| (kind.build)()),
+        }
+    }
+
+    /// Runs the workload's generator program. Returns `None` if there is no such program.
+    fn generated(&self, count: u64) -> Result<Option<Vec<Call>>, PlanError> {
+        let program = self
+            .custom_workload
+            .as_ref()
+            .and_then(|custom| custom.generator.as_ref());
+        let calls = program.map(|program| generator::calls(program, self.seed, count));
+        calls.transpose().map_err(PlanError::Workload)
+    }
+
+    /// A few calls that show each kind of operation.
+    pub fn examples(&self) -> Result<Vec<Call>, PlanError> {
+        const GENERATED_CALLS: u64 = 12;
+        Ok(self
+            .generated(GENERATED_CALLS)?
+            .unwrap_or(self.workload()?.examples()))
     }
 }
 
@@ -192,6 +226,8 @@ pub enum PlanError {
     #[error("{0}")]
     Nemesis(String),
     #[error("{0}")]
+    Workload(String),
+    #[error("{0}")]
     Consistency(String),
     #[error("{what} is {found}; it must be {expected}")]
     OutOfRange {
@@ -219,7 +255,14 @@ impl Plan {
     pub fn draw(setting: Setting, timing: &Timing) -> Result<Plan, PlanError> {
         let mut plan = Plan::outline(setting, timing)?;
         let workload = plan.setting.workload()?;
-        plan.ops = draw_ops(&plan.setting, &*workload);
+        let setting = &plan.setting;
+        plan.ops = match setting.generated(setting.ops())? {
+            Some(calls) => (0..)
+                .zip(calls)
+                .map(|(n, call)| paced(setting, n, call))
+                .collect(),
+            None => draw_ops(setting, &*workload),
+        };
         Ok(plan)
     }
 
@@ -289,20 +332,24 @@ impl Plan {
 }
 
 fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
-    let rate = u64::from(setting.rate_per_s);
     let seed = Seed(setting.seed);
     let draw = |n: u64| {
         let tree = workload.call(n).new_tree(&mut seed.runner("op", n));
         let call = tree
             .expect("workload generators use no filters, so they never reject")
             .current();
-        PlannedOp {
-            at_us: n * 1_000_000 / rate,
-            by: None,
-            call,
-        }
+        paced(setting, n, call)
     };
     (0..setting.ops()).map(draw).collect()
+}
+
+/// Schedules call number `n` of the load.
+fn paced(setting: &Setting, n: u64, call: Call) -> PlannedOp {
+    PlannedOp {
+        at_us: n * 1_000_000 / u64::from(setting.rate_per_s),
+        by: None,
+        call,
+    }
 }
 
 fn workload_kind(name: &str) -> Result<&'static WorkloadKind, PlanError> {

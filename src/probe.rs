@@ -36,7 +36,7 @@ pub struct Exchange {
 
 /// A plan with one call of each kind in the setting's workload.
 pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
-    let examples = setting.workload()?.examples();
+    let examples = setting.examples()?;
     Plan::of_calls(setting, examples)
 }
 

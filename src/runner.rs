@@ -4,6 +4,7 @@
 //! history and returns [`RunFacts`]. It does not check the history.
 
 mod answers;
+pub mod checks;
 pub mod client;
 pub mod faults;
 mod queue;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::faults::membership;
 use crate::faults::testbed::Testbed;
 use crate::node::NodeId;
 use crate::plan::{Plan, PlanError};
@@ -118,6 +120,8 @@ pub struct LoadSoFar {
 pub struct RunFacts {
     /// The client error that aborted the run, if any.
     pub client_broken: Option<String>,
+    /// Problems with the target's check commands.
+    pub checks_broken: Vec<String>,
     /// Calls during which the client exited without responding.
     pub clients_ended: Vec<Ended>,
     /// Per node, the number of clients that kept failing although a new client succeeded.
@@ -180,20 +184,47 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         facts.setup_failed = Some(failure);
         return;
     }
+    if let Err(problem) = checks::before_load(context).await {
+        facts.checks_broken.push(problem);
+        return;
+    }
+    let spares = membership::spares(context.plan.faults.iter().map(|planned| &planned.fault));
+    if let Some(testbed) = &context.testbed
+        && let Err(failure) = membership::leave(&**testbed, &spares).await
+    {
+        facts.setup_failed = Some(failure);
+        return;
+    }
     let _watches = watch::begin(context);
     enter(context, Phase::Load);
+    let mut periodic = checks::during_load(context);
     load(context, facts).await;
+    facts.checks_broken.extend(
+        std::iter::from_fn(|| periodic.try_join_next())
+            .flatten()
+            .flatten(),
+    );
+    drop(periodic);
     enter(context, Phase::Heal);
     facts.heal_failure = context.heal_all().err();
     enter(context, Phase::Recover);
+    if let Some(testbed) = &context.testbed {
+        facts.unsettled = membership::join(&**testbed, &spares).await.err();
+    }
     let deadline = context.plan.setting.recovery_deadline();
     let (recovery, settled) = tokio::join!(recover(context), context.system.settle(deadline));
     facts.recovery = recovery;
-    facts.unsettled = settled.err();
+    facts.unsettled = facts.unsettled.take().or(settled.err());
     enter(context, Phase::FinalReads);
     let origin = context.plan.setting.origin.as_ref();
     let calls = origin.map_or(facts.issued as u64, |origin| origin.calls);
     facts.final_reads_missing = final_reads(context, calls).await;
+    // A check that cannot reach a dead store would look like a violation.
+    if facts.unsettled.is_none() && facts.recovery.iter().all(|(_, served)| served.is_ok()) {
+        facts
+            .checks_broken
+            .extend(checks::after_load(context).await);
+    }
 }
 
 fn enter(context: &RunContext, phase: Phase) {

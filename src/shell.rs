@@ -1,4 +1,6 @@
-//! Command lines that a user can paste into a shell.
+//! Command lines that a user can paste into a shell, and the output of commands.
+
+use std::fmt::Display;
 
 /// Formats a `faultbench run` command line.
 pub fn command(args: &[String]) -> String {
@@ -14,5 +16,57 @@ pub fn quote(arg: &str) -> String {
         arg.to_owned()
     } else {
         format!("'{}'", arg.replace('\'', r"'\''"))
+    }
+}
+
+/// The most output that a check or a custom fault's command may print on a local node.
+pub const OUTPUT_BYTES_MAX: u64 = 16 << 20;
+const EXCERPT_CHARS_MAX: usize = 300;
+
+/// A command that has ended.
+#[derive(Debug, Clone, Default)]
+pub struct Output {
+    pub status: i32,
+    pub stdout: String,
+    pub stderr: String,
+}
+
+impl Output {
+    /// The status of a command that was killed, normally because of its timeout.
+    pub const KILLED: i32 = 137;
+
+    /// Returns the trimmed standard output if the command succeeded.
+    pub fn success(&self, node: impl Display) -> Result<String, String> {
+        if self.status == 0 {
+            Ok(self.stdout.trim().to_owned())
+        } else {
+            Err(self.failure(node))
+        }
+    }
+
+    /// For example: `exited with 1 on n2 and printed "no such table"`.
+    pub fn failure(&self, node: impl Display) -> String {
+        let printed = excerpt(&format!("{}{}", self.stdout, self.stderr));
+        match self.status {
+            Output::KILLED => format!("timed out on {node} and printed {printed}"),
+            status => format!("exited with {status} on {node} and printed {printed}"),
+        }
+    }
+}
+
+/// Quotes a command's output on one line. Keeps the start and the end of long output.
+pub fn excerpt(output: &str) -> String {
+    let line = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut chars: Vec<char> = line.chars().filter(|c| !c.is_control()).collect();
+    if chars.len() > EXCERPT_CHARS_MAX {
+        chars.splice(
+            EXCERPT_CHARS_MAX / 2..chars.len() - EXCERPT_CHARS_MAX / 2,
+            ['…'],
+        );
+    }
+    if chars.is_empty() {
+        "nothing".to_owned()
+    } else {
+        format!("\"{}\"", String::from_iter(chars))
     }
 }

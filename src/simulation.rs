@@ -31,7 +31,9 @@ pub const CANNOT: &[&str] = &[
     "corrupt-file",
     "cpu",
     "disk",
+    "grow",
     "memory",
+    "shrink",
     "tamper",
     "upgrade",
 ];
@@ -71,6 +73,7 @@ pub fn check(plan: &Plan) -> Result<(), String> {
                 .to_owned(),
         );
     }
+    crate::targets::describe(&plan.setting.target)?.check_plan(plan)?;
     let mut families = plan.faults.iter().map(|planned| planned.fault.family());
     match families.find(|family| CANNOT.contains(family)) {
         Some(family) => Err(format!(

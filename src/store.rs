@@ -172,6 +172,7 @@ fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
         if kind.is_dir() {
             copy_dir(&path, &copy)?;
         } else if kind.is_symlink() {
+            #[cfg(unix)]
             std::os::unix::fs::symlink(fs::read_link(&path)?, &copy)?;
         } else if kind.is_file() {
             fs::copy(&path, &copy)?;

@@ -12,7 +12,6 @@ pub mod embedded;
 mod etcd;
 pub mod http;
 mod http_kv;
-pub mod json;
 mod lease;
 mod manners;
 mod nats;
@@ -43,6 +42,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+pub use faultbench_checkers::history::json;
 use faultbench_workloads::{Call, Outcome};
 
 use crate::names;
@@ -86,14 +86,15 @@ pub trait Driver: Send + Sync {
         Box::pin(async { true })
     }
 
-    /// Asks the client's node to remove a stopped node from the cluster and add it back as an empty
-    /// member. Returns a description of the change.
-    fn replace<'a>(
+    /// Asks the client's node to remove a member from the cluster, and optionally to add it back as
+    /// an empty member. Returns a description of the change.
+    fn remove<'a>(
         &'a self,
         _seat: &'a ClientLocation,
         _node: NodeId,
+        _add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
-        Box::pin(async { Err("the target cannot replace members".to_owned()) })
+        Box::pin(async { Err("the target cannot change its members".to_owned()) })
     }
 
     /// The value of the `{config}` placeholder.
@@ -122,7 +123,7 @@ pub struct Target {
     driver: Option<Box<dyn Driver>>,
     /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
-    workload: String,
+    pub workload: String,
     options: Options,
     binaries: BTreeMap<String, PathBuf>,
     /// Programs to upgrade to, keyed by the name of the program they replace.
@@ -335,8 +336,11 @@ impl Target {
                 Ok(server) => Box::new(redis::resp::RespClient::new(server, seat)),
                 Err(problem) => Box::new(NoClient(problem)),
             },
-            (ClientKind::Http(base), _) => {
-                Box::new(http_kv::Documents::new(seat, &self.render(base, &place)))
+            (ClientKind::Http(api), _) => {
+                match http_kv::HttpClient::new(seat, api, |text| self.render(text, &place)) {
+                    Ok(client) => Box::new(client),
+                    Err(problem) => Box::new(NoClient(problem)),
+                }
             }
             (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => driver.connect(seat),
             _ => Box::new(NoClient("this target has no embedded client".to_owned())),
@@ -383,10 +387,15 @@ impl Target {
         }
     }
 
-    /// See [`Driver::replace`].
-    pub async fn replace(&self, seat: &ClientLocation, node: NodeId) -> Result<String, String> {
+    /// See [`Driver::remove`].
+    pub async fn remove(
+        &self,
+        seat: &ClientLocation,
+        node: NodeId,
+        add_back: bool,
+    ) -> Result<String, String> {
         match &self.driver {
-            Some(driver) => driver.replace(seat, node).await,
+            Some(driver) => driver.remove(seat, node, add_back).await,
             None => Err("the target file has no `replace`".to_owned()),
         }
     }

@@ -14,6 +14,7 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
 use serde::Serialize;
 
+use crate::faults::evidence::Evidence;
 use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
 
@@ -204,7 +205,23 @@ fn harness(findings: &VerdictInputs<'_>) -> Vec<String> {
     let broken = findings.facts.and_then(|facts| facts.client_broken.clone());
     let ended = unserved(findings).filter(|(by_client, _)| *by_client);
     let clients = broken.into_iter().chain(ended.map(|(_, problem)| problem));
-    clients.chain(findings.harness.iter().cloned()).collect()
+    let checks = findings
+        .facts
+        .iter()
+        .flat_map(|facts| facts.checks_broken.clone());
+    let faults = findings.facts.iter().flat_map(|facts| &facts.faults);
+    let unhealed = faults.filter_map(|fault| match &fault.evidence {
+        Evidence::Unhealed { reason } => Some(format!(
+            "fault {} ({}) did not heal: {reason}",
+            fault.id, fault.what
+        )),
+        _ => None,
+    });
+    clients
+        .chain(checks)
+        .chain(unhealed)
+        .chain(findings.harness.iter().cloned())
+        .collect()
 }
 
 fn liveness(findings: &VerdictInputs<'_>) -> Vec<String> {
@@ -256,7 +273,6 @@ pub(crate) mod tests {
     use faultbench_checkers::consistency::Model;
 
     use super::*;
-    use crate::faults::evidence::Evidence;
     use crate::node::NodeId;
     use crate::plan::tests::setting;
     use crate::runner::faults::FaultRecord;

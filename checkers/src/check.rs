@@ -5,6 +5,7 @@ mod assume;
 pub(crate) mod attempts;
 pub mod budget;
 mod checker;
+pub mod commands;
 mod initial;
 pub(crate) mod kept;
 pub(crate) mod keys;
@@ -25,11 +26,13 @@ use crate::history::{Paired, Pairing};
 use crate::statistics::observations::Observer;
 use crate::{Op, OpType, Value};
 use budget::Budget;
+use commands::CommandChecks;
 use keys::Separator;
 use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 
 /// A check of one history. It receives the events one at a time, in recorded order.
 pub struct Check {
+    /// The functions that the model supports. An empty list allows any function.
     functions: &'static [&'static str],
     /// Set if values are `[key value]` pairs.
     separator: Option<Separator>,
@@ -43,6 +46,7 @@ pub struct Check {
     has_observation: bool,
     /// The number of rejected events and unreadable lines.
     left_out: u64,
+    commands: CommandChecks,
     checker: Box<dyn Checker>,
 }
 
@@ -62,6 +66,7 @@ impl Check {
             is_asked: false,
             has_observation: false,
             left_out: 0,
+            commands: CommandChecks::default(),
             checker,
         }
     }
@@ -112,11 +117,15 @@ impl Check {
         let paired = self.pairing.place(op)?;
         let Some(call) = paired.call() else {
             self.checker.event(op);
+            self.commands.event(op);
             self.pairing.take(op, paired);
             return Ok(paired);
         };
         // For a completion, the function name was already validated at the invocation.
-        if !matches!(paired, Paired::Completed(_)) && !self.functions.contains(&op.f.as_ref()) {
+        if !matches!(paired, Paired::Completed(_))
+            && !self.functions.is_empty()
+            && !self.functions.contains(&op.f.as_ref())
+        {
             return Err(OpError::unknown_function(op, self.functions));
         }
         if matches!(paired, Paired::Alone(_)) {
@@ -169,6 +178,7 @@ impl Check {
                 _ => NO_SUCCESSFUL_READS,
             });
         }
+        self.commands.conclude(&mut report);
         if self.left_out > 0 {
             report.withdraw(format!(
                 "{} unusable lines or operations were left out, and they could change the verdict",

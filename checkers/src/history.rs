@@ -3,6 +3,7 @@
 pub(crate) mod by_int;
 pub mod events;
 pub(crate) mod intern;
+pub mod json;
 pub(crate) mod names;
 pub mod op;
 pub mod pairing;

@@ -12,6 +12,7 @@
 mod beam;
 mod by_key;
 mod calls;
+pub mod custom;
 mod events;
 mod evidence;
 mod explain;

@@ -15,6 +15,6 @@ mod words;
 
 pub use claims::Judged;
 pub use clock::{TIME_UNITS, TimeUnit};
-pub use models::{MODELS, ModelKind, model_named};
+pub use models::{CUSTOM, MODELS, ModelKind, model_named};
 pub use understand::{Asked, Understood, understand};
 pub use words::Words;

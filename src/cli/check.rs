@@ -8,12 +8,14 @@ use clap::builder::PossibleValuesParser;
 use faultbench_checkers::check::{Assume, Params};
 use faultbench_checkers::consistency::Model as Consistency;
 use faultbench_checkers::formats::{self, FORMATS, Format, ReadOptions};
-use faultbench_checkers::registry::{Asked, MODELS, ModelKind, TIME_UNITS, TimeUnit, model_named};
+use faultbench_checkers::registry::{Asked, TIME_UNITS, TimeUnit};
 use faultbench_checkers::{Op, Value};
 
 use super::input::{histories, open};
 use super::{CommandResult, Failure, folder, typed};
-use crate::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse_watched};
+use crate::analysis::{
+    Analysis, AnalysisError, Examples, Limits, Request, analyse_watched, model_program,
+};
 use crate::explanation::{Context, Explanation};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
@@ -44,8 +46,9 @@ pub struct CheckArgs {
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 
-    /// The data model of the operations; see `faultbench list checkers`
-    #[arg(long, short, value_parser = PossibleValuesParser::new(MODELS.iter().map(|m| m.name)))]
+    /// The data model of the operations: a name from `faultbench list checkers`, or the path of
+    /// your own model program
+    #[arg(long, short, value_parser = model_program::resolve)]
     model: Option<String>,
 
     /// Consistency models to check [default: strict-serializable for transactions, linearizable for
@@ -234,7 +237,7 @@ fn explain(
 
 impl CheckArgs {
     fn request(&self) -> Result<Request, Failure> {
-        let model: Option<&'static ModelKind> = self.model.as_deref().and_then(model_named);
+        let (model, model_program) = self.model.as_deref().map(Request::model).unzip();
         let mut assume = Assume::default();
         for name in &self.assume {
             let known = assume.add(name);
@@ -251,6 +254,7 @@ impl CheckArgs {
                 time_unit: self.time_unit.as_deref().and_then(TimeUnit::from_name),
             },
             is_init_unknown,
+            model_program: model_program.flatten(),
             params: Params {
                 total: init.as_ref().and_then(Value::as_int),
                 init,

@@ -181,6 +181,7 @@ impl ElleCli {
                 model: Some(model),
                 ..Asked::default()
             },
+            model_program: None,
             is_init_unknown: false,
             params: Params {
                 total: self.total_amount,

@@ -116,7 +116,7 @@ mod tests {
         ] {
             let (cannot, mut of_links) = (cannot(Some(wanted)), 0);
             for seed in (0..100).map(Seed) {
-                for request in swarm::draw(&cannot, seed) {
+                for request in swarm::draw(&[], &cannot, seed) {
                     let mut faults = request.faults(members, seed.stream("test", 0)).unwrap();
                     let fault = faults(&InPlace::nothing(members.nodes)).unwrap();
                     let text = fault.action.to_string().replace("partition", "cut");

@@ -7,19 +7,18 @@ mod virtual_time;
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
-use clap::builder::PossibleValuesParser;
 use clap::{Args, FromArgMatches};
-use faultbench_workloads::{WORKLOADS, workload_named};
+use faultbench_workloads::workload_named;
 
 use super::Failure;
 use super::fabric::{self, FabricArg};
 use super::typed;
+use crate::analysis::model_program;
 use crate::faults::request::Request;
 use crate::link::conditions::Conditions;
-use crate::names::same;
+use crate::names::{self, same};
 use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::swarm;
@@ -38,9 +37,9 @@ pub struct PlanOptions {
     #[command(flatten)]
     asked: GivenArgs,
 
-    /// The operations that clients perform [default: bank; register for `compare`]
-    #[arg(long, short,
-          value_parser = PossibleValuesParser::new(WORKLOADS.iter().map(|w| w.name)))]
+    /// The operations that clients perform: a name from `faultbench list workloads` or from the
+    /// target file [default: bank; register for `compare`]
+    #[arg(long, short)]
     workload: Option<String>,
 
     /// The system under test: a name from `faultbench list targets`, or the path of a target file
@@ -51,6 +50,11 @@ pub struct PlanOptions {
     #[command(flatten)]
     run: TargetOptions,
 
+    /// Check with this data model instead of the workload's: a name from `faultbench list
+    /// checkers`, or the path of your own model program
+    #[arg(long, value_parser = model_program::resolve)]
+    model: Option<String>,
+
     /// Check against each of these consistency models instead of the workload's default
     #[arg(long, value_delimiter = ',', value_name = "MODEL", value_parser = typed::consistency_name)]
     consistency: Vec<String>,
@@ -59,11 +63,11 @@ pub struct PlanOptions {
     /// kill:leader, pause:n1+n3, partition:n1>n2. `all` picks a random mix for each seed. See
     /// `faultbench list` for all faults
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
-    nemesis: Vec<Nemesis>,
+    nemesis: Vec<String>,
 
     /// Inject faults at fixed times, such as "partition:halves 5s every 10s; kill on leader at 12s"
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["nemesis", "overlap"])]
-    schedule: Option<Script>,
+    schedule: Option<String>,
 
     /// Network conditions between nodes for the whole run: lan, wan, cross-region, flaky-wifi, or a
     /// list such as delay=20ms±5ms,loss=1%
@@ -194,28 +198,11 @@ pub struct TargetOptions {
     recovery_deadline: Option<Duration>,
 }
 
+/// The `--nemesis` entry for a random mix.
+const ALL: &str = "all";
+
 /// The default deadline, used if neither the user nor the target sets one.
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
-
-/// An entry of `--nemesis`.
-#[derive(Clone)]
-enum Nemesis {
-    /// A random mix generated from the seed.
-    All,
-    Asked(Request),
-}
-
-impl FromStr for Nemesis {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Nemesis, String> {
-        if same(text, "all") {
-            Ok(Nemesis::All)
-        } else {
-            text.parse().map(Nemesis::Asked)
-        }
-    }
-}
 
 #[derive(Clone, Copy)]
 enum Concurrency {
@@ -255,6 +242,15 @@ impl TargetOptions {
     pub fn setting(&self, target: &str, workload: &str, seed: u64) -> Result<Setting, Failure> {
         let description = targets::describe(target).map_err(Failure::usage)?;
         let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
+        let known = || description.workloads.iter().map(String::as_str);
+        let workload = names::find(workload, known()).ok_or_else(|| {
+            Failure::usage(names::missing(
+                &format!("workload of target {}", description.name),
+                workload,
+                known(),
+            ))
+        })?;
+        let custom = description.workload.get(workload);
         let reads = self.reads.iter().map(|kind| ("reads".into(), kind.clone()));
         Ok(Setting {
             version: PLAN_VERSION,
@@ -271,6 +267,8 @@ impl TargetOptions {
                 .promised(workload)
                 .map_or_else(|| claimed(workload), <[String]>::to_vec),
             promised: None,
+            custom_workload: custom.cloned(),
+            model: custom.and_then(|custom| custom.model.clone()),
             network: Conditions::default(),
             nemesis: Vec::new(),
             mixed: false,
@@ -310,9 +308,7 @@ impl PlanOptions {
 
     /// Whether `--nemesis` includes `all`. With `all`, faults overlap so that more fit in a run.
     fn is_swarm(&self) -> bool {
-        self.nemesis
-            .iter()
-            .any(|entry| matches!(entry, Nemesis::All))
+        self.nemesis.iter().any(|entry| same(entry, ALL))
     }
 
     /// Whether `all` is the only nemesis given.
@@ -328,17 +324,44 @@ impl PlanOptions {
         if self.is_swarm() { fabric::cannot(on) } else { Vec::new() }
     }
 
-    fn requests(&self, seed: Seed, cannot: &[&str]) -> Vec<Request> {
-        let entries = self.nemesis.iter().flat_map(|entry| match entry {
-            Nemesis::All => swarm::draw(cannot, seed),
-            Nemesis::Asked(request) => vec![request.clone()],
-        });
-        entries.collect()
+    /// Parses `--nemesis` or `--schedule`, which may name the target's own faults.
+    fn faults(
+        &self,
+        target: &Description,
+        seed: Seed,
+        cannot: &[&str],
+    ) -> Result<(Vec<Request>, Option<Script>), String> {
+        let mut custom = target.custom_faults()?;
+        if let Some(schedule) = &self.schedule {
+            let script = Script::parse(schedule, &custom)
+                .map_err(|problem| format!("--schedule: {problem}"))?;
+            return Ok((script.requests(), Some(script)));
+        }
+        if self.timing.fault_duration.is_some() {
+            custom
+                .iter_mut()
+                .for_each(|request| request.duration = None);
+        }
+        let cannot = if target.has_hosts() { &target.forbidden() } else { cannot };
+        let mut in_all = custom.clone();
+        in_all.retain(|request| target.fault[request.family()].in_all);
+        let mut requests = Vec::new();
+        for entry in &self.nemesis {
+            if same(entry, ALL) {
+                requests.extend(swarm::draw(&in_all, cannot, seed));
+            } else {
+                requests.push(
+                    Request::parse(entry, &custom)
+                        .map_err(|problem| format!("--nemesis: {problem}"))?,
+                );
+            }
+        }
+        Ok((requests, None))
     }
 
     /// Rejects a run that has no consistency model to check, because such a run would always pass.
     fn check_promised(&self, setting: &Setting, description: &Description) -> Result<(), Failure> {
-        let nothing = description.promised(self.workload()) == Some(&[]);
+        let nothing = description.promised(&setting.workload) == Some(&[]) && self.model.is_none();
         if nothing && setting.consistency.is_empty() {
             Err(Failure::usage(format!(
                 "target {} promises no consistency model for workload {}; choose a model to \
@@ -360,21 +383,18 @@ impl PlanOptions {
     fn drawn(&self, seed: u64, cannot: &[&str], draw: Draw) -> Result<Plan, Failure> {
         let alone = self.run.setting(&self.target, self.workload(), seed)?;
         let description = targets::describe(&self.target).map_err(Failure::usage)?;
-        let workload = workload_named(self.workload()).map(|kind| (kind.build)());
-        let mut suitable = workload.map_or(0, |workload| workload.rate_per_s());
+        let mut suitable = alone.workload().map_err(Failure::usage)?.rate_per_s();
         if self.virtual_time.are_given() {
             suitable = suitable.min(DEFAULT_RATE_PER_S);
         }
-        let consistency = if self.consistency.is_empty() {
+        let consistency = if self.consistency.is_empty() && self.model.is_none() {
             alone.consistency.clone()
         } else {
             self.consistency.clone()
         };
-        let nemesis = match &self.schedule {
-            Some(script) => script.requests(),
-            None if description.has_hosts() => self.requests(Seed(seed), &description.forbidden()),
-            None => self.requests(Seed(seed), cannot),
-        };
+        let (nemesis, script) = self
+            .faults(&description, Seed(seed), cannot)
+            .map_err(Failure::usage)?;
         let overlap = self.overlap || self.is_swarm();
         let in_turn = if overlap { 1 } else { nemesis.len() };
         let times = self
@@ -382,6 +402,7 @@ impl PlanOptions {
             .times(self.notices.or(description.notices), in_turn);
         let setting = Setting {
             consistency,
+            model: self.model.clone().or(alone.model.clone()),
             network: self.network,
             nemesis,
             mixed: self.is_mixed(),
@@ -395,8 +416,8 @@ impl PlanOptions {
             ..alone
         };
         self.check_promised(&setting, &description)?;
-        let timing = match &self.schedule {
-            Some(script) => Timing::Written(script.clone()),
+        let timing = match script {
+            Some(script) => Timing::Written(script),
             None => Timing::Drawn(FaultTiming {
                 fault: times.fault,
                 calm: times.calm,

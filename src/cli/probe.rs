@@ -3,8 +3,6 @@
 use std::time::Instant;
 
 use clap::Args;
-use clap::builder::PossibleValuesParser;
-use faultbench_workloads::WORKLOADS;
 
 use super::options::{TargetOptions, fresh_seed};
 use super::run::{OutputOptions, check_installed};
@@ -36,8 +34,7 @@ pub struct ProbeArgs {
     target: String,
 
     /// Probe only this workload [default: all that the target supports]
-    #[arg(long, short,
-          value_parser = PossibleValuesParser::new(WORKLOADS.iter().map(|w| w.name)))]
+    #[arg(long, short)]
     workload: Option<String>,
 
     #[command(flatten)]

@@ -92,12 +92,12 @@ mod tests {
         };
         for (typed, tidied) in [
             (
-                "fb|run|--workload|List_Append|--nemesis|partition, kill,|--overlap",
-                "fb|run|--workload|list-append|--nemesis|partition,kill|--overlap",
+                "fb|run|--fabric|Loopback|--nemesis|partition, kill,|--overlap",
+                "fb|run|--fabric|loopback|--nemesis|partition,kill|--overlap",
             ),
             (
-                "fb|check|-m|Bank|--assume=One_Order, linearizable-writes|Bank",
-                "fb|check|-m|bank|--assume=one-order,linearizable-writes|Bank",
+                "fb|check|--format|EDN|--assume=One_Order, linearizable-writes|Bank",
+                "fb|check|--format|edn|--assume=one-order,linearizable-writes|Bank",
             ),
             (
                 "fb|check|--model|--json|Bank",

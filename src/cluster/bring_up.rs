@@ -10,6 +10,8 @@ use super::{Cluster, log};
 use crate::node::NodeId;
 use crate::targets::description::Start;
 
+const READY_POLL_MAX: Duration = Duration::from_millis(500);
+
 /// Timeout for a request to create the resources that clients need. After a timeout we retry,
 /// because the server may have lost the request.
 const PREPARED_WITHIN: Duration = Duration::from_secs(5);
@@ -35,7 +37,8 @@ impl Deadline {
                 "{what} within {within:.1?} (--recovery-deadline): {why}"
             ));
         }
-        tokio::time::sleep(READY_POLL).await;
+        // A probe may start a program, which takes CPU time from a node that is slow to start.
+        tokio::time::sleep((self.start.elapsed() / 10).clamp(READY_POLL, READY_POLL_MAX)).await;
         Ok(())
     }
 }

@@ -1,9 +1,14 @@
 //! Runs a target's one-shot commands on a node: setup, wipe, stop and probes.
 
+use std::fs::{self, File};
+use std::io::{self, Write};
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::os::unix::process::ExitStatusExt;
+use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::slice;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use super::clocks::Clocks;
@@ -11,6 +16,7 @@ use super::{Cluster, log};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Process, Spawn, User};
 use crate::node::NodeId;
+use crate::shell::{OUTPUT_BYTES_MAX, Output};
 use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
@@ -58,26 +64,74 @@ impl NodeTask {
 
     /// Runs the command to completion. On failure or timeout, the error quotes its output.
     pub fn run(&self) -> Result<(), NotReady> {
-        let mut process = self
-            .spawn()
+        match self.wait(self.spawn())? {
+            Some(status) if status.success() => Ok(()),
+            Some(status) => {
+                let missing = status
+                    .code()
+                    .is_some_and(|code| NOT_EXECUTED.contains(&code));
+                Err(self.failed(missing, &format!("it ended with {status}")))
+            }
+            None => Err(self.failed(false, &format!("timed out after {:?}", self.within))),
+        }
+    }
+
+    /// Runs the command and returns its output, which is also appended to the log.
+    pub fn output(self) -> Result<Output, String> {
+        // Several commands may run on a node at once.
+        static NUMBER: AtomicU64 = AtomicU64::new(0);
+        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
+        let files =
+            ["out", "err"].map(|stream| self.log.with_extension(format!("{number}.{stream}")));
+        let [stdout, stderr] = files.clone().map(Some);
+        let status = self.wait(Spawn {
+            stdout,
+            stderr,
+            ..self.spawn()
+        });
+        let [stdout, stderr] = files.map(|file| {
+            let text = self.move_to_log(&file);
+            text.map_err(|error| format!("left unusable output in {}: {error}", file.display()))
+        });
+        let status = status.map_err(|failed| format!("could not run: {}", failed.why))?;
+        // Shells report a signal as 128 plus its number.
+        let code =
+            status.and_then(|status| status.code().or(status.signal().map(|signal| 128 + signal)));
+        Ok(Output {
+            status: code.unwrap_or(Output::KILLED),
+            stdout: stdout?,
+            stderr: stderr?,
+        })
+    }
+
+    fn move_to_log(&self, file: &Path) -> io::Result<String> {
+        if fs::metadata(file)?.len() > OUTPUT_BYTES_MAX {
+            return Err(io::Error::other(format!(
+                "more than {OUTPUT_BYTES_MAX} bytes; print a hash instead"
+            )));
+        }
+        let bytes = fs::read(file)?;
+        File::options()
+            .create(true)
+            .append(true)
+            .open(&self.log)?
+            .write_all(&bytes)?;
+        fs::remove_file(file)?;
+        // Escaping keeps different binary outputs different.
+        Ok(String::from_utf8(bytes)
+            .unwrap_or_else(|binary| binary.as_bytes().escape_ascii().to_string()))
+    }
+
+    /// Returns `None` on timeout.
+    fn wait(&self, spawn: Spawn<'_>) -> Result<Option<ExitStatus>, NotReady> {
+        let mut process = spawn
             .start()
             .map_err(|error| self.failed(true, &error.to_string()))?;
         let start = Instant::now();
         loop {
             match process.try_exit_status() {
-                Ok(Some(status)) if status.success() => return Ok(()),
-                Ok(Some(status)) => {
-                    let missing = status
-                        .code()
-                        .is_some_and(|code| NOT_EXECUTED.contains(&code));
-                    return Err(self.failed(missing, &format!("it ended with {status}")));
-                }
-                Ok(None) if start.elapsed() > self.within => {
-                    let how = format!("timed out after {:?}", self.within);
-                    return Err(self.failed(false, &how));
-                }
-                Ok(None) => std::thread::sleep(COMMAND_POLL),
-                Err(error) => return Err(self.failed(false, &error.to_string())),
+                Ok(None) if start.elapsed() <= self.within => std::thread::sleep(COMMAND_POLL),
+                ended => return ended.map_err(|error| self.failed(false, &error.to_string())),
             }
         }
     }

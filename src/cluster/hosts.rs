@@ -29,7 +29,9 @@ use super::{Deployment, Ending, log};
 use crate::link::impositions::ActiveConditions;
 use crate::node::NodeId;
 use crate::plan::Plan;
+use crate::runner::checks::CheckRules;
 use crate::runner::client::{Client, System};
+pub use crate::shell::Output;
 use crate::targets::access::Access;
 use crate::targets::description::ClientKind;
 use crate::targets::seat::ClientLocation;
@@ -41,7 +43,6 @@ pub use host::Host;
 use host::on_each;
 use links::Table;
 use processes::Store;
-pub use shell::Output;
 use survey::Survey;
 
 /// A host ends a fault by itself after the duration of the plan's longest fault plus this margin.
@@ -60,6 +61,8 @@ pub struct Hosts {
     /// The time after which a host ends a fault by itself.
     lifetime: Duration,
     conditions: Mutex<ActiveConditions>,
+    /// The custom faults that are active, by name.
+    pending_ends: Mutex<Vec<(String, NodeId, PendingEnd)>>,
     tables: Vec<Mutex<Table>>,
     stores: Vec<Mutex<Store>>,
     /// The reason to distrust the evidence of the next fault that ends.
@@ -121,6 +124,7 @@ impl Hosts {
             tables: hosts.iter().map(|_| Mutex::default()).collect(),
             stores: surveys.iter().map(store).collect(),
             doubt: Mutex::default(),
+            pending_ends: Mutex::default(),
             surveys,
             hosts,
             target,
@@ -165,6 +169,16 @@ impl Nodes for Hosts {
             network: Arc::clone(&self.clients) as _,
             access: Arc::clone(&self.access),
         }
+    }
+
+    async fn output(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        within: Duration,
+    ) -> Result<Output, String> {
+        self.host(node)
+            .run_limited(&self.command_line(node, argv, &[]), within)
     }
 
     async fn run_command(
@@ -224,6 +238,18 @@ impl System for Hosts {
         let log = self.clients.logs.join(node.to_string()).join(CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
         is_program.then(|| log::failure_excerpt(&[log]))
+    }
+
+    fn checks(&self) -> Vec<CheckRules> {
+        self.target.description.checks(&self.target.workload)
+    }
+
+    fn run_check<'a>(
+        &'a self,
+        name: &'a str,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<Output, String>> {
+        Box::pin(self.check_output(name, node))
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {

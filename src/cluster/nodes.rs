@@ -5,9 +5,11 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
-use crate::faults::testbed::Moment;
+use super::command::COMMAND_TIMEOUT;
+use crate::faults::testbed::{FaultStep, Moment};
 use crate::node::{NodeId, names};
 use crate::runner::client::System;
+use crate::shell::Output;
 use crate::targets::seat::ClientLocation;
 use crate::targets::template::Template;
 use crate::targets::{NodeStatus, Target, newest_leader, one_leads};
@@ -38,6 +40,51 @@ pub(super) trait Nodes: System {
         argv: &[Template],
         env: &[(&str, &str)],
     ) -> Result<(), String>;
+
+    /// Runs a command and captures its output. Fails if the command cannot be run at all.
+    async fn output(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        within: Duration,
+    ) -> Result<Output, String>;
+
+    /// False while a fault keeps the node out of the cluster.
+    fn is_member(&self, _node: NodeId) -> bool {
+        true
+    }
+
+    async fn fault_step(
+        &self,
+        name: &str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> Result<String, String> {
+        let fault = self
+            .target()
+            .description
+            .fault
+            .get(name)
+            .ok_or("is not in the target file")?;
+        let within = fault.timeout.unwrap_or(COMMAND_TIMEOUT);
+        match fault.command(step).as_slice() {
+            [] => Ok(String::new()),
+            command => self.output(node, command, within).await?.success(node),
+        }
+    }
+
+    async fn check_output(&self, name: &str, node: NodeId) -> Result<Output, String> {
+        let mut checks = self.target().description.check.iter();
+        let check = checks
+            .find(|check| check.name == name)
+            .ok_or("is not in the target file")?;
+        self.output(
+            node,
+            &check.command,
+            check.timeout.unwrap_or(COMMAND_TIMEOUT),
+        )
+        .await
+    }
 
     /// Runs the target's `leader` command, if any. Otherwise returns the leader of the newest term.
     async fn find_leader(&self) -> Option<NodeId> {
@@ -97,7 +144,14 @@ pub(super) trait Nodes: System {
     }
 
     async fn one_leads(&self) -> Result<(), String> {
-        one_leads(&self.statuses().await).map(drop)
+        let mut statuses = self.statuses().await;
+        // Removed nodes have no opinion, so count them as agreeing with a member.
+        let (members, removed): (Vec<_>, Vec<_>) =
+            NodeId::all(self.nodes()).partition(|node| self.is_member(*node));
+        for node in removed {
+            statuses[node.0] = members.first().and_then(|member| statuses[member.0]);
+        }
+        one_leads(&statuses).map(drop)
     }
 
     /// Waits until every node has caught up with the others. Fails on timeout.

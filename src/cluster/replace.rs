@@ -1,4 +1,4 @@
-//! Replaces a member of the cluster, through the target's driver or its `replace` command.
+//! Removes or replaces a member of the cluster, through the target's driver or its commands.
 
 use std::time::Duration;
 
@@ -11,14 +11,25 @@ use crate::node::NodeId;
 const REPLACE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Cluster {
-    /// Asks the other nodes, one at a time, to replace `node`. Stops at the first success.
-    pub(super) async fn replace_by_others(&self, node: NodeId) -> Result<String, String> {
+    /// Asks the other nodes, one at a time, to remove or replace `node`. Stops at the first success.
+    pub(super) async fn remove_by_others(
+        &self,
+        node: NodeId,
+        add_back: bool,
+    ) -> Result<String, String> {
+        let description = &self.target.description;
+        let (verb, command) = if add_back {
+            ("replace", &description.replace)
+        } else {
+            ("remove", &description.remove)
+        };
         let mut refusals = Vec::new();
         for other in self.all().filter(|other| *other != node) {
-            let replaced = match self.target.description.replace.as_slice() {
+            let replaced = match command.as_slice() {
                 [] => {
                     let seat = self.seat(other, &self.watch);
-                    let replaced = timeout(REPLACE_TIMEOUT, self.target.replace(&seat, node));
+                    let replaced =
+                        timeout(REPLACE_TIMEOUT, self.target.remove(&seat, node, add_back));
                     let late = |_| Err(format!("no answer within {REPLACE_TIMEOUT:?}"));
                     replaced.await.unwrap_or_else(late)
                 }
@@ -26,7 +37,7 @@ impl Cluster {
                     let mut task = self.task(other, command)?;
                     task.set_env(TARGETED, &node.to_string());
                     let ran = task.run_aside().await.map_err(|failed| failed.why);
-                    ran.map(|()| format!("replaced by {other}"))
+                    ran.map(|()| format!("{verb}d by {other}"))
                 }
             };
             match replaced {
@@ -34,6 +45,6 @@ impl Cluster {
                 Err(refusal) => refusals.push(format!("{other}: {refusal}")),
             }
         }
-        Err(format!("cannot replace {node}: {}", refusals.join("; ")))
+        Err(format!("cannot {verb} {node}: {}", refusals.join("; ")))
     }
 }

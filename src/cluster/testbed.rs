@@ -2,13 +2,16 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
 use super::nodes::Nodes;
 use super::{Cluster, disks};
-use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
+use crate::faults::testbed::{
+    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed,
+};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
@@ -102,7 +105,26 @@ impl Testbed for Cluster {
     }
 
     fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(self.replace_by_others(node))
+        Box::pin(self.remove_by_others(node, true))
+    }
+
+    fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        self.watch();
+        self.members[node.0].lock().manner = StartMode::Removed;
+        Box::pin(self.remove_by_others(node, false))
+    }
+
+    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        Some(Arc::clone(&self.membership))
+    }
+
+    fn run_fault_step<'a>(
+        &'a self,
+        fault: &'a str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(self.fault_step(fault, step, node))
     }
 
     fn commands(&self, node: NodeId) -> Result<Vec<String>, String> {

@@ -80,7 +80,8 @@ impl Kernel {
         };
         let (mut ran, history) = once(run)?;
         let mut repeatable = None;
-        if options.twice && !ran.facts.interrupted {
+        // Two empty histories would prove nothing.
+        if options.twice && ran.facts.first_op.is_some() && !ran.facts.interrupted {
             let (again, second) = once(&second_run(run))?;
             ran.facts.interrupted = again.facts.interrupted;
             repeatable = (!again.facts.interrupted).then_some(second == history);

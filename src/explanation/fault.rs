@@ -64,7 +64,8 @@ pub fn sentence(
         }
     }
     if let Some(faults) = list(between) {
-        return Some(format!("Fault between these operations: {faults}."));
+        let time = if operations.len() == 1 { "at the time" } else { "between these operations" };
+        return Some(format!("Fault {time}: {faults}."));
     }
     let earlier = windows.iter().filter(|window| window.begin < whole.0);
     match list(earlier.max_by_key(|window| window.end).into_iter()) {

@@ -2,8 +2,7 @@
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
-use std::io;
-use std::os::unix::fs::FileExt;
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -91,11 +90,13 @@ fn flip(data: &Path, rng: &mut ChaCha8Rng) -> io::Result<Vec<String>> {
             break;
         };
         let at = rng.random_range(0..*bytes);
-        let file: File = OpenOptions::new().read(true).write(true).open(path)?;
+        let mut file: File = OpenOptions::new().read(true).write(true).open(path)?;
         let mut byte = [0];
-        file.read_exact_at(&mut byte, at)?;
+        file.seek(SeekFrom::Start(at))?;
+        file.read_exact(&mut byte)?;
         byte[0] ^= 1 << rng.random_range(0..8);
-        file.write_all_at(&byte, at)?;
+        file.seek(SeekFrom::Start(at))?;
+        file.write_all(&byte)?;
         let name = path.strip_prefix(data).unwrap_or(path);
         places.push(format!("{} at byte {at} of {bytes}", name.display()));
     }

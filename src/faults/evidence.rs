@@ -28,6 +28,8 @@ pub enum Evidence {
     Skipped { reason: String },
     /// Injection appeared to succeed, but no effect was observed.
     Indeterminate { reason: String },
+    /// The command that ends a custom fault kept failing.
+    Unhealed { reason: String },
 }
 
 impl Evidence {
@@ -45,6 +47,7 @@ impl Evidence {
         match self {
             Evidence::Installed { observed: reason }
             | Evidence::Skipped { reason }
+            | Evidence::Unhealed { reason }
             | Evidence::Indeterminate { reason } => reason,
         }
     }

@@ -9,19 +9,22 @@
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::choice::{CHOICES, NodeChoice, choice_named};
+use super::custom::{self, Commands};
 use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::plain::Plain;
 use super::whom::NodeSelector;
-use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength};
+use super::{Action, FAMILIES, Family, Fault, GROW, Mode, Outage, Scope, Strength};
 use crate::link::Link;
 use crate::names::{self, same};
+use crate::node::NodeId;
 
 /// One `--nemesis` entry: a family with an optional mode, strength and choice of nodes.
 #[derive(Debug, Clone, Serialize)]
@@ -34,6 +37,8 @@ pub struct Request {
     action: Option<Arc<dyn Action>>,
     /// The nodes or links to target. `None` uses the family's defaults.
     on: Option<Asked>,
+    /// The mean duration, if the fault has its own.
+    pub duration: Option<Duration>,
 }
 
 #[derive(Debug, Clone)]
@@ -46,6 +51,35 @@ enum Asked {
 type Variant = (&'static Mode, Asked);
 
 impl Request {
+    /// A request for a fault from a target file.
+    pub fn custom(
+        name: &str,
+        on: Option<&str>,
+        duration: Option<Duration>,
+    ) -> Result<Request, String> {
+        let request = Request::of(custom::family(name));
+        let on = on.map(|on| request.asked(on)).transpose()?;
+        Ok(Request {
+            on,
+            duration,
+            ..request
+        })
+    }
+
+    fn of(family: &'static Family) -> Request {
+        Request {
+            family,
+            mode: None,
+            action: None,
+            on: None,
+            duration: None,
+        }
+    }
+
+    pub fn family(&self) -> &'static str {
+        self.family.name
+    }
+
     /// Returns an endless generator of faults. The generator works in rounds, and each round uses
     /// every variant once, in random order. It yields `None` if all variants left in the round
     /// conflict with active faults.
@@ -123,6 +157,14 @@ impl Request {
     fn victims(&self, members: Members) -> Result<Vec<Asked>, String> {
         let Members { nodes, leaderless } = members;
         let mut choices: Vec<&'static NodeChoice> = match &self.on {
+            None if self.is_of(&GROW) && nodes > 1 => {
+                return Ok(vec![Asked::Named(NodeSelector::Nodes(vec![NodeId(
+                    nodes - 1,
+                )]))]);
+            }
+            None | Some(Asked::Choice(_)) if self.is_of(&GROW) => {
+                return Err("grow needs a spare node; use several nodes, and either `grow` or node names such as `grow:n4+n5`".to_owned());
+            }
             Some(Asked::Choice(choice)) => vec![choice],
             Some(Asked::Named(selector)) => {
                 let there = selector.named().into_iter().find(|node| node.0 >= nodes);
@@ -159,6 +201,7 @@ impl Mode {
     fn draw(&'static self, family: &'static Family, rng: &mut ChaCha8Rng) -> Arc<dyn Action> {
         match &self.strength {
             Strength::Only(action) => action(),
+            Strength::Commands => Arc::new(Commands(family)),
             Strength::Plain { outage, inject } => Plain::action(family, *outage, *inject),
             Strength::Drawn { draw, .. } => draw(rng),
             Strength::OfPackets { draw, effect, .. } => {
@@ -175,7 +218,7 @@ impl Mode {
         strength: &str,
     ) -> Result<Arc<dyn Action>, String> {
         match &self.strength {
-            Strength::Only(_) | Strength::Plain { .. } => {
+            Strength::Only(_) | Strength::Commands | Strength::Plain { .. } => {
                 Err("this fault takes no strength; remove `=` and the value".to_owned())
             }
             Strength::Drawn { parse, example, .. } => {
@@ -191,6 +234,7 @@ impl Mode {
     fn only(&self, family: &'static Family) -> Option<Arc<dyn Action>> {
         match self.strength {
             Strength::Only(action) => Some(action()),
+            Strength::Commands => Some(Arc::new(Commands(family))),
             Strength::Plain { outage, inject } => Some(Plain::action(family, outage, inject)),
             _ => None,
         }
@@ -224,6 +268,21 @@ impl FromStr for Request {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Request, String> {
+        Request::parse(text, &[])
+    }
+}
+
+impl Request {
+    /// Parses a request in a stored file. The names of custom faults are checked before a run.
+    fn stored(text: &str) -> Result<Request, String> {
+        let name = text.split([':', '=', ' ']).next().unwrap_or_default();
+        text.parse().or_else(|problem| {
+            Request::parse(text, &[Request::custom(name, None, None)?]).or(Err(problem))
+        })
+    }
+
+    /// Parses a request for a built-in fault, or for one of the `custom` faults.
+    pub fn parse(text: &str, custom: &[Request]) -> Result<Request, String> {
         let (what, on) = match text.split_once(" on ") {
             Some((what, on)) => (what.trim(), Some(on.trim())),
             None => (text.trim(), None),
@@ -231,7 +290,8 @@ impl FromStr for Request {
         let mut words = what.split(':').map(str::trim).peekable();
         let first = words.next().unwrap_or_default();
         let (name, mut strength) = with_strength(first);
-        let family = family_named(name)?;
+        let default = named_request(name, custom)?;
+        let family = default.family;
         let named = |name: &str| family.modes.iter().find(|mode| same(name, mode.name));
         let mode = words.peek().copied().map(with_strength);
         let mode = mode.and_then(|(name, given)| Some((named(name)?, given)));
@@ -244,6 +304,7 @@ impl FromStr for Request {
             mode: mode.map(|(mode, _)| mode),
             action: None,
             on: None,
+            duration: default.duration,
         };
         if let Some(strength) = strength {
             request.action = Some(request.read(strength)?);
@@ -254,6 +315,7 @@ impl FromStr for Request {
             }
             request.on = Some(request.asked(selector)?);
         }
+        request.on = request.on.or(default.on);
         Ok(request)
     }
 }
@@ -266,12 +328,16 @@ fn with_strength(word: &str) -> (&str, Option<&str>) {
     }
 }
 
-fn family_named(name: &str) -> Result<&'static Family, String> {
-    let found = FAMILIES.iter().find(|family| same(name, family.name));
-    let known = FAMILIES.iter().map(|family| family.name);
-    found
-        .copied()
-        .ok_or_else(|| names::missing("nemesis", name, known))
+fn named_request(name: &str, custom: &[Request]) -> Result<Request, String> {
+    let known = || {
+        FAMILIES
+            .iter()
+            .copied()
+            .map(Request::of)
+            .chain(custom.iter().cloned())
+    };
+    let found = known().find(|request| same(name, request.family()));
+    found.ok_or_else(|| names::missing("nemesis", name, known().map(|request| request.family())))
 }
 
 impl Request {
@@ -335,7 +401,7 @@ impl From<Request> for String {
 impl<'de> Deserialize<'de> for Request {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Request, D::Error> {
         let text = String::deserialize(deserializer)?;
-        text.parse().map_err(serde::de::Error::custom)
+        Request::stored(&text).map_err(serde::de::Error::custom)
     }
 }
 
@@ -356,7 +422,7 @@ pub mod action {
         deserializer: D,
     ) -> Result<Arc<dyn Action>, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let request: Request = text.parse().map_err(serde::de::Error::custom)?;
+        let request = Request::stored(&text).map_err(serde::de::Error::custom)?;
         request
             .only_action()
             .ok_or_else(|| serde::de::Error::custom(format!("{text:?} needs a strength after `=`")))

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+
+use super::evidence::{Evidence, Injected};
 
 /// A task that runs until the fault ends.
 pub struct FaultTask<T> {
@@ -34,9 +37,50 @@ impl<T: Send + 'static> FaultTask<T> {
 pub struct FaultEnd(oneshot::Receiver<()>);
 
 impl FaultEnd {
+    pub async fn wait(self) {
+        let _ = self.0.await;
+    }
+
     /// Sleeps for `time` or until the fault ends. Returns whether the fault is still active. Must
     /// not be called again after it returns `false`.
     pub async fn sleep(&mut self, time: Duration) -> bool {
         timeout(time, &mut self.0).await.is_err()
+    }
+}
+
+/// A fault that consists of tasks, each of which heals its own part.
+pub(super) struct TaskFault {
+    pub what: String,
+    pub tasks: Vec<FaultTask<Evidence>>,
+}
+
+impl Injected for TaskFault {
+    fn what(&self) -> String {
+        self.what.clone()
+    }
+
+    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
+        Box::pin(async move {
+            let all = join_all(self.tasks.into_iter().map(FaultTask::end)).await;
+            let all: Vec<Evidence> = all.into_iter().flatten().collect();
+            let reason = all
+                .iter()
+                .map(Evidence::reason)
+                .collect::<Vec<_>>()
+                .join("; ");
+            if all
+                .iter()
+                .any(|one| matches!(one, Evidence::Unhealed { .. }))
+            {
+                Evidence::Unhealed { reason }
+            } else if all
+                .iter()
+                .any(|one| matches!(one, Evidence::Installed { .. }))
+            {
+                Evidence::installed(reason)
+            } else {
+                Evidence::indeterminate(reason)
+            }
+        })
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 use std::ops::AddAssign;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -77,6 +78,27 @@ pub trait Testbed: Send + Sync {
     /// their response. Fails if they refuse or the target does not support replacement.
     fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>>;
 
+    /// Asks the other nodes to remove a node from the cluster, and returns their response. The node
+    /// may then exit. It is not started again until [`Self::start_as`] is called.
+    fn remove_member(&self, _node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        Box::pin(async { Err("this cluster cannot remove members".to_owned()) })
+    }
+
+    /// Makes membership faults take turns, because a change can take longer than planned.
+    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        None
+    }
+
+    /// Runs a command of a custom fault and returns its output. Fails unless the command succeeds.
+    fn run_fault_step<'a>(
+        &'a self,
+        _fault: &'a str,
+        _step: FaultStep,
+        _node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(async { Err("needs real processes".to_owned()) })
+    }
+
     /// The concatenated command lines of the node's running processes.
     fn commands(&self, node: NodeId) -> Result<Vec<String>, String>;
 
@@ -139,6 +161,16 @@ pub enum StartMode {
     Drifted,
     /// As a new member of an existing cluster.
     Joining,
+    /// Not at all, because the node is no longer a member.
+    Removed,
+}
+
+/// One of a custom fault's commands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FaultStep {
+    Begin,
+    Evidence,
+    End,
 }
 
 /// The start or end of a fault.

@@ -130,7 +130,9 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
             return None;
         };
         let start_ms = self.next_ms;
-        let end_ms = (start_ms + spread(self.rhythm.fault, &mut self.rng)).min(load_ms);
+        let end_ms = (start_ms
+            + spread(request.duration.unwrap_or(self.rhythm.fault), &mut self.rng))
+        .min(load_ms);
         self.count += 1;
         self.next_ms = end_ms + spread(self.rhythm.calm, &mut self.rng);
         Some(PlannedFault {

@@ -106,9 +106,18 @@ impl FromStr for Script {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Script, String> {
+        Script::parse(text, &[])
+    }
+}
+
+impl Script {
+    /// Parses a schedule that may use the `custom` faults.
+    pub fn parse(text: &str, custom: &[Request]) -> Result<Script, String> {
         let entries = text.split(';').map(str::trim);
         let entries = entries.filter(|entry| !entry.is_empty());
-        let entries: Vec<Entry> = entries.map(str::parse).collect::<Result<_, _>>()?;
+        let entries: Vec<Entry> = entries
+            .map(|entry| Entry::parse(entry, custom))
+            .collect::<Result<_, _>>()?;
         if entries.is_empty() {
             Err("expected at least one fault, such as `kill:one at 5s for 3s`".into())
         } else {
@@ -117,10 +126,8 @@ impl FromStr for Script {
     }
 }
 
-impl FromStr for Entry {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Entry, String> {
+impl Entry {
+    fn parse(text: &str, custom: &[Request]) -> Result<Entry, String> {
         let text = text.replace(',', " ");
         let mut words = text.split_whitespace().peekable();
         let mut request = words.next().unwrap_or_default().to_owned();
@@ -159,11 +166,12 @@ impl FromStr for Entry {
                 return Err(format!("{text:?} sets its start, period or duration twice"));
             }
         }
+        let request = Request::parse(&request, custom)?;
         Ok(Entry {
-            request: request.parse()?,
             at: at.or(every).unwrap_or_default(),
             every,
-            lasts: lasts.unwrap_or(DEFAULT_DURATION),
+            lasts: lasts.or(request.duration).unwrap_or(DEFAULT_DURATION),
+            request,
         })
     }
 }

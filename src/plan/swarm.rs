@@ -11,18 +11,16 @@ use crate::seed::Seed;
 /// The maximum number of fault families per run, so that each family gets enough time.
 const FAMILIES_MAX: usize = 5;
 
-/// Picks random fault families. Skips the families listed in `cannot`.
-pub fn draw(cannot: &[&str], seed: Seed) -> Vec<Request> {
+/// Picks from the built-in families and the `custom` faults. Skips the families in `cannot`.
+pub fn draw(custom: &[Request], cannot: &[&str], seed: Seed) -> Vec<Request> {
     let mut rng = seed.stream("swarm", 0);
     let bearable = FAMILIES.iter().filter(|family| family.bearable);
-    let names = bearable.map(|family| family.name);
-    let mut able: Vec<&str> = names.filter(|name| !cannot.contains(name)).collect();
+    let built_in = bearable.map(|family| family.name.parse().expect("families are requests"));
+    let mut able: Vec<Request> = built_in.chain(custom.iter().cloned()).collect();
+    able.retain(|request| !cannot.contains(&request.family()));
     able.shuffle(&mut rng);
     able.truncate(rng.random_range(1..=FAMILIES_MAX));
-    let requests = able.into_iter().map(str::parse::<Request>);
-    requests
-        .map(|request| request.expect("families are requests"))
-        .collect()
+    able
 }
 
 #[cfg(test)]
@@ -34,7 +32,7 @@ mod tests {
     #[test]
     fn mixes_vary_and_cover_all_families() {
         let drawn = |seed| -> BTreeSet<String> {
-            let requests = draw(&["clock"], Seed(seed));
+            let requests = draw(&[], &["clock"], Seed(seed));
             requests.iter().map(ToString::to_string).collect()
         };
         assert_eq!(drawn(1), drawn(1));

@@ -16,6 +16,8 @@ pub(crate) fn setting() -> Setting {
         workload: "bank".into(),
         consistency: Vec::new(),
         promised: None,
+        custom_workload: None,
+        model: None,
         network: Conditions::default(),
         nemesis: ["partition", "kill:leader", "pause"]
             .iter()

@@ -41,6 +41,9 @@ pub fn of_run(
              promise, so other runs may fail"
         ),
         Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
+        Exit::Safety if report.is_some_and(Report::failed_a_command) => {
+            format!("{target} failed a check {faults}")
+        }
         Exit::Safety => format!(
             "{target} {} {faults}",
             violation(setting, with(Validity::Invalid), promise)

@@ -44,6 +44,18 @@ fn summarize(results: &Results, in_full: bool) -> String {
     if let Some(report) = &results.report {
         findings(&mut out, report, &results.explanations, in_full);
         claims(&mut out, report);
+        let passed = report
+            .figures
+            .get("checks_passed")
+            .and_then(|names| names.as_array());
+        fields(
+            &mut out,
+            "checks",
+            passed
+                .into_iter()
+                .flatten()
+                .map(|name| format!("{name} passed")),
+        );
         figures(&mut out, report, in_full);
     }
     if let Some(statistics) = &results.statistics {
@@ -84,7 +96,7 @@ fn summarize(results: &Results, in_full: bool) -> String {
 }
 
 /// The command that repeats a run.
-pub(super) fn again(setting: &Setting, dir: &str) -> String {
+pub(crate) fn again(setting: &Setting, dir: &str) -> String {
     if setting.asked.is_empty() || setting.simulated {
         format!("faultbench replay {}", quote(dir))
     } else {

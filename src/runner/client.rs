@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use faultbench_workloads::{Call, Outcome};
 
+use super::checks::CheckRules;
 use crate::node::NodeId;
+use crate::shell::Output;
 
 /// A connection to one node, or a session that moves between nodes. A client connects on first use
 /// and reconnects after an error.
@@ -60,6 +62,20 @@ pub trait System: Send + Sync {
     /// for built-in clients.
     fn complaints(&self, _node: NodeId) -> Option<String> {
         None
+    }
+
+    /// The target's checks for this workload.
+    fn checks(&self) -> Vec<CheckRules> {
+        Vec::new()
+    }
+
+    /// Runs the command of one of [`Self::checks`] on a node.
+    fn run_check<'a>(
+        &'a self,
+        _name: &'a str,
+        _node: NodeId,
+    ) -> BoxFuture<'a, Result<Output, String>> {
+        Box::pin(async { Err("needs real processes".to_owned()) })
     }
 
     /// Waits until all nodes agree on the leader. Before that, the final reads could see a state

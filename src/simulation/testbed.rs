@@ -117,7 +117,7 @@ impl Testbed for Cluster {
                 self.nodes.start(id(node), manner == StartMode::Joining);
                 Ok(())
             }
-            StartMode::Upgraded | StartMode::Drifted => {
+            StartMode::Removed | StartMode::Upgraded | StartMode::Drifted => {
                 Err("simulated nodes cannot change their program or settings".to_owned())
             }
         }

@@ -75,9 +75,19 @@ mod tests {
     #[test]
     fn a_file_gets_only_the_options_of_the_client() {
         for (name, options) in LENDERS {
-            assert_eq!(completed(name, "").unwrap().options.len(), options.len());
+            assert_eq!(
+                completed(name, if name == "rabbitmq" { "'queue'" } else { "'set'" })
+                    .unwrap()
+                    .options
+                    .len(),
+                options.len()
+            );
         }
-        assert!(completed("raft", "").unwrap_err().contains("zookeeper"));
+        assert!(
+            completed("raft", "'set'")
+                .unwrap_err()
+                .contains("zookeeper")
+        );
         assert!(
             completed("nats", "'bank'")
                 .unwrap_err()

@@ -3,7 +3,9 @@
 //! `docs/targets.md` documents every field for users.
 
 mod client;
+mod custom;
 mod hosts;
+pub mod http;
 mod nodes;
 mod process;
 mod security;
@@ -18,15 +20,16 @@ use faultbench_checkers::consistency::Model;
 use faultbench_checkers::registry::model_named;
 #[cfg(feature = "run")]
 use faultbench_stores::store_named;
+use faultbench_workloads::custom::CustomWorkload;
 use faultbench_workloads::{WORKLOADS, workload_named};
 use serde::Deserialize;
 
 use super::template::Template;
-use crate::faults::FAMILIES;
 use crate::faults::testbed::Moment;
 use crate::names;
 use crate::typed;
 pub use client::{ClientKind, ClientPlacement, Database};
+pub use custom::{CustomCheck, CustomFault};
 pub use nodes::Nodes;
 pub use process::{On, Probe, ProcessKind, Start};
 pub use security::{LoginSettings, TlsSettings};
@@ -57,7 +60,7 @@ pub struct Description {
     /// The template for each node in `{peers}`.
     #[serde(default = "one_peer")]
     pub peers: Template,
-    #[serde(deserialize_with = "typed::list")]
+    #[serde(default, deserialize_with = "typed::list")]
     pub workloads: Vec<String>,
     /// The consistency models to check for each workload, overriding the workload's default. An
     /// empty list means that a run must pass `--consistency`.
@@ -112,9 +115,18 @@ pub struct Description {
     /// runs on one of the other nodes.
     #[serde(default)]
     pub replace: Argv,
+    /// Like `replace`, but only removes the node.
+    #[serde(default)]
+    pub remove: Argv,
     /// Commands to run when faults start and end.
     #[serde(default)]
     pub hook: Vec<Hook>,
+    #[serde(default)]
+    pub fault: BTreeMap<String, CustomFault>,
+    #[serde(default)]
+    pub check: Vec<CustomCheck>,
+    #[serde(default)]
+    pub workload: BTreeMap<String, CustomWorkload>,
     /// The directory of the target file. Relative paths are resolved against it.
     #[serde(skip)]
     pub dir: PathBuf,
@@ -189,6 +201,7 @@ impl Description {
             let known = Assume::NAMES;
             *typed = names::find(typed, known).unwrap_or(typed).to_owned();
         }
+        description.resolve_workloads()?;
         description.check()?;
         Ok(description)
     }
@@ -216,7 +229,7 @@ impl Description {
                 "a target needs a [[process]], and each process needs a `command`".to_owned(),
             );
         }
-        let families = || FAMILIES.iter().map(|family| family.name);
+        let families = || self.families();
         let mut of = self.hook.iter().filter_map(|hook| hook.fault.as_deref());
         if let Some(unknown) = of.find(|name| !families().any(|family| family == *name)) {
             let missing = names::missing("fault", unknown, families());
@@ -229,11 +242,15 @@ impl Description {
                 "unknown assumption {unknown:?} in `assume`; choose from {known}"
             ));
         }
-        let unknown = self.workloads.iter().find(|w| workload_named(w).is_none());
+        let unknown = self
+            .workloads
+            .iter()
+            .find(|w| workload_named(w).is_none() && !self.workload.contains_key(*w));
         if let Some(unknown) = unknown {
             let known = WORKLOADS.iter().map(|workload| workload.name);
             return Err(names::missing("workload", unknown, known));
         }
+        self.check_custom()?;
         self.check_clients()?;
         self.check_security()?;
         self.check_promises()?;
@@ -242,7 +259,11 @@ impl Description {
         if self.client == ClientKind::Embedded {
             known.push("config");
         }
-        self.templates().try_for_each(|text| text.check(&known))
+        let client = self.client.templates();
+        let of_http = |text| matches!(self.client, ClientKind::Http(_)) && client.contains(&text);
+        let with_call = [&known[..], &http::CALL_PLACEHOLDERS].concat();
+        self.templates()
+            .try_for_each(|text| text.check(if of_http(text) { &with_call } else { &known }))
     }
 
     fn check_clients(&self) -> Result<(), String> {
@@ -294,12 +315,11 @@ impl Description {
 
     fn check_promises(&self) -> Result<(), String> {
         for (workload, names) in &self.promises {
-            let kind = workload_named(workload).filter(|_| self.workloads.contains(workload));
-            let Some(kind) = kind else {
+            if !self.workloads.contains(workload) {
                 return Err(format!(
                     "{workload:?} is in `promises` but not in `workloads`"
                 ));
-            };
+            }
             let named = |name: &String| {
                 Model::from_name(name).ok_or_else(|| {
                     format!(
@@ -309,7 +329,8 @@ impl Description {
                 })
             };
             let models = names.iter().map(named).collect::<Result<Vec<_>, _>>()?;
-            let judge = model_named((kind.build)().claim().model);
+            let judge =
+                workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
             judge.map_or(Ok(()), |judge| judge.fits(&models))?;
         }
         Ok(())
@@ -348,9 +369,10 @@ impl Description {
             &self.wipe,
             &self.leader,
             &self.replace,
+            &self.remove,
         ];
         let hooks = self.hook.iter().map(|hook| &hook.command);
-        own.into_iter().chain(hooks)
+        own.into_iter().chain(hooks).chain(self.custom_commands())
     }
 
     /// Everything that may hold placeholders.

@@ -113,14 +113,21 @@ impl Driver for Embedded {
         Box::pin(async move { status(seat).await.as_ref().map(node_status) })
     }
 
-    fn replace<'a>(
+    fn remove<'a>(
         &'a self,
         seat: &'a ClientLocation,
         node: NodeId,
+        add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
             let node = node.0 as u64 + 1;
-            match ask(seat, Op::Replace { node }).await {
+            match ask(
+                seat,
+                if add_back { Op::Replace { node } } else { Op::Remove { node } },
+            )
+            .await
+            {
+                Ok(Reply::Ok(_)) if !add_back => Ok(format!("{} removed n{node}", seat.node)),
                 Ok(Reply::Ok(_)) => Ok(format!("{} added a replacement member", seat.node)),
                 Ok(other) => Err(format!("{other:?}")),
                 Err(problem) => Err(problem),

@@ -97,23 +97,24 @@ impl Driver for Etcd {
         })
     }
 
-    fn replace<'a>(
+    fn remove<'a>(
         &'a self,
         seat: &'a ClientLocation,
         node: NodeId,
+        add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
             let mut gateway = Gateway::new(seat.clone(), seat.server());
             let url = format!("http://{}:{PEER_PORT}", seat.addresses[node.0]);
-            replace(&mut gateway, &url)
+            remove(&mut gateway, &url, add_back)
                 .await
                 .map_err(GatewayError::reason)
         })
     }
 }
 
-/// Removes any existing member at `url`, then adds a new member with the same URL.
-async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, GatewayError> {
+/// Removes any existing member at `url`, then optionally adds a new member with the same URL.
+async fn remove(gateway: &mut Gateway, url: &str, add_back: bool) -> Result<String, GatewayError> {
     let listed = gateway.ask("/v3/cluster/member/list", &json!({})).await?;
     let is_there = |member: &&Json| {
         let urls = member["peerURLs"].as_array();
@@ -124,6 +125,11 @@ async fn replace(gateway: &mut Gateway, url: &str) -> Result<String, GatewayErro
     if let Some(member) = member {
         let old = json!({ "ID": member["ID"] });
         gateway.ask("/v3/cluster/member/remove", &old).await?;
+    }
+    if !add_back {
+        let listed = gateway.ask("/v3/cluster/member/list", &json!({})).await?;
+        let left = listed["members"].as_array().map_or(0, Vec::len);
+        return Ok(format!("the member was removed, which left {left} members"));
     }
     let new = json!({ "peerURLs": [url] });
     let added = gateway.ask("/v3/cluster/member/add", &new).await?;

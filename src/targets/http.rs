@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request, StatusCode};
+use hyper::{HeaderMap, Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 
 use super::seat::{ClientLocation, connected};
@@ -24,6 +24,8 @@ pub struct Http {
     server: SocketAddr,
     /// The `Authorization` header. Defaults to the target's login.
     pub authorization: Option<String>,
+    /// More headers, which replace the default headers of the same name.
+    pub headers: HeaderMap,
     open: Option<SendRequest<Full<Bytes>>>,
 }
 
@@ -55,6 +57,7 @@ impl Http {
             authorization,
             seat,
             server,
+            headers: HeaderMap::new(),
             open: None,
         }
     }
@@ -71,13 +74,14 @@ impl Http {
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization);
         }
-        let request = request
+        let mut request = request
             .method(method)
             .uri(path)
             .header(HOST, self.server.to_string())
             .header(CONTENT_TYPE, "application/json")
             .body(Full::from(body))
             .map_err(|error| HttpError::NotSent(error.to_string()))?;
+        request.headers_mut().extend(self.headers.clone());
         let response = sender.send_request(request).await;
         let response = response.map_err(|error| {
             if error.is_canceled() {

@@ -1,108 +1,274 @@
-//! A client for stores that serve JSON documents over HTTP. The URL of a register is the base URL
-//! followed by the key.
-//!
-//! `GET` must return 200 with a number, or 404 if the key was never written. `PUT` sends a number
-//! and accepts any 2xx status. A 4xx status means that the write failed. Any other status means
-//! that the write has an unknown outcome.
+//! A client that turns each call into one HTTP request, as configured in the target file.
 
-use faultbench_checkers::Value;
+use std::collections::BTreeMap;
+
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
-use hyper::{Method, StatusCode, Uri};
+use hyper::Method;
+use hyper::header::HeaderName;
+use serde_json::Value as Json;
 
+use super::description::http::{HttpApi, HttpOp};
 use super::http::{Answer, Http, HttpError};
-use super::outcomes::{in_doubt, unavailable, unsupported};
+use super::json;
+use super::outcomes::{declined, in_doubt, unavailable, unsupported};
 use super::seat::ClientLocation;
+use super::template::Template;
 use crate::runner::client::Client;
+use crate::shell::excerpt;
 
-pub struct Documents {
-    http: Result<Http, String>,
-    /// The path of the base URL.
-    base: String,
+pub struct HttpClient {
+    http: Http,
+    routes: BTreeMap<String, Route>,
 }
 
-impl Documents {
-    /// `base` must have the form `http://ip:port/path`; otherwise every operation fails.
-    pub fn new(seat: ClientLocation, base: &str) -> Documents {
-        let parsed = base.parse::<Uri>().ok();
-        let server = parsed
-            .as_ref()
-            .and_then(|uri| uri.authority()?.as_str().parse().ok());
-        Documents {
-            http: server
-                .map(|server| Http::new(seat, server))
-                .ok_or_else(|| format!("{base} is not http://ip:port/path")),
-            base: parsed.map_or_else(String::new, |uri| uri.path().to_owned()),
+/// The request for one function. Only the call's own placeholders are still open.
+struct Route {
+    method: Method,
+    path: Template,
+    body: Template,
+    rules: HttpOp,
+}
+
+impl HttpClient {
+    pub fn new(
+        seat: ClientLocation,
+        api: &HttpApi,
+        render: impl Fn(&Template) -> String,
+    ) -> Result<HttpClient, String> {
+        let url = render(&api.url);
+        let rest = url.split_once("://").map_or(&*url, |(_, rest)| rest);
+        let (server, path) = rest.split_once('/').unwrap_or((rest, ""));
+        let server = server
+            .parse()
+            .map_err(|_| format!("{url} is not http://ip:port/path"))?;
+        let path = if api.url.names(&["key"]) {
+            format!("/{path}")
+        } else {
+            format!("/{path}{{key}}")
+        };
+        let mut http = Http::new(seat, server);
+        for (name, value) in &api.headers {
+            let header = name
+                .parse::<HeaderName>()
+                .ok()
+                .zip(render(value).parse().ok());
+            let (name, value) =
+                header.ok_or_else(|| format!("the header {name:?} is not valid HTTP"))?;
+            http.headers.insert(name, value);
         }
+        let defaults = ["read", "write"].map(|f| (f.to_owned(), HttpOp::default()));
+        let ops = defaults.into_iter().chain(api.ops.clone());
+        let routes = ops.map(|(f, op)| Route::new(&f, op, &path, &render).map(|route| (f, route)));
+        Ok(HttpClient {
+            http,
+            routes: routes.collect::<Result<_, _>>()?,
+        })
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
-        let http = match &mut self.http {
-            Ok(http) => http,
-            Err(problem) => {
-                return Outcome::ClientBroken(format!("cannot create the client: {problem}"));
-            }
+        let Some(route) = self.routes.get(call.f()) else {
+            return match call {
+                Call::Custom { .. } => Outcome::ClientBroken(format!(
+                    "the target file has no [client.http.ops.{}]",
+                    call.f()
+                )),
+                _ => unsupported(call),
+            };
         };
-        let (method, key, body) = match *call {
-            Call::Read { key } => (Method::GET, key, String::new()),
-            Call::Write { key, value } => (Method::PUT, key, value.to_string()),
-            _ => return unsupported(call),
-        };
-        let path = format!("{}{key}", self.base);
-        match http.ask(method, &path, body.into_bytes()).await {
-            Ok(answer) => outcome_of(call, &answer),
+        let path = route
+            .path
+            .render(|name| argument(call, name).map(|json| in_url(&json)));
+        let body = route
+            .body
+            .render(|name| argument(call, name).map(|json| json.to_string()));
+        match self
+            .http
+            .ask(route.method.clone(), &path, body.into_bytes())
+            .await
+        {
+            Ok(answer) => outcome_of(call, &route.rules, &answer),
             Err(HttpError::NotSent(reason)) => unavailable(reason),
             Err(HttpError::InDoubt(reason)) => in_doubt(call, reason),
         }
     }
 }
 
-impl Client for Documents {
+impl Client for HttpClient {
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
     }
 }
 
-fn outcome_of(call: &Call, answer: &Answer) -> Outcome {
-    let status = answer.status;
-    if call.is_read() && status == StatusCode::NOT_FOUND {
-        return Outcome::Ok(Some(Value::Nil));
+impl Route {
+    fn new(
+        f: &str,
+        op: HttpOp,
+        path: &str,
+        render: &impl Fn(&Template) -> String,
+    ) -> Result<Route, String> {
+        let method = op
+            .method
+            .as_deref()
+            .unwrap_or(if f == "read" { "GET" } else { "PUT" });
+        let method: Method = method
+            .to_uppercase()
+            .parse()
+            .map_err(|_| format!("{method:?} is not an HTTP method"))?;
+        if op
+            .pointer
+            .as_ref()
+            .is_some_and(|pointer| !pointer.is_empty() && !pointer.starts_with('/'))
+        {
+            return Err(format!(
+                "the `pointer` of `{f}` must start with a slash, as in /node/value"
+            ));
+        }
+        let path = match op.path.as_ref().map(render) {
+            Some(query) if query.starts_with('?') => {
+                format!("{}{query}", path.split('?').next().unwrap_or(path))
+            }
+            Some(path) => format!("/{}", path.trim_start_matches('/')),
+            None => path.to_owned(),
+        };
+        let usual = if method == Method::GET { "" } else { "{value}" };
+        let body = op.body.as_ref().map_or_else(|| usual.to_owned(), render);
+        Ok(Route {
+            method,
+            path: path.into(),
+            body: body.into(),
+            rules: op,
+        })
     }
-    if status.is_client_error() {
+}
+
+fn argument(call: &Call, placeholder: &str) -> Option<Json> {
+    let value = json::of(&call.value());
+    match placeholder {
+        "key" => Some(json::of(&call.key().unwrap_or_default())),
+        "value" => Some(value),
+        "old" => value.get(0).cloned(),
+        "new" => value.get(1).cloned(),
+        _ => None,
+    }
+}
+
+/// Percent-encodes a value. Strings lose their quotes, and null is empty.
+fn in_url(value: &Json) -> String {
+    let text = match value {
+        Json::Null => String::new(),
+        Json::String(text) => text.clone(),
+        other => other.to_string(),
+    };
+    let encoded = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    text.bytes().map(encoded).collect()
+}
+
+fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
+    let (status, code) = (answer.status, answer.status.as_u16());
+    let is_in = |codes: &Option<Vec<u16>>, default| {
+        codes
+            .as_ref()
+            .map_or(default, |codes| codes.contains(&code))
+    };
+    if rules.declined.contains(&code) {
+        return declined(status);
+    }
+    let result = if is_in(&rules.missing, call.is_read() && code == 404) {
+        Some(Json::Null)
+    } else if is_in(&rules.unavailable, status.is_client_error()) {
         return unavailable(status);
-    }
-    if !status.is_success() {
+    } else if !status.is_success() {
         return in_doubt(call, status);
-    }
-    if !call.is_read() {
+    } else if rules.pointer.is_none() && call.returned(None).is_ok() {
         return Outcome::Ok(None);
-    }
-    match serde_json::from_slice::<Option<i64>>(&answer.body) {
-        Ok(number) => Outcome::Ok(Some(number.map_or(Value::Nil, Value::Int))),
-        Err(error) => unavailable(format!("the document is not a number: {error}")),
-    }
+    } else {
+        result(&answer.body, rules.pointer.as_deref().unwrap_or_default())
+    };
+    let result = result.as_ref().and_then(json::value);
+    let expected = match result.as_ref().map(|result| call.returned(Some(result))) {
+        Some(Ok(result)) => return Outcome::Ok(result),
+        Some(Err(_)) if result == json::value(&false.into()) && !call.is_read() => {
+            return declined("the store answered false");
+        }
+        Some(Err(expected)) => expected,
+        None => "JSON",
+    };
+    let body = excerpt(&String::from_utf8_lossy(&answer.body));
+    in_doubt(
+        call,
+        format!("the response was {body}; expected `pointer` to lead to {expected}"),
+    )
+}
+
+/// Extracts the result. Many stores hold only strings, so "7" counts as a number.
+fn result(body: &[u8], pointer: &str) -> Option<Json> {
+    let found = serde_json::from_slice::<Json>(body)
+        .ok()?
+        .pointer_mut(pointer)?
+        .take();
+    let number = found.as_str().and_then(|text| text.parse::<i64>().ok());
+    Some(number.map_or(found, Json::from))
 }
 
 #[cfg(test)]
 mod tests {
+    use faultbench_checkers::Value;
+    use hyper::StatusCode;
+
     use super::*;
 
-    fn answered(call: &Call, status: u16, body: &'static str) -> Outcome {
+    const READ: Call = Call::Read { key: 1 };
+    const WRITE: Call = Call::Write { key: 1, value: 2 };
+
+    fn answered(rules: &str, call: &Call, status: u16, body: &'static str) -> Outcome {
         let answer = Answer {
             status: StatusCode::from_u16(status).unwrap(),
             body: body.into(),
         };
-        outcome_of(call, &answer)
+        outcome_of(call, &toml::from_str(rules).unwrap(), &answer)
     }
 
     #[test]
     fn status_codes_map_to_outcomes() {
-        let (read, write) = (Call::Read { key: 1 }, Call::Write { key: 1, value: 2 });
-        assert_eq!(answered(&read, 200, "7"), Outcome::Ok(Some(Value::Int(7))));
-        assert_eq!(answered(&read, 404, ""), Outcome::Ok(Some(Value::Nil)));
-        assert_eq!(answered(&write, 204, ""), Outcome::Ok(None));
-        assert!(matches!(answered(&write, 429, ""), Outcome::Fail(_)));
-        assert!(matches!(answered(&write, 503, ""), Outcome::Info(_)));
-        assert!(matches!(answered(&read, 503, ""), Outcome::Fail(_)));
+        assert_eq!(
+            answered("", &READ, 200, "7"),
+            Outcome::Ok(Some(Value::Int(7)))
+        );
+        assert_eq!(answered("", &READ, 404, ""), Outcome::Ok(Some(Value::Nil)));
+        assert_eq!(answered("", &WRITE, 204, ""), Outcome::Ok(None));
+        assert!(matches!(answered("", &WRITE, 429, ""), Outcome::Fail(_)));
+        assert!(matches!(answered("", &WRITE, 503, ""), Outcome::Info(_)));
+        assert!(matches!(answered("", &READ, 503, ""), Outcome::Fail(_)));
+        assert!(matches!(
+            answered("unavailable = [503]", &WRITE, 408, ""),
+            Outcome::Info(_)
+        ));
+        assert_eq!(
+            answered("declined = [409]", &WRITE, 409, ""),
+            declined(StatusCode::CONFLICT)
+        );
+    }
+
+    #[test]
+    fn a_pointer_finds_the_result_and_a_wrong_pointer_is_not_an_empty_read() {
+        let read = |rules| answered(rules, &READ, 200, r#"[{"v": "7"}]"#);
+        assert_eq!(read("pointer = '/0/v'"), Outcome::Ok(Some(Value::Int(7))));
+        assert!(matches!(read("pointer = '/0/w'"), Outcome::Fail(_)));
+        assert_eq!(
+            answered("pointer = ''", &WRITE, 200, "false"),
+            declined("the store answered false")
+        );
+    }
+
+    #[test]
+    fn arguments_cannot_change_the_structure_of_a_url() {
+        assert_eq!(in_url(&"a/b?c=é".into()), "a%2Fb%3Fc%3D%C3%A9");
     }
 }

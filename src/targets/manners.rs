@@ -5,11 +5,11 @@ use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use super::description::{Argv, Description, ProcessKind};
+use super::description::{Argv, ClientKind, Description, ProcessKind};
 use super::place::Place;
 use super::{NodeCommand, Target};
 use crate::faults::testbed::StartMode;
-use crate::faults::{CONFIG_DRIFT, REPLACE, UPGRADE};
+use crate::faults::{CONFIG_DRIFT, GROW, REPLACE, SHRINK, UPGRADE};
 use crate::node::NodeId;
 use crate::plan::Setting;
 
@@ -23,13 +23,28 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         let path = path.display();
         return Err(format!("--upgrade-to: there is no program {path}"));
     }
+    let has_driver = matches!(
+        description.client,
+        ClientKind::Embedded | ClientKind::BuiltIn(_)
+    );
+    if (asks(&GROW) || asks(&SHRINK))
+        && !has_driver
+        && (description.remove.is_empty() || description.replace.is_empty())
+    {
+        return Err(
+            "grow and shrink need the commands `remove` and `replace` in the target file"
+                .to_owned(),
+        );
+    }
     let has = |words: fn(&ProcessKind) -> &Argv| {
         let mut processes = description.process.iter();
         processes.any(|process| !words(process).is_empty())
     };
     let missing = match () {
         () if asks(&CONFIG_DRIFT) && !has(|process| &process.drift) => "drift",
-        () if asks(&REPLACE) && !has(|process| &process.join) => "join",
+        () if [&REPLACE, &GROW, &SHRINK].into_iter().any(asks) && !has(|process| &process.join) => {
+            "join"
+        }
         () => return Ok(()),
     };
     Err(format!(
@@ -49,7 +64,7 @@ impl Target {
     ) -> Result<NodeCommand, String> {
         let mut command = self.command(&process.command, place)?;
         match manner {
-            StartMode::Usual => {}
+            StartMode::Usual | StartMode::Removed => {}
             StartMode::Drifted | StartMode::Joining => {
                 let more = match manner {
                     StartMode::Drifted => &process.drift,

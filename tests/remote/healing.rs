@@ -10,6 +10,7 @@ pub const TESTS: &[Test] = tests![
     faults_end_after_the_controller_is_killed,
     a_kill_at_a_random_moment_leaves_nothing,
     an_interrupt_heals_at_once,
+    a_custom_fault_needs_permission_and_ends_by_itself,
 ];
 
 /// Starts three simultaneous faults, then runs `mishap`. Returns the earlier state of the hosts.
@@ -90,5 +91,24 @@ fn a_kill_at_a_random_moment_leaves_nothing() -> Outcome {
         eprintln!("killed after {after:?}; tables, paused stores and closed ports: {signs:?}");
         site.until(|state| state == before);
     }
+    Ok(())
+}
+
+fn a_custom_fault_needs_permission_and_ends_by_itself() -> Outcome {
+    let site = Site::new("redis-server", "hosts; redis_servers")?;
+    let fault = "fault.mark = { timeout = '5s', begin = ['touch', '{dir}/mark'], end = ['rm', '{dir}/mark'], \
+                 evidence = ['find', '{dir}', '-maxdepth', '1', '-name', 'mark'] }";
+    let check = "check = [{ name = 'unmarked', command = ['test', '!', '-e', '{dir}/mark'] }]";
+    let args = "--time-limit 5s --schedule 'mark at 1s for 3s'";
+    site.target(&[REDIS, NSENTER, fault]);
+    site.refuses(
+        254,
+        &format!("faultbench {} {args}", crate::site::RUN),
+        "does not allow the fault mark",
+    );
+    site.target(&[REDIS, NSENTER, fault, check, "allow = ['mark']"]);
+    crate::site::observed(&site.run(0, args), &["changed from nothing"]);
+    site.start(args);
+    site.sh("retry test -e mark; kill -KILL $(cat controller); test -e mark; retry test ! -e mark");
     Ok(())
 }

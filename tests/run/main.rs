@@ -7,6 +7,8 @@ mod clients;
 #[cfg(target_os = "linux")]
 mod compare;
 #[cfg(target_os = "linux")]
+mod extending;
+#[cfg(target_os = "linux")]
 mod faults;
 #[cfg(target_os = "linux")]
 mod gate;
@@ -36,6 +38,8 @@ mod sql;
 mod starts;
 #[cfg(target_os = "linux")]
 mod trials;
+#[cfg(target_os = "linux")]
+mod virtual_time;
 
 #[cfg(target_os = "linux")]
 fn main() -> std::process::ExitCode {
@@ -54,6 +58,7 @@ fn main() -> std::process::ExitCode {
     let tests = [
         real::TESTS,
         faults::TESTS,
+        extending::TESTS,
         compare::TESTS,
         shrink::TESTS,
         released::TESTS,
@@ -67,7 +72,7 @@ fn main() -> std::process::ExitCode {
     ];
     let exit = trials::run(2 * cores, &tests);
     // The manual's simulations and shrinking would starve the databases above of CPU time.
-    let manual = trials::run(cores, &[manual::TESTS, maelstrom::TESTS]);
+    let manual = trials::run(cores, &[manual::TESTS, maelstrom::TESTS, virtual_time::TESTS]);
     if exit == std::process::ExitCode::SUCCESS { manual } else { exit }
 }
 

@@ -18,7 +18,7 @@ const LAYERS: [(&str, &str); 2] = [
         "src",
         "version terminal names shell duration typed seed node skew glossary log link trouble \
          faults plan runner verdict host targets store cluster analysis explanation results compare \
-         probe gate report outcome simulation maelstrom execute shrink fixture serve cli main",
+         probe gate report outcome simulation maelstrom execute shrink fixture serve in_tests cli main",
     ),
 ];
 

@@ -228,6 +228,36 @@ fn run_limits() -> String {
         ("size of a finite gate", RUNS_MAX, "runs"),
         ("size of a target file", FILE_BYTES_MAX >> 20, "MiB"),
         ("size of a `--pcap` file", CAPTURE_BYTES_MAX >> 20, "MiB"),
+        (
+            "memory of a run in virtual time",
+            faultbench::host::uml::MEMORY_GIB,
+            "GiB",
+        ),
+        (
+            "real time in which virtual time stands still",
+            faultbench::execute::virtual_time::STALL_MAX.as_secs(),
+            "s",
+        ),
+        (
+            "output of a check or a custom fault's command",
+            faultbench::shell::OUTPUT_BYTES_MAX >> 20,
+            "MiB",
+        ),
+        (
+            "size of a model program's answer",
+            faultbench::analysis::model_program::ANSWER_BYTES_MAX >> 20,
+            "MiB",
+        ),
+        (
+            "time for a model program's answer",
+            faultbench::analysis::model_program::ANSWER_WITHIN.as_secs(),
+            "s",
+        ),
+        (
+            "one entry of `setup` or `final-reads`",
+            faultbench_workloads::custom::KEYS_MAX as u64,
+            "keys",
+        ),
         ("frame sent to an embedded store", frame >> 20, "MiB"),
         ("operation of an embedded store", operation >> 20, "MiB"),
         ("time to send request headers to `serve`", request, "s"),

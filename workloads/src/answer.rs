@@ -15,6 +15,8 @@ enum Returns {
     /// An optional fencing token.
     Token,
     Identifier,
+    /// Any value, or none.
+    Optional,
     Numbers,
     Balances,
     Steps,
@@ -40,6 +42,7 @@ impl Returns {
             Call::ReadCounter => Returns::Number,
             Call::Read { .. } | Call::Dequeue => Returns::NumberOrNull,
             Call::Acquire { .. } => Returns::Token,
+            Call::Custom { .. } => Returns::Optional,
             Call::Generate => Returns::Identifier,
             Call::ReadSet | Call::Drain => Returns::Numbers,
             Call::ReadAccounts { .. } => Returns::Balances,
@@ -57,6 +60,7 @@ impl Returns {
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
             Returns::Token => "a fencing token (a whole number) or null",
+            Returns::Optional => "the value that was read, or null",
             Returns::Identifier => "an identifier: a whole number or a string",
             Returns::Numbers => "a list of whole numbers (if there are none, use [] or null)",
             Returns::Balances => "a map from every account to its balance, such as {\"0\": 10}",
@@ -81,6 +85,8 @@ impl Call {
         let fits = match (returns, value) {
             (Returns::Nothing, Some(Value::Bool(false))) => None,
             (Returns::Nothing, _) => return Ok(None),
+            (Returns::Optional, None) if self.is_read() => None,
+            (Returns::Optional, value) => return Ok(value.cloned()),
             (Returns::Token, None | Some(Value::Nil)) => Some(Value::Nil),
             (Returns::NumberOrNull, Some(Value::Nil)) => Some(Value::Nil),
             (Returns::Number | Returns::NumberOrNull | Returns::Token, Some(Value::Int(n))) => {

@@ -1,7 +1,11 @@
 //! The calls that a client can make, and their representation in a history.
 
 use faultbench_checkers::Value;
+use faultbench_checkers::history::json;
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use crate::name::Name;
 
 /// A client request. Each target translates calls to its own protocol. In a history, a call is
 /// recorded in the `f`, `key` and `value` fields.
@@ -34,6 +38,8 @@ pub enum Call {
     ReadCounter,
     /// Adds 1 to a register, which is initially unset.
     Inc { key: i64 },
+    /// A call of a user-defined workload.
+    Custom { call: Box<CustomCall> },
     /// Requests a unique identifier.
     Generate,
     /// Adds an element to the queue.
@@ -57,6 +63,25 @@ pub enum Call {
     Send { key: i64, message: i64 },
     /// Reads the messages that the client has not seen yet from the logs `key` and `key + 1`.
     Poll { key: i64 },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CustomCall {
+    #[serde(deserialize_with = "crate::name::deserialize")]
+    pub f: Name,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<Json>,
+    #[serde(default, skip_serializing_if = "Json::is_null")]
+    pub value: Json,
+}
+
+impl From<CustomCall> for Call {
+    fn from(call: CustomCall) -> Call {
+        Call::Custom {
+            call: Box::new(call),
+        }
+    }
 }
 
 /// A step of a transaction, on lists or on registers.
@@ -114,6 +139,7 @@ impl Call {
             Call::Read { .. } | Call::ReadSet | Call::ReadAccounts { .. } | Call::ReadCounter => {
                 "read"
             }
+            Call::Custom { call } => call.f,
             Call::Write { .. } => "write",
             Call::Cas { .. } => "cas",
             Call::Add { .. } | Call::Increment { .. } => "add",
@@ -140,6 +166,7 @@ impl Call {
     pub fn is_read(&self) -> bool {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),
+            Call::Custom { call } => call.f == "read",
             _ => matches!(self.f(), "read" | "inspect" | "breaker"),
         }
     }
@@ -154,6 +181,7 @@ impl Call {
             | Call::Poll { key }
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
+            Call::Custom { call } => json::value(call.key.as_ref()?),
             _ => None,
         }
     }
@@ -162,6 +190,7 @@ impl Call {
     pub fn value(&self) -> Value {
         match *self {
             Call::Txn { ref ops } => Value::List(ops.iter().map(|step| step.value(None)).collect()),
+            Call::Custom { ref call } => json::value(&call.value).unwrap_or_default(),
             Call::Increment { by } => Value::Int(by),
             Call::Enqueue { element } => Value::Int(element),
             Call::Write { value, .. } => Value::Int(value),

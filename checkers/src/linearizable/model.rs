@@ -2,6 +2,8 @@
 //!
 //! # Writing a custom model
 //!
+//! [`Specification`](super::custom::Specification) is the simplest way. [`Model`] is faster:
+//!
 //! ```
 //! use faultbench_checkers::check::budget::Budget;
 //! use faultbench_checkers::linearizable::model::{Decision, Interval, Model};

@@ -2,6 +2,7 @@
 
 use super::claims::{self, Judged, Procedure};
 use crate::Op;
+use crate::check::commands::NoModel;
 use crate::check::per_key::PerKey;
 use crate::check::{Check, Checker, Params, keys};
 use crate::consistency::{self, Model as Consistency};
@@ -100,6 +101,17 @@ impl ModelKind {
         Check::new(self.functions, params, checker)
     }
 }
+
+/// Stands for a user-defined model, which accepts any function. Its own checker checks nothing; see
+/// [`custom`](crate::linearizable::custom).
+pub static CUSTOM: ModelKind = ModelKind {
+    name: "custom",
+    aliases: &[],
+    about: "a user-defined model",
+    functions: &[],
+    judged: Judged::Invariant,
+    build: |_| Box::new(NoModel),
+};
 
 /// All models. This is a `static` because a `const` would recompile the checkers at every use.
 pub static MODELS: &[ModelKind] = &[

@@ -71,6 +71,9 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
 
 /// Interprets a history whose clients are numbered.
 fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
+    if let Some(model) = asked.model.filter(|model| model.functions.is_empty()) {
+        return Ok(as_written(model, ops, asked));
+    }
     let hint = keys::are_keyed(ops).filter(|_| asked.independent.is_none());
     let separated = match asked.independent.or(hint) {
         Some(true) => separated(ops),
@@ -138,6 +141,25 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         init,
         notes,
     })
+}
+
+/// Guesses nothing but the time unit, because only a user-defined model knows what the values mean.
+fn as_written(model: &'static ModelKind, ops: &[Op], asked: Asked) -> Understood {
+    let (clock, guessed) = clock::clock(&Sample::of(ops).ops, asked.time_unit);
+    Understood {
+        model,
+        words: Words {
+            clock,
+            numbers_in_text: asked.numbers_in_text == Some(true),
+            ..Words::default()
+        },
+        is_keyed: asked.independent == Some(true),
+        has_ends_alone: false,
+        has_begins_alone: false,
+        sessions_only: false,
+        init: None,
+        notes: guessed.into_iter().collect(),
+    }
 }
 
 /// Splits keys from values wherever possible.

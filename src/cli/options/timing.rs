@@ -9,7 +9,7 @@ use clap::Args;
 pub(super) struct TimingOptions {
     /// Mean duration of a fault [default: 3s, or twice the target's failure detection time]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
-    fault_duration: Option<Duration>,
+    pub fault_duration: Option<Duration>,
 
     /// Mean time between faults [default: 1500ms, or the target's failure detection time]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]

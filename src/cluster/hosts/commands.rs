@@ -3,17 +3,19 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::Hosts;
 use super::host::{ANSWER_WITHIN, Host, on_each};
 use super::shell::Output;
+use super::{Hosts, lock};
 use crate::cluster::command::COMMAND_TIMEOUT;
+use crate::cluster::nodes::Nodes;
+use crate::faults::testbed::FaultStep;
 use crate::node::NodeId;
 use crate::shell::quote;
 use crate::targets::template::Template;
 use crate::targets::version;
 
 /// A command that a host will run by itself, unless [`Host::end`] runs it first.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct PendingEnd {
     timer: String,
     command: String,
@@ -30,7 +32,6 @@ impl Host {
     /// fails or the controller dies.
     pub fn begin(
         &self,
-
         begin: &str,
         end: &str,
         lifetime: Duration,
@@ -93,9 +94,35 @@ impl Hosts {
         &self.hosts[node.0]
     }
 
-    /// The time after which a host should end a fault by itself.
-    pub fn lifetime(&self) -> Duration {
-        self.lifetime
+    /// Runs a command of a custom fault. The host gets `end` together with `begin`.
+    pub(super) async fn guarded_fault_step(
+        &self,
+        name: &str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> Result<String, String> {
+        let fault = self.target.description.fault.get(name);
+        let Some(fault) =
+            fault.filter(|fault| !fault.end.is_empty() && step != FaultStep::Evidence)
+        else {
+            return self.fault_step(name, step, node).await;
+        };
+        let within = fault.timeout.unwrap_or(COMMAND_TIMEOUT);
+        if step == FaultStep::Begin {
+            let [begin, end] =
+                [&fault.begin, &fault.end].map(|argv| self.command_line(node, argv, &[]));
+            let (output, pending) = self.host(node).begin(&begin, &end, self.lifetime, within)?;
+            lock(&self.pending_ends).push((name.to_owned(), node, pending));
+            return output.success(node);
+        }
+        let pending = lock(&self.pending_ends)
+            .iter()
+            .rfind(|(fault, on, _)| fault == name && *on == node)
+            .cloned();
+        let (.., pending) = pending.ok_or("has no `begin` to undo")?;
+        let printed = self.host(node).end(&pending, within)?.success(node)?;
+        lock(&self.pending_ends).retain(|(.., end)| end.timer != pending.timer);
+        Ok(printed)
     }
 
     /// Runs a command that must succeed, and returns its stdout.

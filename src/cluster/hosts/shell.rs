@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel, sync_channel}
 use std::thread;
 use std::time::{Duration, Instant};
 
+pub use crate::shell::Output;
 use crate::shell::quote;
 use crate::targets::NodeCommand;
 
@@ -15,14 +16,6 @@ use crate::targets::NodeCommand;
 const OUTPUT_BYTES_MAX: usize = 16 << 20;
 /// How long to wait for the error output of a shell that has failed.
 const LAST_WORDS_WITHIN: Duration = Duration::from_millis(300);
-
-/// The result of a command that ran to completion.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Output {
-    pub status: i32,
-    pub stdout: String,
-    pub stderr: String,
-}
 
 pub struct Shell {
     child: Child,

@@ -9,7 +9,9 @@ use futures_util::future::BoxFuture;
 use super::host::on_each;
 use super::{Hosts, lock};
 use crate::cluster::nodes::Nodes;
-use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
+use crate::faults::testbed::{
+    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed,
+};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
@@ -143,6 +145,15 @@ impl Testbed for Hosts {
 
     fn clocks_ahead(&self) -> Vec<i64> {
         Vec::new()
+    }
+
+    fn run_fault_step<'a>(
+        &'a self,
+        fault: &'a str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(self.guarded_fault_step(fault, step, node))
     }
 
     fn replace_member(&self, _: NodeId) -> BoxFuture<'_, Result<String, String>> {

@@ -1,12 +1,14 @@
 //! The client settings of a target file.
 
 use std::fmt;
+use std::marker::PhantomData;
 
-use serde::de::value::MapAccessDeserializer;
+use serde::de::value::{MapAccessDeserializer, MapDeserializer};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use super::Argv;
+use super::http::HttpApi;
 use crate::targets::template::Template;
 
 /// Where clients are attached to the network.
@@ -40,19 +42,22 @@ pub enum ClientKind {
     Redis(Template),
     /// The client of the built-in target with this name.
     BuiltIn(String),
-    /// GET and PUT of JSON documents under this URL.
-    Http(Template),
+    /// One HTTP request per call.
+    #[serde(deserialize_with = "url_or_table")]
+    Http(HttpApi),
     /// A program that reads requests and writes responses as JSON lines.
     Command(Argv),
     /// SQL in PostgreSQL's dialect and protocol.
+    #[serde(deserialize_with = "url_or_table")]
     Postgres(Database),
     /// SQL in MySQL's dialect and protocol.
+    #[serde(deserialize_with = "url_or_table")]
     Mysql(Database),
 }
 
 /// The settings of an SQL client: `postgres = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
-#[serde(remote = "Self", deny_unknown_fields, rename_all = "kebab-case")]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Database {
     /// The connection URL, including the user and the database name.
     pub url: Template,
@@ -70,34 +75,26 @@ pub struct Database {
     pub session: Vec<Template>,
 }
 
-impl<'de> Deserialize<'de> for Database {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Database, D::Error> {
-        deserializer.deserialize_any(DatabaseForm)
-    }
+/// Accepts a table, or a string as its `url`. An untagged enum would lose the detailed errors.
+fn url_or_table<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<T, D::Error> {
+    from.deserialize_any(UrlOrTable(PhantomData))
 }
 
-/// Accepts a string or a table. An untagged enum would lose the detailed error messages.
-struct DatabaseForm;
+struct UrlOrTable<T>(PhantomData<T>);
 
-impl<'de> Visitor<'de> for DatabaseForm {
-    type Value = Database;
+impl<'de, T: Deserialize<'de>> Visitor<'de> for UrlOrTable<T> {
+    type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a database URL, or a table with a `url` field")
+        f.write_str("a URL, or a table with a `url` field")
     }
 
-    fn visit_str<E>(self, url: &str) -> Result<Database, E> {
-        Ok(Database {
-            url: Template::of(url),
-            reads: None,
-            isolation: None,
-            row_locks: None,
-            session: Vec::new(),
-        })
+    fn visit_str<E: serde::de::Error>(self, url: &str) -> Result<T, E> {
+        T::deserialize(MapDeserializer::new([("url", url)].into_iter()))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Database, A::Error> {
-        Database::deserialize(MapAccessDeserializer::new(map))
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<T, A::Error> {
+        T::deserialize(MapAccessDeserializer::new(map))
     }
 }
 
@@ -105,7 +102,7 @@ impl ClientKind {
     /// The URLs that the client connects to.
     pub fn urls(&self) -> Vec<&Template> {
         match self {
-            ClientKind::Http(url) | ClientKind::Redis(url) => vec![url],
+            ClientKind::Http(HttpApi { url, .. }) | ClientKind::Redis(url) => vec![url],
             ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
                 [&database.url].into_iter().chain(&database.reads).collect()
             }
@@ -116,7 +113,8 @@ impl ClientKind {
     pub(super) fn templates(&self) -> Vec<&Template> {
         match self {
             ClientKind::Command(argv) => argv.iter().collect(),
-            ClientKind::Http(url) | ClientKind::Redis(url) => vec![url],
+            ClientKind::Http(api) => api.templates().collect(),
+            ClientKind::Redis(url) => vec![url],
             ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
                 let choices = [&database.reads, &database.isolation, &database.row_locks];
                 let choices = choices.into_iter().flatten();

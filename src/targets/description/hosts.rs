@@ -63,7 +63,7 @@ impl Description {
 
     /// The fault families that `allow` does not list.
     pub fn forbidden(&self) -> Vec<&'static str> {
-        let families = FAMILIES.iter().map(|family| family.name);
+        let families = self.families().map(names::intern);
         families.filter(|family| !self.allows(family)).collect()
     }
 
@@ -92,10 +92,15 @@ impl Description {
     }
 
     fn check_allowed(&self, family: &str) -> Result<(), String> {
+        if !self.families().any(|known| known == family) {
+            return Err(names::missing("nemesis", family, self.families()));
+        }
         if self.allows(family) {
             return Ok(());
         }
-        check_supported(family)?;
+        if !self.fault.contains_key(family) {
+            check_supported(family)?;
+        }
         Err(format!(
             "target {} does not allow the fault {family}; to permit it, add \"{family}\" to `allow` \
              in the target file",
@@ -127,6 +132,7 @@ impl Description {
         }
         self.allow
             .iter()
+            .filter(|family| !self.fault.contains_key(*family))
             .try_for_each(|family| check_supported(family))?;
         require(
             self.port != 0,

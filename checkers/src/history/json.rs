@@ -1,7 +1,8 @@
-//! Converts between history values and the JSON of the client protocol.
+//! Converts between history values and the JSON that client programs and models use.
 
-use faultbench_checkers::Value;
 use serde_json::Value as Json;
+
+use super::value::Value;
 
 /// Converts a value to JSON. Keywords and symbols become strings, and sets become arrays.
 pub fn of(value: &Value) -> Json {
@@ -45,16 +46,7 @@ pub fn value(json: &Json) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
-    use faultbench_workloads::{Call, Step};
-
     use super::*;
-
-    #[test]
-    fn a_transaction_is_encoded_as_in_the_history() {
-        let ops = vec![Step::Append { key: 1, element: 5 }, Step::Read { key: 2 }];
-        let json = of(&Call::Txn { ops }.value());
-        assert_eq!(json.to_string(), r#"[["append",1,5],["r",2,null]]"#);
-    }
 
     #[test]
     fn numbers_that_do_not_fit_are_refused() {

@@ -1,0 +1,124 @@
+//! The results of a target's `[[check]]` commands, which a run records in its history.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::budget::Budget;
+use super::checker::Checker;
+use super::report::{Finding, Report};
+use crate::Op;
+use crate::history::op::OpError;
+use crate::history::{CallId, json};
+
+/// The function name of these events.
+pub const EVENT: &str = "check";
+
+/// The value of an event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommandCheck {
+    pub name: String,
+    pub result: CommandResult,
+    /// The nodes on which the check failed, such as "n1 n3".
+    pub nodes: String,
+    /// A sentence that quotes the command's output.
+    pub text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommandResult {
+    Passed,
+    Violated,
+    Disagreed,
+    Unknown,
+}
+
+/// For each check, its first failure or else its last result, with the time.
+#[derive(Default)]
+pub(super) struct CommandChecks(BTreeMap<String, (CommandCheck, Option<i64>)>);
+
+impl CommandChecks {
+    pub fn event(&mut self, op: &Op) {
+        if op.f == EVENT
+            && let Ok(check) = serde_json::from_value::<CommandCheck>(json::of(&op.value))
+            && self
+                .0
+                .get(&check.name)
+                .is_none_or(|(earlier, _)| earlier.anomaly().is_none())
+        {
+            self.0.insert(check.name.clone(), (check, op.time));
+        }
+    }
+
+    pub fn conclude(self, report: &mut Report) {
+        if report.checker == NO_MODEL && self.0.is_empty() {
+            report.doubt("the workload has no model, and no check ran");
+        }
+        let mut passed = Vec::new();
+        for (name, (check, time)) in self.0 {
+            let summary = format!("the check {name:?} {}", check.text);
+            match check.anomaly() {
+                Some((anomaly, title)) => {
+                    // The model's claims and "still holds" would contradict this verdict.
+                    if report.findings.is_empty() {
+                        report.promise = format!("passing the check {name:?}");
+                        report.claims.clear();
+                        report.figures.remove("strongest_standing");
+                    }
+                    let details = serde_json::json!({ "check": name, "title": title });
+                    report.add_violations([Finding {
+                        anomaly,
+                        summary,
+                        ops: Vec::new(),
+                        time,
+                        details,
+                    }]);
+                    (report.unknown, report.shows_nothing) = (None, false);
+                }
+                None if check.result == CommandResult::Unknown => report.doubt(summary),
+                None => passed.push(name),
+            }
+        }
+        if !passed.is_empty() {
+            report.figure("checks_passed", passed);
+        }
+    }
+}
+
+impl CommandCheck {
+    /// The anomaly's name and the finding's title, if the check failed.
+    fn anomaly(&self) -> Option<(&'static str, String)> {
+        match self.result {
+            CommandResult::Violated => {
+                Some(("failed-check", format!("Failed check on {}", self.nodes)))
+            }
+            CommandResult::Disagreed => Some(("nodes-disagree", "Nodes disagree".to_owned())),
+            CommandResult::Passed | CommandResult::Unknown => None,
+        }
+    }
+}
+
+impl Report {
+    /// Whether the first finding comes from a `[[check]]` command instead of the model.
+    pub fn failed_a_command(&self) -> bool {
+        self.findings
+            .first()
+            .is_some_and(|finding| finding.details["check"].is_string())
+    }
+}
+
+const NO_MODEL: &str = "checks";
+
+/// The checker for a workload that only commands can judge.
+pub(crate) struct NoModel;
+
+impl Checker for NoModel {
+    fn take(&mut self, _: CallId, _: &Op) -> Result<(), OpError> {
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>, _: &Budget) -> Report {
+        Report::new(NO_MODEL, "passing its checks")
+    }
+}

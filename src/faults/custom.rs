@@ -1,0 +1,110 @@
+//! Faults that a target file defines with commands. A fault counts as observed only if the output
+//! of its `evidence` command changes.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::evidence::{Evidence, Injected};
+use super::task::{FaultEnd, FaultTask, TaskFault};
+use super::testbed::{FaultStep, Testbed};
+use super::whom::SelectedNodes;
+use super::{Family, Mode, Scope, Strength};
+use crate::names::{self, Name};
+use crate::node::NodeId;
+use crate::shell::excerpt;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// The family for a custom fault. Its commands stay in the target file.
+pub(super) fn family(name: &str) -> &'static Family {
+    const MODES: &[Mode] = &[Mode::unnamed(Strength::Commands)];
+    static FAMILIES: Mutex<Vec<&Family>> = Mutex::new(Vec::new());
+    let mut families = FAMILIES.lock().expect("no holder of this lock panics");
+    if let Some(family) = families.iter().find(|family| family.name == name) {
+        return family;
+    }
+    let family = &*Box::leak(Box::new(Family {
+        name: names::intern(name),
+        about: "defined in the target file",
+        strikes: Scope::Nodes,
+        modes: MODES,
+        bearable: false,
+        usual: &["one"],
+    }));
+    families.push(family);
+    family
+}
+
+#[derive(Debug)]
+pub(super) struct Commands(pub &'static Family);
+
+impl std::fmt::Display for Commands {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.0.name)
+    }
+}
+
+impl super::Action for Commands {
+    fn family(&self) -> &'static Family {
+        self.0
+    }
+
+    fn inject(
+        &self,
+        testbed: &Arc<dyn Testbed>,
+        selected: &SelectedNodes,
+    ) -> Result<Box<dyn Injected>, String> {
+        let start = |&node: &NodeId| {
+            FaultTask::begin(|end| run(Arc::clone(testbed), self.0.name, node, end))
+        };
+        Ok(Box::new(TaskFault {
+            what: format!("{self} {}", selected.nodes_in_words),
+            tasks: selected.nodes.iter().map(start).collect(),
+        }))
+    }
+}
+
+/// Runs the fault's commands on one node.
+async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: FaultEnd) -> Evidence {
+    let step = |step| testbed.run_fault_step(fault, step, node);
+    let before = match step(FaultStep::Evidence).await {
+        Ok(before) => before,
+        Err(why) => {
+            return Evidence::Skipped {
+                reason: format!("before the fault, `evidence` {why}"),
+            };
+        }
+    };
+    if let Err(why) = step(FaultStep::Begin).await {
+        // The command may have done part of its work. If it did nothing, `end` may fail too.
+        let _ = step(FaultStep::End).await;
+        return Evidence::indeterminate(format!("`begin` {why}"));
+    }
+    let mut after = step(FaultStep::Evidence).await;
+    while end.sleep(RETRY_PAUSE).await {
+        if !after.as_ref().is_ok_and(|after| *after != before) {
+            after = step(FaultStep::Evidence).await;
+        }
+    }
+    let deadline = Instant::now() + testbed.recovery_deadline();
+    while let Err(why) = step(FaultStep::End).await {
+        if Instant::now() >= deadline {
+            return Evidence::Unhealed {
+                reason: format!("`end` {why}"),
+            };
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+    let from = excerpt(&before);
+    match after {
+        Ok(after) if after != before => {
+            Evidence::installed(format!("{node} changed from {from} to {}", excerpt(&after)))
+        }
+        Ok(_) => Evidence::indeterminate(format!(
+            "`evidence` printed {from} on {node} both before and after `begin`"
+        )),
+        Err(why) => Evidence::indeterminate(format!("`evidence` {why}")),
+    }
+}

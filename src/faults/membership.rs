@@ -1,0 +1,166 @@
+//! Membership changes. A node always joins as a new member with an empty disk.
+//!
+//! A store must tolerate these faults, because the other nodes are told that the new member has no
+//! state. With [`lose_disk`](super::lose_disk), they are not told.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::evidence::{Evidence, Injected};
+use super::task::{FaultEnd, FaultTask, TaskFault};
+use super::testbed::{StartMode, Testbed};
+use super::whom::SelectedNodes;
+use super::{Family, Fault, Mode, Outage, Scope, aside};
+use crate::node::NodeId;
+
+pub const REPLACE: Family = Family {
+    name: "replace",
+    about: "kill a node and replace it with a new member that has an empty disk",
+    strikes: Scope::Nodes,
+    modes: &[Mode::plain(Outage::Nothing, |testbed, on| {
+        inject("replace", testbed, on, replace)
+    })],
+    bearable: false,
+    usual: &["one", "leader"],
+};
+
+pub const SHRINK: Family = Family {
+    name: "shrink",
+    about: "remove a running member from the cluster, and add it back when the fault ends",
+    modes: &[Mode::plain(Outage::Nodes, |testbed, on| {
+        inject("shrink", testbed, on, shrink)
+    })],
+    ..REPLACE
+};
+
+pub const GROW: Family = Family {
+    name: "grow",
+    about: "keep the last node out of the cluster, and add it while the fault lasts",
+    modes: &[Mode::plain(Outage::Nothing, |testbed, on| {
+        inject("grow", testbed, on, grow)
+    })],
+    ..REPLACE
+};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// One description for each change, or the reason why a change failed.
+type Changes = Result<Vec<String>, String>;
+
+fn inject<F: Future<Output = Changes> + Send + 'static>(
+    name: &str,
+    testbed: &Arc<dyn Testbed>,
+    selected: &SelectedNodes,
+    change: fn(Arc<dyn Testbed>, Vec<NodeId>, FaultEnd) -> F,
+) -> Result<Box<dyn Injected>, String> {
+    let (testbed, nodes) = (Arc::clone(testbed), selected.nodes.clone());
+    let task = FaultTask::begin(|end| async move {
+        let _turn = match testbed.membership_lock() {
+            Some(lock) => Some(lock.lock_owned().await),
+            None => None,
+        };
+        match change(testbed, nodes, end).await {
+            Ok(changes) if changes.is_empty() => {
+                Evidence::indeterminate("all selected nodes were already down")
+            }
+            Ok(changes) => Evidence::installed(changes.join(", ")),
+            Err(reason) => Evidence::indeterminate(reason),
+        }
+    });
+    let what = format!("{name} {}", selected.nodes_in_words);
+    Ok(Box::new(TaskFault {
+        what,
+        tasks: vec![task],
+    }))
+}
+
+async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, _: FaultEnd) -> Changes {
+    let mut changes = Vec::new();
+    for node in nodes {
+        if let Some(killed) = aside(|| testbed.kill(node))? {
+            changes.push(format!("{killed} {}", join_one(&*testbed, node).await?));
+        }
+    }
+    Ok(changes)
+}
+
+async fn shrink(testbed: Arc<dyn Testbed>, mut nodes: Vec<NodeId>, end: FaultEnd) -> Changes {
+    nodes.retain(|node| {
+        testbed
+            .commands(*node)
+            .is_ok_and(|running| !running.is_empty())
+    });
+    if nodes.len() == testbed.nodes() {
+        return Err("a cluster cannot remove all its members".to_owned());
+    }
+    let left = leave(&*testbed, &nodes).await;
+    end.wait().await;
+    let joined = join(&*testbed, &nodes).await;
+    Ok([left?, joined?].concat())
+}
+
+async fn grow(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, end: FaultEnd) -> Changes {
+    let joined = join(&*testbed, &nodes).await;
+    end.wait().await;
+    let left = leave(&*testbed, &nodes).await;
+    Ok([joined?, left?].concat())
+}
+
+/// The nodes that `grow` faults add. They leave before the load, and join for the final reads.
+pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
+    let growing = faults.filter(|fault| fault.family() == GROW.name);
+    Vec::from_iter(growing.flat_map(Fault::nodes).collect::<BTreeSet<_>>())
+}
+
+/// Removes running members, then kills them.
+pub async fn leave(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
+    let mut changes = Vec::new();
+    for &node in nodes {
+        let removed = retry(testbed, || testbed.remove_member(node)).await;
+        aside(|| testbed.kill(node))?;
+        changes.push(removed?);
+    }
+    Ok(changes)
+}
+
+/// Adds the nodes one at a time. Tries every node, even if an earlier one fails.
+pub async fn join(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
+    let mut changes = Vec::new();
+    for &node in nodes {
+        aside(|| testbed.kill(node))?;
+        changes.push(
+            join_one(testbed, node)
+                .await
+                .map(|joined| format!("{node} was wiped {joined}")),
+        );
+    }
+    changes.into_iter().collect()
+}
+
+async fn join_one(testbed: &dyn Testbed, node: NodeId) -> Result<String, String> {
+    let lost = testbed.empty_disk(node)?;
+    let agreed = retry(testbed, || testbed.replace_member(node)).await;
+    // Start in joining mode even after a failure. A normal start would bootstrap a new cluster.
+    testbed.start_as(node, StartMode::Joining)?;
+    let agreed = agreed?;
+    testbed.until_serves(node).await?;
+    Ok(format!("with {lost} lost, then {agreed}"))
+}
+
+/// Retries until the recovery deadline, because the other nodes may have to elect a leader first.
+async fn retry<'a>(
+    testbed: &dyn Testbed,
+    ask: impl Fn() -> BoxFuture<'a, Result<String, String>>,
+) -> Result<String, String> {
+    let deadline = Instant::now() + testbed.recovery_deadline();
+    loop {
+        match ask().await {
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(RETRY_PAUSE).await,
+            answer => return answer,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Runs a target's `[[check]]` commands and records their results in the history.
+
+mod rules;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use faultbench_checkers::Process;
+use faultbench_checkers::check::commands::{CommandCheck, CommandResult, EVENT};
+use faultbench_checkers::history::events::HARNESS;
+use faultbench_checkers::history::json;
+use futures_util::future::{join_all, try_join_all};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::RunContext;
+use crate::node::NodeId;
+use crate::shell::Output;
+pub use rules::{CheckNodes, CheckRules};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// How long a check may keep failing on a new cluster, whose replicas may still be catching up.
+const FIRST_PASS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Requires each check to pass on the new cluster. Many programs exit with 1 after any error, so a
+/// mistake in a check would otherwise look like a violation.
+pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
+    for check in context.system.checks() {
+        // An empty store may have nothing to compare yet.
+        let check = CheckRules {
+            agree: false,
+            ..check
+        };
+        let last = until(context, &check, FIRST_PASS_WITHIN, &[CommandResult::Passed]).await?;
+        if last.result != CommandResult::Passed {
+            return Err(format!(
+                "the check {:?} must pass before the load, but it {}",
+                check.name, last.text
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Starts the periodic checks. They stop when the returned set is dropped.
+/// A task ends early, with a problem, if its check is broken.
+pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> {
+    let mut tasks = JoinSet::new();
+    for check in context.system.checks() {
+        let context = Arc::clone(context);
+        tasks.spawn(async move {
+            loop {
+                sleep(check.every?).await;
+                match run(&context, &check).await {
+                    Ok(result) => record(&context, &result),
+                    Err(problem) => return Some(problem),
+                }
+            }
+        });
+    }
+    tasks
+}
+
+/// Runs each check on the healed cluster. Nodes get until the recovery deadline to agree. Returns
+/// the problems of broken checks.
+pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
+    let within = context.plan.setting.recovery_deadline();
+    let checks = context.system.checks();
+    let last = checks.iter().map(|check| {
+        until(
+            context,
+            check,
+            within,
+            &[CommandResult::Passed, CommandResult::Violated],
+        )
+    });
+    let results = join_all(last).await.into_iter();
+    results
+        .filter_map(|result| result.map(|result| record(context, &result)).err())
+        .collect()
+}
+
+/// Repeats a check until it has one of the `wanted` results or time runs out.
+async fn until(
+    context: &RunContext,
+    check: &CheckRules,
+    within: Duration,
+    wanted: &[CommandResult],
+) -> Result<CommandCheck, String> {
+    let deadline = Instant::now() + within;
+    loop {
+        let last = run(context, check).await?;
+        if wanted.contains(&last.result) || Instant::now() >= deadline {
+            return Ok(last);
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+}
+
+async fn run(context: &RunContext, check: &CheckRules) -> Result<CommandCheck, String> {
+    let judged = outputs(context, check)
+        .await
+        .and_then(|outputs| check.judge(&outputs));
+    judged.map_err(|problem| format!("the check {:?} is broken: it {problem}", check.name))
+}
+
+async fn outputs(
+    context: &RunContext,
+    check: &CheckRules,
+) -> Result<Vec<(NodeId, Output)>, String> {
+    let on = |node| async move {
+        context
+            .system
+            .run_check(&check.name, node)
+            .await
+            .map(|output| (node, output))
+    };
+    let all = NodeId::all(context.system.nodes());
+    match (check.on, &context.testbed) {
+        (CheckNodes::Every, _) => try_join_all(all.map(on)).await,
+        (CheckNodes::Leader, Some(testbed)) => try_join_all(testbed.leader().await.map(on)).await,
+        (CheckNodes::First | CheckNodes::Leader, _) => Ok(vec![on(NodeId(0)).await?]),
+        (CheckNodes::Once, _) => {
+            let mut last = Vec::new();
+            for node in all {
+                last = vec![on(node).await?];
+                if !check.cannot_tell(&last[0].1) {
+                    break;
+                }
+            }
+            Ok(last)
+        }
+    }
+}
+
+fn record(context: &RunContext, result: &CommandCheck) {
+    let value = json::value(&serde_json::json!(result)).unwrap_or_default();
+    context
+        .recorder
+        .event(Process::Named(HARNESS.into()), EVENT, value);
+}

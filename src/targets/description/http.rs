@@ -1,0 +1,52 @@
+//! The settings of the HTTP client. See `docs/clients.md`.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::targets::template::Template;
+
+/// The placeholders that are filled in for each call.
+pub const CALL_PLACEHOLDERS: [&str; 4] = ["key", "value", "old", "new"];
+
+/// `http = "URL"`, or a table.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HttpApi {
+    pub url: Template,
+    #[serde(default)]
+    pub headers: BTreeMap<String, Template>,
+    /// The request for each function. `read` and `write` need no entry.
+    #[serde(default)]
+    pub ops: BTreeMap<String, HttpOp>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HttpOp {
+    pub method: Option<String>,
+    /// Replaces the path of `url`. A path that starts with `?` replaces only the query.
+    pub path: Option<Template>,
+    pub body: Option<Template>,
+    /// The JSON pointer to the result in the response.
+    pub pointer: Option<String>,
+    /// The status codes that mean "there is no such key".
+    pub missing: Option<Vec<u16>>,
+    /// The status codes that mean "a precondition was false".
+    pub declined: Vec<u16>,
+    /// The other status codes that guarantee that the call had no effect.
+    pub unavailable: Option<Vec<u16>>,
+}
+
+impl HttpApi {
+    pub(super) fn templates(&self) -> impl Iterator<Item = &Template> {
+        let ops = self
+            .ops
+            .values()
+            .flat_map(|op| op.path.iter().chain(&op.body));
+        [&self.url]
+            .into_iter()
+            .chain(self.headers.values())
+            .chain(ops)
+    }
+}
