@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Builds the release packages in dist/: a tarball, a .deb, a wheel and their checksums. All of them
-# contain the same static binary. Nothing is published.
+# contain the same static binary, and the kernel for virtual time. Nothing is published.
 #
 #     ci/release.sh                        # needs Debian 12 or Ubuntu 22.04+, and python3-venv
 #     ci/release.sh --image [BUILDAH_ARG]  # also builds ci/Containerfile, which needs buildah
+#     KERNEL=no ci/release.sh              # leaves out the kernel; see kernel/build.sh for its tools
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -28,6 +29,18 @@ target/maturin/bin/maturin build --release --locked --out dist --auditwheel skip
 target/maturin/bin/wheel tags --remove --platform-tag "+musllinux_1_1_$(uname -m)" dist/*.whl
 python3 -m zipfile --extract dist/*.whl "$stage/wheel"
 
+if [ "${KERNEL:-yes}" = yes ] && [ "$(uname -m)" = x86_64 ]; then
+    FAULTBENCH_KERNEL=target/faultbench-kernel kernel/build.sh --download
+    cp target/faultbench-kernel "$stage"/wheel/*.data/scripts/
+    # The kernel's licence requires our changes and a pointer to the rest of its source.
+    mkdir -p "$stage/deb/usr/share/doc/faultbench/kernel"
+    cp kernel/* target/faultbench-kernel.inputs "$stage/deb/usr/share/doc/faultbench/kernel"
+    cp -r "$stage/deb/usr/share/doc/faultbench/kernel" "$stage"/wheel/*.dist-info/licenses/
+    chmod +x "$stage"/wheel/*.data/scripts/*
+    rm dist/*.whl
+    target/maturin/bin/wheel pack --dest-dir dist "$stage/wheel"
+fi
+
 # Archives record the date of the commit instead of the time of the build. Setting this before the
 # build would make Cargo recompile the allocator and everything that depends on it.
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
@@ -36,7 +49,7 @@ export SOURCE_DATE_EPOCH
 # The tarball and the .deb share one layout: bin/ and share/.
 prefix=$stage/deb/usr
 faultbench=$prefix/bin/faultbench
-install -D "$stage"/wheel/*.data/scripts/faultbench "$faultbench"
+install -D --target-directory "$prefix/bin" "$stage"/wheel/*.data/scripts/*
 version=$("$faultbench" --version | cut -d' ' -f2)
 (
     mkdir -p "$prefix"/share/{bash-completion/completions,fish/vendor_completions.d}

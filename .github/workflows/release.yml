@@ -20,10 +20,14 @@ jobs:
         run: |
           sudo apt-get update
           sudo apt-get install -y buildah busybox-static debian-archive-keyring debootstrap \
-            python3-venv python3-yaml
+            python3-venv python3-yaml bc bison flex
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo package --workspace --locked
       - run: ci/release.sh --image
+      - name: Add the kernel's source, as its licence requires
+        run: |
+          read -r _ url _ <target/faultbench-kernel.inputs
+          curl -fsS --output-dir dist --remote-name "$url"
       - run: ci/action/test.py --build
       - run: sudo ci/test-packages.sh busybox bookworm
       - uses: actions/upload-artifact@v4
