@@ -188,6 +188,8 @@ impl MaelstromArgs {
             workload: self.workload.clone(),
             consistency,
             promised: None,
+            custom_workload: None,
+            model: None,
             network: self.network.unwrap_or_default(),
             nemesis: self
                 .nemesis

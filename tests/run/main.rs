@@ -72,7 +72,10 @@ fn main() -> std::process::ExitCode {
     ];
     let exit = trials::run(2 * cores, &tests);
     // The manual's simulations and shrinking would starve the databases above of CPU time.
-    let manual = trials::run(cores, &[manual::TESTS, maelstrom::TESTS, virtual_time::TESTS]);
+    let manual = trials::run(
+        cores,
+        &[manual::TESTS, maelstrom::TESTS, virtual_time::TESTS],
+    );
     if exit == std::process::ExitCode::SUCCESS { manual } else { exit }
 }
 

@@ -80,9 +80,12 @@ pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Opt
         return (unit.clock(*first), None);
     }
     let fast = fast_call(ops).unwrap_or_else(|| mean_gap(&times));
-    let dated = TIME_UNITS
-        .iter()
-        .find(|unit| unit.is_date(*first) && fast <= unit.fast_max);
+    /// The first operations of a history never span this long: 30 days.
+    const SPAN_NS_MAX: i64 = 30 * 24 * 3600 * 1_000_000_000;
+    let span = times[times.len() - 1].saturating_sub(*first);
+    let dated = TIME_UNITS.iter().find(|unit| {
+        unit.is_date(*first) && fast <= unit.fast_max && span <= SPAN_NS_MAX / unit.nanos
+    });
     let (unit, why) = match dated {
         Some(unit) => (*unit, "since 1970"),
         None if are_too_close(&times) => (TIME_UNITS[1], "since the start"),
