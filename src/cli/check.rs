@@ -13,9 +13,7 @@ use faultbench_checkers::{Op, Value};
 
 use super::input::{histories, open};
 use super::{CommandResult, Failure, folder, typed};
-use crate::analysis::{
-    Analysis, AnalysisError, Examples, Limits, Request, analyse_watched, model_program,
-};
+use crate::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse_watched};
 use crate::explanation::{Context, Explanation};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
@@ -48,7 +46,7 @@ pub struct CheckArgs {
 
     /// The data model of the operations: a name from `faultbench list checkers`, or the path of
     /// your own model program
-    #[arg(long, short, value_parser = model_program::resolve)]
+    #[arg(long, short, value_parser = typed::model())]
     model: Option<String>,
 
     /// Consistency models to check [default: strict-serializable for transactions, linearizable for

@@ -15,7 +15,6 @@ use faultbench_workloads::workload_named;
 use super::Failure;
 use super::fabric::{self, FabricArg};
 use super::typed;
-use crate::analysis::model_program;
 use crate::faults::request::Request;
 use crate::link::conditions::Conditions;
 use crate::names::{self, same};
@@ -39,7 +38,7 @@ pub struct PlanOptions {
 
     /// The operations that clients perform: a name from `faultbench list workloads` or from the
     /// target file [default: bank; register for `compare`]
-    #[arg(long, short)]
+    #[arg(long, short, value_parser = typed::workload())]
     workload: Option<String>,
 
     /// The system under test: a name from `faultbench list targets`, or the path of a target file
@@ -52,7 +51,7 @@ pub struct PlanOptions {
 
     /// Check with this data model instead of the workload's: a name from `faultbench list
     /// checkers`, or the path of your own model program
-    #[arg(long, value_parser = model_program::resolve)]
+    #[arg(long, value_parser = typed::model(), hide_possible_values = true)]
     model: Option<String>,
 
     /// Check against each of these consistency models instead of the workload's default

@@ -34,7 +34,7 @@ pub struct ProbeArgs {
     target: String,
 
     /// Probe only this workload [default: all that the target supports]
-    #[arg(long, short)]
+    #[arg(long, short, value_parser = super::typed::workload())]
     workload: Option<String>,
 
     #[command(flatten)]

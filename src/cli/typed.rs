@@ -1,10 +1,12 @@
 //! Normalizes arguments: case and separators in names, and stray spaces or commas in lists.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
+use clap::builder::{PossibleValue, TypedValueParser};
 use clap::{Arg, Command};
 use faultbench_checkers::consistency::{MODELS, Model, ModelKind};
 
+use crate::analysis::model_program;
 use crate::names;
 
 /// Rewrites option values to their canonical spelling. Unrecognized values are left unchanged.
@@ -38,6 +40,54 @@ pub fn tidied(command: &Command, args: Vec<OsString>) -> Vec<OsString> {
         word
     };
     args.into_iter().map(tidy).collect()
+}
+
+/// Offers built-in names in help and completions, but lets `parse` accept other values too.
+#[derive(Clone)]
+pub struct OpenList {
+    names: Vec<&'static str>,
+    parse: fn(&str) -> Result<String, String>,
+}
+
+impl TypedValueParser for OpenList {
+    type Value = String;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<String, clap::Error> {
+        self.parse.parse_ref(command, arg, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(self.names.iter().map(PossibleValue::new)))
+    }
+}
+
+pub fn model() -> OpenList {
+    let names = faultbench_checkers::registry::MODELS
+        .iter()
+        .map(|model| model.name)
+        .collect();
+    OpenList {
+        names,
+        parse: model_program::resolve,
+    }
+}
+
+/// The target decides later whether the workload exists.
+#[cfg(feature = "run")]
+pub fn workload() -> OpenList {
+    let names = faultbench_workloads::WORKLOADS
+        .iter()
+        .map(|workload| workload.name)
+        .collect();
+    OpenList {
+        names,
+        parse: |name| Ok(name.to_owned()),
+    }
 }
 
 /// Looks up a consistency model by name or alias.
@@ -92,12 +142,12 @@ mod tests {
         };
         for (typed, tidied) in [
             (
-                "fb|run|--fabric|Loopback|--nemesis|partition, kill,|--overlap",
-                "fb|run|--fabric|loopback|--nemesis|partition,kill|--overlap",
+                "fb|run|--workload|List_Append|--nemesis|partition, kill,|--overlap",
+                "fb|run|--workload|list-append|--nemesis|partition,kill|--overlap",
             ),
             (
-                "fb|check|--format|EDN|--assume=One_Order, linearizable-writes|Bank",
-                "fb|check|--format|edn|--assume=one-order,linearizable-writes|Bank",
+                "fb|check|-m|Bank|--assume=One_Order, linearizable-writes|Bank",
+                "fb|check|-m|bank|--assume=one-order,linearizable-writes|Bank",
             ),
             (
                 "fb|check|--model|--json|Bank",

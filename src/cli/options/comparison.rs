@@ -53,8 +53,6 @@ impl PlanOptions {
         cannot: &[&str],
     ) -> Result<Plan, Failure> {
         let workload = self.workload.as_deref().unwrap_or("register");
-        let workload = crate::names::find(workload, target.workloads.iter().map(String::as_str))
-            .unwrap_or(workload);
         let model =
             workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
         let options = PlanOptions {

@@ -2,6 +2,7 @@
 
 use super::{Argv, ClientPlacement, Description, ProcessKind};
 use crate::faults::{FAMILIES, Scope};
+use crate::names;
 use crate::plan::{Plan, Setting};
 use crate::targets::template::Template;
 
