@@ -145,9 +145,11 @@ impl Cluster {
         self.disks.check(node)?;
         self.make_ready_to_start(node, process)?;
         let member = &self.members[node.0];
+        let removed: Vec<NodeId> = self.all().filter(|node| !self.is_member(*node)).collect();
         let mut state = member.lock();
         let data = member.data();
-        let place = self.target.place(node, &self.addresses, &data);
+        let mut place = self.target.place(node, &self.addresses, &data);
+        place.removed = &removed;
         let kind = &self.target.description.process[process];
         let command = self.target.start_command(kind, &place, state.manner)?;
         let [stdout, stderr] = self.logs(node, process);

@@ -165,10 +165,14 @@ fn check_command(path: &str, request: &Request) -> String {
         }
     };
     let params = &request.params;
-    option(
-        "model",
-        request.asked.model.iter().map(|model| model.name).collect(),
-    );
+    let program = request
+        .model_program
+        .as_ref()
+        .map(|path| crate::shell::quote(&path.to_string_lossy()));
+    let model = program
+        .as_deref()
+        .or(request.asked.model.map(|model| model.name));
+    option("model", model.into_iter().collect());
     let total = params.total.map(|total| total.to_string());
     option("init", total.as_deref().into_iter().collect());
     option(

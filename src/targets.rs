@@ -311,6 +311,7 @@ impl Target {
             description: &self.description,
             options: &self.options,
             run: &self.run,
+            removed: &[],
         }
     }
 

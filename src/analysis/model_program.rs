@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::linearizable::custom::{Operation, Specification};
-use faultbench_checkers::registry::{MODELS, model_named};
+use faultbench_checkers::registry::{CUSTOM, MODELS, model_named};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -33,6 +33,10 @@ pub fn resolve(typed: &str) -> Result<String, String> {
     let known = || MODELS.iter().map(|model| model.name);
     if let Some(model) = model_named(names::find(typed, known()).unwrap_or(typed)) {
         return Ok(model.name.to_owned());
+    }
+    // This model accepts every operation, so only the recorded checks count.
+    if typed == CUSTOM.name {
+        return Ok(typed.to_owned());
     }
     if !typed.contains(['/', '.']) {
         let missing = names::missing("model", typed, known());

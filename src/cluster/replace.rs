@@ -11,7 +11,7 @@ use crate::node::NodeId;
 const REPLACE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Cluster {
-    /// Asks the other nodes, one at a time, to remove or replace `node`. Stops at the first success.
+    /// Asks the other nodes in turn to remove or replace `node`. Stops at the first success.
     pub(super) async fn remove_by_others(
         &self,
         node: NodeId,

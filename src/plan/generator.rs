@@ -1,6 +1,6 @@
 //! Runs the program that prints the calls of a custom workload.
 
-use std::io::{BufRead, BufReader};
+use std::io::{self, BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -10,6 +10,7 @@ use faultbench_checkers::history::json;
 use faultbench_workloads::{Call, CustomCall};
 
 const LINE_WITHIN: Duration = Duration::from_secs(10);
+const EXPECTED: &str = r#"expected {"f": …, "key": …, "value": …}"#;
 const LINES_AHEAD: usize = 1024;
 
 /// Runs `program SEED COUNT` and reads `count` calls. The program may print calls forever.
@@ -30,14 +31,11 @@ pub fn calls(program: &str, seed: u64, count: u64) -> Result<Vec<Call>, String> 
         // Keep the pipe open until the program is killed, so that it reports no broken pipe.
         lines
     });
-    let call = |n: u64| {
-        match lines.recv_timeout(LINE_WITHIN) {
-        Ok(line) => line.map_err(|error| error.to_string()).and_then(|line| parse(&line)).map_err(|problem| {
-            format!(r#"printed an invalid call on line {}: {problem}; expected {{"f": …, "key": …, "value": …}}"#, n + 1)
-        }),
+    let call = |n: u64| match lines.recv_timeout(LINE_WITHIN) {
+        Ok(line) => parse(line)
+            .map_err(|problem| format!("printed an invalid line {}: {problem}; {EXPECTED}", n + 1)),
         Err(RecvTimeoutError::Timeout) => Err(format!("printed nothing for {LINE_WITHIN:?}")),
         Err(RecvTimeoutError::Disconnected) => Err(format!("exited after {n} of {count} calls")),
-    }
     };
     let calls: Result<Vec<Call>, String> = (0..count).map(call).collect();
     // Only a single-threaded process can enter the sandbox, so wait for the thread.
@@ -48,8 +46,9 @@ pub fn calls(program: &str, seed: u64, count: u64) -> Result<Vec<Call>, String> 
     calls.map_err(|problem| format!("the generator {program} {problem}"))
 }
 
-fn parse(line: &str) -> Result<Call, String> {
-    let call: CustomCall = serde_json::from_str(line).map_err(|error| error.to_string())?;
+fn parse(line: io::Result<String>) -> Result<Call, String> {
+    let line = line.map_err(|error| error.to_string())?;
+    let call: CustomCall = serde_json::from_str(&line).map_err(|error| error.to_string())?;
     if call
         .key
         .iter()

@@ -14,6 +14,8 @@ pub struct Place<'a> {
     pub node: NodeId,
     /// The addresses of all nodes, indexed by node.
     pub addresses: &'a [Ipv4Addr],
+    /// The nodes that a fault has removed from the cluster. Lists of peers omit them.
+    pub removed: &'a [NodeId],
     /// The node's own directory.
     pub data: &'a Path,
     pub description: &'a Description,
@@ -68,7 +70,8 @@ impl Place<'_> {
             let value = |name: &str| alone(name).then(|| place.value(name)).flatten();
             self.description.peers.render(value)
         };
-        nodes.map(peer).collect::<Vec<_>>().join(",")
+        let members = nodes.filter(|node| !self.removed.contains(node));
+        members.map(peer).collect::<Vec<_>>().join(",")
     }
 
     pub fn render(&self, text: &Template) -> String {

@@ -227,7 +227,7 @@ impl Vocabulary for Cached {
             (Json::Null, Some(result)) if f == "read" => format!("read of {result}"),
             (Json::Null, None | Some(Json::Null)) => f.clone(),
             (Json::Null, Some(result)) => format!("{f} with the result {result}"),
-            (value, Some(result)) if result != value => {
+            (value, Some(result)) => {
                 format!("{f} of {value} with the result {result}")
             }
             (value, _) => format!("{f} of {value}"),
@@ -277,7 +277,7 @@ impl Checker for CustomChecker {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
+    use proptest::test_runner::{Config, RngSeed};
 
     use super::*;
     use crate::registry::model_named;
@@ -333,7 +333,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
         #[test]
         fn a_custom_register_agrees_with_the_built_in_one(
             events in prop::collection::vec((0..3_i64, prop::bool::weighted(0.7), 0..2_i64), 0..20)

@@ -95,7 +95,8 @@ fn no_model_error(seen: &Sample<'_>) -> String {
     match is_less.then(|| detect(&rest)) {
         Some(Ok(Detected { model, .. })) => format!(
             "no model has the functions {}; the other operations fit {model}: pass --model \
-             {model} --skip-bad-lines to check only those",
+             {model} --skip-bad-lines to check only those, or --model with the path of your own \
+             model",
             unknown.join(", ")
         ),
         _ => format!(

@@ -56,6 +56,10 @@ const ENDS_ALONE: &str =
 /// Infers how to interpret a history from its first operations. Fails if no model fits. A history
 /// without client operations is treated as a register history.
 pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
+    let read = |ops: &[Op], asked: Asked| match asked.model {
+        Some(model) if model.functions.is_empty() => Ok(as_written(model, ops, asked)),
+        _ => read(ops, asked),
+    };
     if !words::name_clients(ops) {
         return read(ops, asked);
     }
@@ -71,9 +75,6 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
 
 /// Interprets a history whose clients are numbered.
 fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
-    if let Some(model) = asked.model.filter(|model| model.functions.is_empty()) {
-        return Ok(as_written(model, ops, asked));
-    }
     let hint = keys::are_keyed(ops).filter(|_| asked.independent.is_none());
     let separated = match asked.independent.or(hint) {
         Some(true) => separated(ops),
