@@ -1,5 +1,7 @@
 //! The command line: argument parsing and dispatch, with one module per subcommand.
 
+#[cfg(can_run)]
+mod campaign;
 mod check;
 #[cfg(can_run)]
 mod compare;
@@ -26,6 +28,7 @@ mod maelstrom;
 mod man;
 #[cfg(can_run)]
 mod matrix;
+mod new;
 #[cfg(can_run)]
 mod node;
 #[cfg(feature = "run")]
@@ -78,6 +81,7 @@ Examples:
   faultbench probe ./mystore.toml
   faultbench check history.edn --model cas-register
   faultbench gate gate.toml --junit gate.xml
+  faultbench campaign etcd
   faultbench selftest
   faultbench serve
   faultbench explain write-skew
@@ -93,6 +97,8 @@ enum Command {
     Compare(compare::CompareArgs),
     #[cfg(can_run)]
     Gate(gate::GateArgs),
+    #[cfg(can_run)]
+    Campaign(campaign::CampaignArgs),
     #[cfg(can_run)]
     Selftest(selftest::SelftestArgs),
     #[cfg(can_run)]
@@ -110,6 +116,7 @@ enum Command {
     Replay(replay::ReplayArgs),
     #[cfg(can_run)]
     Shrink(shrink::ShrinkArgs),
+    New(new::NewArgs),
     Serve(serve::ServeArgs),
     Index(index::IndexArgs),
     #[cfg(feature = "run")]
@@ -163,6 +170,8 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         #[cfg(can_run)]
         Command::Gate(args) => gate::main(&args),
         #[cfg(can_run)]
+        Command::Campaign(args) => campaign::main(&args),
+        #[cfg(can_run)]
         Command::Selftest(args) => selftest::main(&args),
         #[cfg(can_run)]
         Command::Findings(args) => findings::main(&args),
@@ -179,6 +188,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Command::Replay(args) => replay::main(args),
         #[cfg(can_run)]
         Command::Shrink(args) => shrink::main(&args),
+        Command::New(args) => new::main(&args),
         Command::Serve(args) => serve::main(&args),
         Command::Index(args) => index::main(&args),
         #[cfg(feature = "run")]

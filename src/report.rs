@@ -1,6 +1,8 @@
 //! Human-readable output: terminal summaries, report pages and progress.
 
 #[cfg(can_run)]
+pub mod campaign;
+#[cfg(can_run)]
 pub mod compare;
 pub mod diagram;
 #[cfg(can_run)]

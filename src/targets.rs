@@ -20,6 +20,7 @@ mod outcomes;
 pub mod place;
 mod programs;
 mod rabbitmq;
+pub mod ready;
 #[cfg(test)]
 mod recorded;
 mod redis;
@@ -178,6 +179,10 @@ fn described(setting: &Setting) -> Result<Description, String> {
     let workload = setting.workload().map_err(|error| error.to_string())?;
     if workload.moves_sessions() {
         description.clients = ClientPlacement::Moving;
+    }
+    #[cfg(can_run)]
+    if is_built_in(&setting.target) && matches!(description.client, ClientKind::Command(_)) {
+        description.dir = ready::cache::unpack()?;
     }
     Ok(description)
 }
@@ -443,7 +448,13 @@ impl Target {
     }
 
     fn program(&self, program: &str, package: Option<&str>) -> Result<PathBuf, String> {
-        programs::find(program, package, &self.description.dir, &self.binaries)
+        let install = self.description.install_command(package);
+        programs::find(
+            program,
+            install.as_deref(),
+            &self.description.dir,
+            &self.binaries,
+        )
     }
 
     /// Checks that the target's programs are installed and that this build includes its client.

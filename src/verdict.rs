@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::faults::evidence::Evidence;
 use crate::plan::Setting;
@@ -111,7 +111,7 @@ impl Exit {
 }
 
 /// One part of a verdict. It passes if it has no problems.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     pub problems: Vec<String>,
 }

@@ -11,6 +11,7 @@ use clap::{Args, Subcommand};
 use super::matrix::{self, Formatters, MatrixOptions};
 use super::{CommandResult, Failure};
 use crate::gate::file::{self, Gate};
+use crate::gate::journal::Folder;
 use crate::report::gate as text;
 
 /// Run a test matrix and fail on any unexpected result
@@ -80,12 +81,20 @@ pub fn main(args: &GateArgs) -> CommandResult {
     }
     let file = args.file.as_deref().expect("it is required");
     let (gate, text) = read(file)?;
-    let name = file.file_stem().unwrap_or_default().to_string_lossy();
     match &args.on.engine() {
         Some(engine) => args
             .on
             .carry_out(engine.as_ref(), &args.matrix, file, text, &gate),
-        None => args.matrix.carry_out(&name, &gate.cases, &WORDS),
+        None => {
+            let folder = Folder::of_file(&args.matrix.output.store, file);
+            if !args.matrix.list {
+                folder
+                    .claim(file)
+                    .map_err(|error| matrix::broken(&folder, error))?;
+            }
+            args.matrix
+                .carry_out(&folder.name().to_string_lossy(), &gate.cases, &WORDS)
+        }
     }
 }
 

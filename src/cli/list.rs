@@ -63,6 +63,12 @@ struct Row {
     /// The versions of a target that were tested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
+    /// Whether a target's programs are on this machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    installed: Option<bool>,
+    /// The command that installs a target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    install: Option<String>,
 }
 
 impl Row {
@@ -74,6 +80,8 @@ impl Row {
             definition: None,
             command: None,
             tried: Vec::new(),
+            installed: None,
+            install: None,
         }
     }
 }
@@ -118,10 +126,16 @@ fn nemesis_rows(family: &&Family) -> Vec<Row> {
 }
 
 fn target_row(target: &TargetKind) -> Row {
-    let description = targets::describe(target.name);
+    let row = Row::new("target", target.name, target.about);
+    let Ok(description) = targets::describe(target.name) else {
+        return row;
+    };
+    let packages = description.programs().filter_map(|(_, package)| package);
     Row {
-        tried: description.map_or_else(|_| Vec::new(), |target| target.tried),
-        ..Row::new("target", target.name, target.about)
+        installed: Some(description.is_installed()),
+        install: description.install_command(packages),
+        tried: description.tried,
+        ..row
     }
 }
 
@@ -205,11 +219,17 @@ pub fn main(args: &ListArgs) -> CommandResult {
         for row in group {
             let tried =
                 (!row.tried.is_empty()).then(|| format!("tested with {}", row.tried.join(", ")));
+            let install = row.install.filter(|_| args.kind == Some(Kind::Targets));
+            let status = install.map(|command| match row.installed {
+                Some(true) => "installed".to_owned(),
+                _ => format!("not installed: {command}"),
+            });
             let lines = [
                 row.definition.map(str::to_owned),
                 Some(row.about),
                 row.command,
                 tried,
+                status,
             ];
             let mut name = row.name;
             for line in lines.into_iter().flatten() {

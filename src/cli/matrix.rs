@@ -39,7 +39,7 @@ pub struct MatrixOptions {
 
     /// List the cases and seeds without running them
     #[arg(long)]
-    list: bool,
+    pub list: bool,
 
     /// Stop starting runs after this time. If time remains, faultbench shrinks the plans that found
     /// new unexpected violations, then runs more seeds of open-ended cases
@@ -95,7 +95,8 @@ pub fn plan(case: &Case, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.plan(seed, cannot)
 }
 
-fn run(case: &Case, seed: u64, cannot: &[&str], options: &Options) -> Ran {
+/// Runs a case with one seed.
+pub fn run(case: &Case, seed: u64, cannot: &[&str], options: &Options) -> Ran {
     let start = Instant::now();
     let results = plan(case, seed, cannot)
         .map_err(|failure| failure.message)
@@ -113,7 +114,7 @@ fn run(case: &Case, seed: u64, cannot: &[&str], options: &Options) -> Ran {
     }
 }
 
-fn list(cases: &[Case]) {
+pub fn list(cases: &[Case]) {
     for case in cases {
         let expected = case.expectation.text();
         let text = format!("{}: {expected}, seeds {}\n", case.name, case.seeds);
@@ -159,6 +160,9 @@ impl MatrixOptions {
             .output
             .enter(&outlines, started, progress::bar_on_terminal)?;
         let folder = Folder::of(&self.output.store, name);
+        let _held = folder
+            .hold(self.shard.is_some())
+            .map_err(|error| broken(&folder, error))?;
         let journal = folder.prepare(cases, self.shard, self.resume);
         let journal =
             journal.and_then(|()| Ok((folder.journal(self.shard)?, Reader::all(&folder)?)));

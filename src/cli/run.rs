@@ -283,10 +283,8 @@ impl Series {
             if results.interrupted {
                 break;
             }
-            if exit == Exit::Safety {
-                broken = Some(results.dir);
-            }
             if self.ends_with(exit) {
+                broken = Some(results.dir);
                 break;
             }
         }

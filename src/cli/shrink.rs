@@ -24,7 +24,7 @@ use crate::verdict::Exit;
 /// Several runs can share a core, because a run with a small plan is mostly idle.
 const RUNS_PER_CORE: usize = 2;
 
-/// Find the smallest plan that reproduces a run's violation
+/// Find the smallest plan that reproduces a run's violation or liveness failure
 ///
 /// Reruns the target with fewer operations, faults and nodes, and with shorter and milder faults.
 /// Timing varies between runs, so each candidate plan is repeated until it is clear whether it

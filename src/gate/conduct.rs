@@ -152,7 +152,7 @@ impl GateRun<'_> {
         if let Some(kind) = class::kind(&run) {
             let count = met.kinds.entry((case.name.clone(), kind)).or_default();
             *count += 1;
-            let broke = run.record.exit() == Exit::Safety;
+            let broke = run.record.is_finding();
             met.new
                 .extend(run.record.dir.clone().filter(|_| *count == 1 && broke));
         }

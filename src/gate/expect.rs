@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::record::Record;
+use crate::targets::version::parts;
 use crate::typed::whole;
 use crate::verdict::Exit;
 
@@ -14,6 +15,9 @@ pub struct Expectation {
     /// How many runs must show an expected anomaly.
     pub shown_min: u64,
     pub minimum: Minimum,
+    /// From this version of the target on, runs must be valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fixed_in: Option<String>,
 }
 
 /// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
@@ -64,12 +68,18 @@ impl Expectation {
         }
     }
 
+    /// Whether this version of the target should no longer show the anomalies.
+    pub fn is_fixed(&self, version: Option<&str>) -> bool {
+        let versions = self.fixed_in.as_deref().zip(version);
+        versions.is_some_and(|(fixed, version)| parts(version) >= parts(fixed))
+    }
+
     /// Checks a single run against the expectation.
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
         let known = |anomaly: &&String| self.anomalies.contains(anomaly);
         let exit = run.exit();
         match exit {
-            Exit::Safety if self.anomalies.is_empty() => {
+            Exit::Safety if self.anomalies.is_empty() || self.is_fixed(run.version.as_deref()) => {
                 return Some(Surprise::new(exit, run.sentence.clone()));
             }
             Exit::Safety => {
@@ -109,7 +119,8 @@ impl Expectation {
 
     /// Checks that an expected anomaly occurred in enough of a case's runs.
     pub fn missing(&self, runs: &[&Record]) -> Option<Surprise> {
-        if self.anomalies.is_empty() {
+        let is_fixed = |run: &&Record| self.is_fixed(run.version.as_deref());
+        if self.anomalies.is_empty() || runs.iter().any(is_fixed) {
             return None;
         }
         let shown = runs.iter().filter(|run| run.exit() == Exit::Safety).count() as u64;
@@ -135,6 +146,7 @@ mod tests {
         Expectation {
             anomalies: anomalies.iter().map(ToString::to_string).collect(),
             shown_min,
+            fixed_in: None,
             minimum: Minimum {
                 ok: 10,
                 faults: 1,
@@ -145,6 +157,17 @@ mod tests {
 
     fn code(surprise: Option<Surprise>) -> Option<u8> {
         surprise.map(|surprise| surprise.exit_code)
+    }
+
+    #[test]
+    fn a_fixed_version_must_be_valid() {
+        let (valid, lost) = (record(Exit::Valid, &[]), record(Exit::Safety, &["lost"]));
+        let mut expectation = expecting(&["lost"], 1);
+        for (fixed_in, is_fixed) in [("1.2", true), ("1.10", false)] {
+            expectation.fixed_in = Some(fixed_in.into());
+            assert_eq!(expectation.missing(&[&valid]).is_none(), is_fixed);
+            assert_eq!(expectation.surprise(&lost).is_some(), is_fixed);
+        }
     }
 
     #[test]

@@ -25,6 +25,7 @@ use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
 use crate::glossary;
 use crate::names::same;
+use crate::targets::version;
 use crate::typed::Whole;
 
 /// The options that form a case's default name. They precede all other options, in this order.
@@ -102,6 +103,7 @@ struct RawCase {
     expect: Expect,
     #[serde(alias = "at_least")]
     at_least: Option<Whole>,
+    fixed_in: Option<String>,
     #[serde(default)]
     minimum: Minimum,
     #[serde(default)]
@@ -199,10 +201,18 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
         }
         (least, _) => least.or(seeds).unwrap_or(1),
     };
+    if raw
+        .fixed_in
+        .as_ref()
+        .is_some_and(|fixed| version::parts(fixed).is_empty())
+    {
+        return Err("`fixed-in` takes a version number such as \"4.1\"".to_owned());
+    }
     Ok(Expectation {
         anomalies,
         shown_min,
         minimum: raw.minimum,
+        fixed_in: raw.fixed_in.clone(),
     })
 }
 

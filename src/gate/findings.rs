@@ -92,7 +92,7 @@ mod tests {
         let cases = all();
         let of_etcd = cases
             .iter()
-            .filter(|case| case.option("target") == Some("etcd"));
+            .filter(|case| matches!(case.option("target"), Some("etcd" | "patroni")));
         let with = versions.of(&cases);
         assert_eq!(with.len(), 2 * of_etcd.count());
         assert_eq!(with[1].option("binary"), Some("etcd=./b"));

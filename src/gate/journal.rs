@@ -10,7 +10,7 @@
 
 use std::collections::HashMap;
 use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
@@ -20,6 +20,9 @@ use super::records::Records;
 use super::shard::Shard;
 
 const CASES: &str = "cases.json";
+
+/// Holds the path of the gate file that owns the directory.
+const OWNER: &str = "gate-file";
 
 /// The label that replaces the shard in a journal's name if the gate is not sharded.
 const ALL: &str = "all";
@@ -31,6 +34,60 @@ pub struct Folder(PathBuf);
 impl Folder {
     pub fn of(store: &Path, gate: &str) -> Folder {
         Folder(store.join("gate").join(gate))
+    }
+
+    /// The directory for a gate file. If other files with the same name use the store, the
+    /// directories are `NAME`, `NAME~2` and so on. Call [`Folder::claim`] before writing.
+    pub fn of_file(store: &Path, file: &Path) -> Folder {
+        let (name, file) = (stem(file), file.canonicalize().ok());
+        let mut free = None;
+        let mut folder = Folder::of(store, &name);
+        for next in 2_u64.. {
+            let owner = fs::read_to_string(folder.0.join(OWNER)).map(PathBuf::from);
+            // Older directories have no owner. A missing owner may have moved with its checkout.
+            match owner.ok().filter(|owner| owner.exists()) {
+                None if !folder.0.exists() => break,
+                None => free = free.or(Some(folder)),
+                owner if owner == file => return folder,
+                Some(_) => {}
+            }
+            folder = Folder::of(store, &format!("{name}~{next}"));
+        }
+        free.unwrap_or(folder)
+    }
+
+    /// Reserves the directory for a gate file.
+    pub fn claim(&self, file: &Path) -> io::Result<()> {
+        fs::create_dir_all(&self.0)?;
+        // A pipe has no path.
+        let file = file.canonicalize().unwrap_or_default();
+        fs::write(self.0.join(OWNER), file.as_os_str().as_encoded_bytes())
+    }
+
+    /// Keeps other runs of this gate out until the file is dropped. Shards may run together.
+    pub fn hold(&self, is_sharded: bool) -> io::Result<File> {
+        self.lock("running.lock", is_sharded)
+    }
+
+    /// Like [`Folder::hold`], for the process that submits and follows the shards.
+    pub fn hold_for_job(&self) -> io::Result<[File; 2]> {
+        Ok([self.hold(true)?, self.lock("job.lock", false)?])
+    }
+
+    fn lock(&self, name: &str, is_shared: bool) -> io::Result<File> {
+        fs::create_dir_all(&self.0)?;
+        let file = File::options()
+            .read(true)
+            .append(true)
+            .create(true)
+            .open(self.0.join(name))?;
+        match if is_shared { file.try_lock_shared() } else { file.try_lock() } {
+            Err(TryLockError::WouldBlock) => Err(io::Error::other(
+                "another faultbench is using them; wait until it ends, or give another --store",
+            )),
+            // Some network file systems do not support locks.
+            Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
+        }
     }
 
     /// The directories of all gates in a store.
@@ -228,6 +285,31 @@ mod tests {
         let folder = Folder::of(store.path(), "nightly");
         folder.prepare(&[], None, false).unwrap();
         (store, folder)
+    }
+
+    #[test]
+    fn gate_files_with_the_same_name_keep_their_own_journals() {
+        let (store, _) = folder();
+        let claim = |dir: &str| {
+            let file = store.path().join(dir).join("nightly.toml");
+            fs::create_dir_all(store.path().join(dir)).unwrap();
+            fs::write(&file, "").unwrap();
+            let folder = Folder::of_file(store.path(), &file);
+            folder.claim(&file).unwrap();
+            folder.name().to_owned()
+        };
+        assert_eq!(
+            ["a", "b", "a", "b"].map(claim),
+            ["nightly", "nightly~2", "nightly", "nightly~2"]
+        );
+    }
+
+    #[test]
+    fn only_shards_share_a_directory() {
+        let (_store, folder) = folder();
+        let _held = (folder.hold_for_job().unwrap(), folder.hold(true).unwrap());
+        assert!(folder.hold(false).is_err());
+        assert!(folder.hold_for_job().is_err());
     }
 
     #[test]

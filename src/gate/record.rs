@@ -162,6 +162,11 @@ impl Record {
         Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
     }
 
+    /// Whether the store broke a guarantee, or served at first and then was not live.
+    pub fn is_finding(&self) -> bool {
+        self.exit() == Exit::Safety || self.exit() == Exit::Liveness && self.ok_ops > 0
+    }
+
     /// The run's first problem. Falls back to the summary sentence if no problem was recorded.
     pub fn problem(&self) -> String {
         let all = self.harness.iter().chain(&self.problems);

@@ -65,6 +65,7 @@ fn case(target: &str, workload: &str) -> Case {
         args: what.into_iter().chain(faults).collect(),
         seeds: Seeds::These(vec![1]),
         expectation: Expectation {
+            fixed_in: None,
             anomalies: Vec::new(),
             shown_min: 1,
             minimum: MINIMUM,

@@ -16,7 +16,7 @@ const INTRO: &str = "\
 `faultbench findings --page docs/findings.md` runs each command below with seeds 1, 2, … and
 generates this page. Runs without a violation were valid unless noted. *Lost* is the median share of
 acknowledged elements that were lost. The JSON file next to this page also has the largest loss and
-the median time until the first finding.
+the median time until the first finding. OpenSearch was measured with `--fabric loopback`.
 
 | command | version | violations | explanation |
 |---|---|---|---|
@@ -48,6 +48,9 @@ fn row(measured: &Measured, case: &Case) -> [String; 4] {
         result += &format!("; {runs} {verdict}");
     }
     let explanation = match (case.expectation.anomalies.is_empty(), measured.violations) {
+        (false, 0) if case.expectation.is_fixed(measured.version.as_deref()) => {
+            "Held: this version has the fix.".to_owned()
+        }
         (false, _) => case.about.clone(),
         (true, 0) => format!("Held: {}.", case.about),
         (true, _) => format!("**Broken**: {}.", case.about),

@@ -70,16 +70,24 @@ fn word(state: State) -> (&'static str, &'static str) {
     }
 }
 
+/// Names the system and its version. Must match `place` in the script.
+fn system(run: &Entry) -> String {
+    match run.version.as_str() {
+        "" => run.system.clone(),
+        version => format!("{} ({version})", run.system),
+    }
+}
+
 /// The number of runs per verdict.
 type Counts = BTreeMap<(&'static str, &'static str), usize>;
 
 /// Renders a table of verdicts by system, workload and fault. Clicking a count filters the runs.
 fn matrix(runs: &[Entry]) -> String {
-    let mut rows: BTreeMap<(&str, &str), BTreeMap<&str, Counts>> = BTreeMap::new();
+    let mut rows: BTreeMap<(String, &str), BTreeMap<&str, Counts>> = BTreeMap::new();
     let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
     for run in runs.iter().filter(|run| !run.system.is_empty()) {
         *columns.entry(&run.nemesis).or_default() += 1;
-        let row = rows.entry((&run.system, &run.workload)).or_default();
+        let row = rows.entry((system(run), &run.workload)).or_default();
         let cell = row.entry(&run.nemesis).or_default();
         *cell.entry(word(run.state)).or_default() += 1;
     }
@@ -187,7 +195,7 @@ fn row(out: &mut String, run: &Entry, place: &Place<'_>) {
         escape(&clipped(&what(run), WHAT_CHARS_MAX)),
     );
     for cell in [
-        format!("{} {}", run.system, run.version),
+        system(run),
         run.workload.clone(),
         run.nemesis.clone(),
         run.seed.to_string(),

@@ -8,7 +8,7 @@ use faultbench_checkers::check::report::Report;
 use serde::Serialize;
 
 use super::recorded::Recorded;
-use super::reruns::{Reproduction, Reruns, Settings, StopReason, Watch};
+use super::reruns::{Reproduction, Reruns, Settings, StopReason, Watch, was_not_live};
 use super::simulations::{self, Simulations};
 use super::violation::Violation;
 use super::{Smallest, smallest};
@@ -86,12 +86,7 @@ pub fn shrink(
     let _held = run.hold();
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
-    let violation = Violation::of(&report).ok_or_else(|| {
-        let (run, validity) = (run.path().display(), report.validity.name());
-        ShrinkError::Unfit(format!(
-            "{run}: its history is {validity}, so there is no violation to shrink"
-        ))
-    })?;
+    let violation = violation(run, &report)?;
     let same = report.findings.iter();
     let same: Vec<_> = same
         .filter(|found| found.anomaly == violation.anomaly)
@@ -138,6 +133,17 @@ pub fn shrink(
         runs,
         seconds: started.elapsed().as_secs_f64(),
         violation,
+    })
+}
+
+/// The failure to preserve. A safety violation takes precedence over a liveness failure.
+fn violation(run: &RunDir, report: &Report) -> Result<Violation, ShrinkError> {
+    let not_live = || was_not_live(run).then(Violation::not_live);
+    Violation::of(report).or_else(not_live).ok_or_else(|| {
+        let (run, validity) = (run.path().display(), report.validity.name());
+        ShrinkError::Unfit(format!(
+            "{run}: its history is {validity}, so there is no violation to shrink"
+        ))
     })
 }
 

@@ -106,8 +106,15 @@ impl Recorded {
 
     /// Replaces the planned calls with the calls recorded in the load phase.
     fn take_calls(&mut self, history: &[Op]) -> Result<(), String> {
-        let planned = self.plan.ops.iter();
-        let known = planned.map(|PlannedOp { call, .. }| {
+        // Workers also send probes while a client keeps failing.
+        let probe = self
+            .plan
+            .setting
+            .workload()
+            .ok()
+            .map(|workload| workload.probe());
+        let planned = self.plan.ops.iter().map(|op| &op.call);
+        let known = probe.iter().chain(planned).map(|call| {
             let signature = signature(call.f().into(), call.key(), call.value());
             (signature, call.clone())
         });

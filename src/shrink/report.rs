@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::example::CALLS_MAX;
 use super::of_run::Shrunk;
 use super::reruns::Reproduction;
+use super::violation::Violation;
 use crate::link::conditions::Conditions;
 use crate::plan::Plan;
 use crate::report::explanation;
@@ -124,8 +125,10 @@ fn shown_by(seen: &Reproduction) -> String {
 
 /// The lines of a gate case that runs the plan and expects its anomalies.
 fn gate_case(shrunk: &Shrunk) -> Vec<String> {
-    // Gates do not run Maelstrom nodes.
-    if shrunk.plan.setting.target == crate::maelstrom::TARGET {
+    // Gates do not run Maelstrom nodes, and cannot expect a liveness failure.
+    if shrunk.violation == Violation::not_live()
+        || shrunk.plan.setting.target == crate::maelstrom::TARGET
+    {
         return Vec::new();
     }
     let mut anomalies = shrunk.reproduction.anomalies.clone();

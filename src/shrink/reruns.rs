@@ -18,11 +18,11 @@ use tokio::task::JoinSet;
 use super::Trial;
 use super::example;
 use super::odds::Odds;
-use super::violation::Violation;
+use super::violation::{Violation, liveness_failure};
 use crate::explanation::Explanation;
 use crate::plan::Plan;
 use crate::store::RunDir;
-use crate::verdict::Exit;
+use crate::verdict::{Exit, Part};
 
 /// Give up after this many consecutive harness failures.
 const BROKEN_MAX: usize = 3;
@@ -265,6 +265,18 @@ struct Results {
     report: Option<Report>,
     explanations: Vec<Explanation>,
     dir: PathBuf,
+    verdict: Verdict,
+}
+
+#[derive(Deserialize, Default)]
+struct Verdict {
+    liveness: Part,
+}
+
+/// Whether a stored run has a liveness problem.
+pub(super) fn was_not_live(run: &RunDir) -> bool {
+    let text = std::fs::read(run.results()).unwrap_or_default();
+    serde_json::from_slice::<Results>(&text).is_ok_and(|results| !results.verdict.liveness.ok())
 }
 
 #[derive(Deserialize)]
@@ -281,6 +293,9 @@ impl Results {
     }
 
     fn shows(&self, violation: &Violation) -> bool {
+        if *violation == Violation::not_live() {
+            return self.example(violation).is_some();
+        }
         let anomalies = self.explanations.iter().map(|finding| &*finding.anomaly);
         self.violated()
             .is_some_and(|report| violation.is_among(&report.checker, anomalies))
@@ -292,13 +307,18 @@ impl Results {
     }
 
     fn example(&self, violation: &Violation) -> Option<Explanation> {
+        let history = || RunDir::open(&self.dir).read_history().unwrap_or_default();
+        if *violation == Violation::not_live() {
+            let history = history();
+            let failure = liveness_failure(&self.verdict.liveness.problems, &history)?;
+            return Some(example::of(failure, history));
+        }
         self.violated()?;
         let finding = self
             .explanations
             .iter()
             .find(|finding| finding.anomaly == violation.anomaly)?;
-        let history = RunDir::open(&self.dir).read_history().unwrap_or_default();
-        Some(example::of(finding.clone(), history))
+        Some(example::of(finding.clone(), history()))
     }
 }
 

@@ -10,7 +10,7 @@ use faultbench_checkers::registry::Words;
 use super::Trial;
 use super::example;
 use super::reruns::Watch;
-use super::violation::Violation;
+use super::violation::{Violation, liveness_failure};
 use crate::analysis::{Examples, Limits};
 use crate::explanation::{Context, Explanation};
 use crate::plan::Plan;
@@ -43,6 +43,13 @@ impl Trial for Simulations<'_> {
         let left = self.until.checked_duration_since(Instant::now())?;
         self.watch.trying(plan, self.runs);
         self.runs += 1;
+        if *self.violation == Violation::not_live() {
+            let fails = example(plan, self.violation).is_some();
+            if fails {
+                self.watch.smaller(plan, self.runs);
+            }
+            return Some(fails);
+        }
         let limits = Limits {
             wall: left,
             examples: Examples::Unseen,
@@ -68,6 +75,10 @@ pub fn example(plan: &Plan, violation: &Violation) -> Option<Explanation> {
     } = Judged::of(plan.clone(), Limits::default()).ok()?;
     let reader = formats::open(Box::new(Cursor::new(history)), "", ReadOptions::default()).ok()?;
     let history: Vec<_> = reader.map_while(Result::ok).collect();
+    if *violation == Violation::not_live() {
+        let failure = liveness_failure(&results.verdict.liveness.problems, &history)?;
+        return Some(example::of(failure, history));
+    }
     let context = Context {
         words: &Words::default(),
         statistics: &results.statistics?,

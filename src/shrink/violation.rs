@@ -2,8 +2,32 @@
 
 use std::fmt;
 
+use faultbench_checkers::Op;
 use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::history::events::{Phase, Timeline};
 use serde::Serialize;
+
+use crate::explanation::Explanation;
+
+/// Explains a run's first liveness problem. Returns `None` if there is none, or if the cluster
+/// failed before the load began: such a failure does not depend on the plan.
+pub fn liveness_failure(problems: &[String], history: &[Op]) -> Option<Explanation> {
+    let problem = problems.first()?;
+    let mut timeline = Timeline::default();
+    for op in history {
+        timeline.push(op);
+    }
+    let has_load = timeline
+        .phases()
+        .iter()
+        .any(|(phase, _)| *phase == Phase::Load);
+    has_load.then(|| Explanation {
+        anomaly: Violation::not_live().anomaly,
+        title: "Not live".to_owned(),
+        text: problem.clone(),
+        operations: Vec::new(),
+    })
+}
 
 /// Identifies a violation by checker and anomaly. Other failures do not count as reproductions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -15,6 +39,14 @@ pub struct Violation {
 }
 
 impl Violation {
+    /// A node crashed, or the store did not recover.
+    pub fn not_live() -> Violation {
+        Violation {
+            checker: "liveness".to_owned(),
+            anomaly: "not-live".to_owned(),
+        }
+    }
+
     /// The report's first violation, if any.
     pub fn of(report: &Report) -> Option<Violation> {
         let finding = report.findings.first();

@@ -19,6 +19,7 @@ pub struct Entry {
     pub state: State,
     /// RFC 3339; empty if not recorded.
     pub started: String,
+    /// The target, with its planted bug and options.
     pub system: String,
     /// The target's version number; empty if unknown.
     pub version: String,
@@ -244,10 +245,15 @@ impl Entry {
     fn with(self, setting: &Setting) -> Entry {
         let name = setting.target_name();
         let nemesis: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
+        let options = setting
+            .options
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"));
+        let changes: Vec<String> = setting.bug.iter().cloned().chain(options).collect();
         Entry {
-            system: match &setting.bug {
-                Some(bug) => format!("{name} with {bug}"),
-                None => name.to_owned(),
+            system: match &changes[..] {
+                [] => name.to_owned(),
+                changes => format!("{name} with {}", changes.join(" ")),
             },
             workload: setting.workload.clone(),
             nemesis: if nemesis.is_empty() { "none".to_owned() } else { nemesis.join(", ") },

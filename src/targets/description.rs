@@ -6,6 +6,7 @@ mod client;
 mod custom;
 mod hosts;
 pub mod http;
+mod lists;
 mod nodes;
 mod process;
 mod security;
@@ -30,6 +31,7 @@ use crate::names;
 use crate::typed;
 pub use client::{ClientKind, ClientPlacement, Database};
 pub use custom::{CustomCheck, CustomFault};
+pub use lists::NodeList;
 pub use nodes::Nodes;
 pub use process::{On, Probe, ProcessKind, Start};
 pub use security::{LoginSettings, TlsSettings};
@@ -60,6 +62,11 @@ pub struct Description {
     /// The template for each node in `{peers}`.
     #[serde(default = "one_peer")]
     pub peers: Template,
+    /// More placeholders that list all nodes, by name.
+    #[serde(default)]
+    pub lists: BTreeMap<String, NodeList>,
+    /// The command that installs the target. faultbench prints the command, but never runs it.
+    pub install: Option<String>,
     #[serde(default, deserialize_with = "typed::list")]
     pub workloads: Vec<String>,
     /// The consistency models to check for each workload, overriding the workload's default. An
@@ -256,6 +263,8 @@ impl Description {
         self.check_promises()?;
         self.check_options()?;
         let mut known: Vec<&str> = self.options.keys().map(String::as_str).collect();
+        self.check_lists(&known)?;
+        known.extend(self.lists.keys().map(String::as_str));
         if self.client == ClientKind::Embedded {
             known.push("config");
         }
@@ -395,7 +404,7 @@ impl Description {
     pub fn clients_keep_to_their_node(&self) -> bool {
         let client = self.client.templates().into_iter();
         let mut templates = client.chain(self.env.values());
-        let of_others = |text: &Template| text.names(&["peers", "others", "first"]);
+        let of_others = |text: &Template| self.lists_nodes(text) || text.names(&["first"]);
         self.clients == ClientPlacement::Outside
             && !self.client_finds_primary
             && !templates.any(of_others)

@@ -8,6 +8,7 @@ mod gateway;
 mod kv;
 mod leadership;
 mod lock;
+mod watch;
 
 use futures_util::future::BoxFuture;
 use std::time::Duration;
@@ -26,6 +27,7 @@ use gateway::{Gateway, GatewayError};
 use kv::Kv;
 use leadership::Leadership;
 use lock::Lock;
+use watch::Watcher;
 
 /// Must match the target file.
 const PEER_PORT: u16 = 2380;
@@ -72,6 +74,7 @@ impl Driver for Etcd {
                 serializable: self.choices.serializable,
             },
             lock: Lock::new(seat, self.choices),
+            watcher: Watcher::default(),
         })
     }
 
@@ -140,6 +143,7 @@ async fn remove(gateway: &mut Gateway, url: &str, add_back: bool) -> Result<Stri
 struct Connection {
     kv: Kv,
     lock: Lock,
+    watcher: Watcher,
 }
 
 impl Client for Connection {
@@ -156,6 +160,10 @@ impl Client for Connection {
                     self.kv.bank(call).await
                 }
                 Call::Txn { ops } => self.kv.transact(call, ops).await,
+                Call::Put { key, value } => watch::put(&mut self.kv.gateway, *key, *value)
+                    .await
+                    .unwrap_or_else(|error| error.outcome(call)),
+                Call::Watch { key } => self.watcher.watch(&mut self.kv, *key).await,
                 Call::Inspect => leadership::inspect(&mut self.kv.gateway).await,
                 _ => unsupported(call),
             }

@@ -7,10 +7,10 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http_body_util::{BodyExt, Full};
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{HeaderMap, Method, Request, StatusCode};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 
 use super::seat::{ClientLocation, connected};
@@ -69,6 +69,35 @@ impl Http {
         path: &str,
         body: Vec<u8>,
     ) -> Result<Answer, HttpError> {
+        let response = self.send(method, path, body).await?;
+        // Reuse the connection only after a complete response.
+        let sender = self.open.take();
+        let status = response.status();
+        let body = response.into_body().collect().await;
+        let body = body.map_err(|error| HttpError::InDoubt(error.to_string()))?;
+        self.open = sender;
+        Ok(Answer {
+            status,
+            body: body.to_bytes(),
+        })
+    }
+
+    /// Posts a request whose response is a stream. Later requests use another connection.
+    pub async fn stream(&mut self, path: &str, body: Vec<u8>) -> Result<Incoming, HttpError> {
+        let response = self.send(Method::POST, path, body).await?;
+        self.open = None;
+        match response.status() {
+            status if status.is_success() => Ok(response.into_body()),
+            status => Err(HttpError::InDoubt(format!("{path} returned {status}"))),
+        }
+    }
+
+    async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Vec<u8>,
+    ) -> Result<Response<Incoming>, HttpError> {
         let mut sender = self.sender().await?;
         let mut request = Request::builder();
         if let Some(authorization) = &self.authorization {
@@ -90,14 +119,8 @@ impl Http {
                 HttpError::InDoubt(error.to_string())
             }
         })?;
-        let status = response.status();
-        let body = response.into_body().collect().await;
-        let body = body.map_err(|error| HttpError::InDoubt(error.to_string()))?;
         self.open = Some(sender);
-        Ok(Answer {
-            status,
-            body: body.to_bytes(),
-        })
+        Ok(response)
     }
 
     /// Returns the open connection, connecting first if necessary.

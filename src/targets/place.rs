@@ -27,6 +27,13 @@ pub struct Place<'a> {
 impl Place<'_> {
     /// The value of a placeholder. `None` if the name is unknown.
     pub fn value(&self, name: &str) -> Option<String> {
+        if let Some(list) = self.description.lists.get(name) {
+            let nodes =
+                NodeId::all(self.addresses.len()).filter(|node| !self.removed.contains(node));
+            let entries = nodes.map(|node| Place { node, ..*self }.render(&list.each));
+            let separator = list.separator.as_deref().unwrap_or(",");
+            return Some(entries.collect::<Vec<_>>().join(separator));
+        }
         self.common(name).or_else(|| {
             let chosen = self.options.get(name)?;
             let meaning = self.description.options.get(name)?.means.get(chosen);

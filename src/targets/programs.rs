@@ -7,6 +7,8 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::description::Description;
+
 /// Directories that contain server programs but are often missing from PATH, even for root.
 const SERVERS: &[&str] = &[
     "/usr/local/sbin",
@@ -58,7 +60,7 @@ pub fn path(given: &Given) -> OsString {
 /// bare name is looked up in the search directories.
 pub fn find(
     program: &str,
-    package: Option<&str>,
+    install: Option<&str>,
     dir: &Path,
     given: &Given,
 ) -> Result<PathBuf, String> {
@@ -82,12 +84,32 @@ pub fn find(
         .into_iter()
         .find_map(|place| Some(place.join(program)).filter(is_file))
         .ok_or_else(|| {
-            let install = match package {
-                Some(package) => format!("install it (`apt-get install {package}`)"),
+            let install = match install {
+                Some(command) => format!("install it (`{command}`)"),
                 None => "install it".to_owned(),
             };
             format!("{program} is not on this machine: {install}, or give --binary {program}=PATH")
         })
+}
+
+impl Description {
+    /// The target's `install` command, or else the command that installs these Debian packages.
+    pub fn install_command<'a>(
+        &self,
+        packages: impl IntoIterator<Item = &'a str>,
+    ) -> Option<String> {
+        let mut packages: Vec<&str> = packages.into_iter().collect();
+        packages.sort_unstable();
+        packages.dedup();
+        let apt = (!packages.is_empty()).then(|| format!("apt-get install {}", packages.join(" ")));
+        self.install.clone().or(apt)
+    }
+
+    /// Whether the target's programs are on this machine. Ignores names that have placeholders.
+    pub fn is_installed(&self) -> bool {
+        let mut names = self.programs().map(|(name, _)| name.render(|_| None));
+        names.all(|name| name.contains('{') || find(&name, None, &self.dir, &Given::new()).is_ok())
+    }
 }
 
 #[cfg(test)]
@@ -98,7 +120,13 @@ mod tests {
     fn a_missing_program_is_reported_with_its_package() {
         let none = BTreeMap::new();
         let dir = Path::new("/");
-        let problem = find("no-such-program", Some("the-package"), dir, &none).unwrap_err();
+        let problem = find(
+            "no-such-program",
+            Some("apt-get install the-package"),
+            dir,
+            &none,
+        )
+        .unwrap_err();
         assert!(problem.contains("apt-get install the-package"), "{problem}");
         assert!(
             problem.contains("--binary no-such-program=PATH"),

@@ -6,6 +6,7 @@
 pub mod calls;
 pub mod client;
 pub mod error;
+mod failover;
 #[cfg(feature = "databases")]
 mod mysql;
 #[cfg(feature = "databases")]
@@ -55,6 +56,11 @@ pub trait Dialect: Send + Sync {
 
     /// The statement that sets the connection's isolation level.
     fn set_isolation(&self, level: &str) -> String;
+
+    /// A query that returns 0 if the server accepts writes.
+    fn read_only(&self) -> &'static str {
+        "SELECT 0"
+    }
 
     fn connect<'a>(
         &'a self,

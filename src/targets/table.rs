@@ -126,4 +126,40 @@ pub const TARGETS: &[TargetKind] = &[
         description: include_str!("files/tarantool.toml"),
         driver: Some(tarantool::driver),
     },
+    TargetKind {
+        name: "patroni",
+        about: "PostgreSQL with automatic failover by Patroni and etcd",
+        description: include_str!("ready/patroni.toml"),
+        driver: None,
+    },
+    TargetKind {
+        name: "mongodb",
+        about: "a MongoDB replica set, with a choice of read and write concerns",
+        description: include_str!("ready/mongodb.toml"),
+        driver: None,
+    },
+    TargetKind {
+        name: "consul",
+        about: "Consul's key-value store; every node is a server",
+        description: include_str!("ready/consul.toml"),
+        driver: None,
+    },
+    TargetKind {
+        name: "couchdb",
+        about: "CouchDB: every node accepts writes, even during a partition",
+        description: include_str!("ready/couchdb.toml"),
+        driver: None,
+    },
+    TargetKind {
+        name: "opensearch",
+        about: "OpenSearch: one shard with a copy on every node",
+        description: include_str!("ready/opensearch.toml"),
+        driver: None,
+    },
+    TargetKind {
+        name: "rabbitmq-streams",
+        about: "RabbitMQ: one stream with a replica on every node",
+        description: include_str!("ready/rabbitmq-streams.toml"),
+        driver: None,
+    },
 ];

@@ -48,9 +48,16 @@ pub fn first_line(text: &str) -> Option<String> {
 /// Extracts the version number, such as `7.0.15` from `Redis server v=7.0.15 sha=…`.
 pub fn number(version: &str) -> &str {
     let is_part = |c: char| c.is_ascii_alphanumeric() || ".-+".contains(c);
-    let mut words = version.split(|c| !is_part(c));
+    let words = version.split(|c| !is_part(c));
+    let mut words = words.map(|word| word.strip_prefix('v').unwrap_or(word));
     let number = |word: &&str| word.contains('.') && word.starts_with(|c: char| c.is_ascii_digit());
     words.find(number).unwrap_or(version)
+}
+
+/// The numeric parts of a version, for ordering. Empty if the text has no version number.
+pub fn parts(version: &str) -> Vec<u64> {
+    let parts = number(version).split(['.', '-', '+']);
+    parts.map_while(|part| part.parse().ok()).collect()
 }
 
 #[cfg(test)]
@@ -61,6 +68,7 @@ mod tests {
     fn the_number_of_a_version_is_found() {
         assert_eq!(number("Redis server v=7.0.15 sha=00000000:0"), "7.0.15");
         assert_eq!(number("etcd Version: 3.4.23"), "3.4.23");
+        assert_eq!(number("Consul v1.7.3"), "1.7.3");
         assert_eq!(number("unknown"), "unknown");
     }
 }

@@ -3,6 +3,8 @@
 //! Tests that need namespaces are ignored if the host forbids them.
 
 #[cfg(target_os = "linux")]
+mod campaign;
+#[cfg(target_os = "linux")]
 mod clients;
 #[cfg(target_os = "linux")]
 mod compare;
@@ -58,6 +60,7 @@ fn main() -> std::process::ExitCode {
     let tests = [
         real::TESTS,
         faults::TESTS,
+        campaign::TESTS,
         extending::TESTS,
         compare::TESTS,
         shrink::TESTS,

@@ -106,7 +106,7 @@ fn built_in_targets() -> String {
         packages.sort_unstable();
         packages.dedup();
         assert_eq!(
-            packages.is_empty(),
+            packages.is_empty() && target.install.is_none(),
             target.tried.is_empty(),
             "{} needs `tried`",
             kind.name
@@ -116,12 +116,12 @@ fn built_in_targets() -> String {
             kind.about.to_owned(),
             target.nodes.default.to_string(),
             code(&target.workloads),
-            code(packages),
+            code(target.install_command(packages)),
             target.tried.join(", "),
         ];
         cells.join(" | ")
     };
-    let header = "target | description | nodes | workloads | package | tested versions";
+    let header = "target | description | nodes | workloads | installation | tested versions";
     table(header, TARGETS.iter().map(row))
 }
 

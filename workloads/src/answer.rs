@@ -22,6 +22,9 @@ enum Returns {
     Steps,
     Leader,
     States,
+    /// The optional revision of a write.
+    Revision,
+    Events,
     /// Any value, which the checker interprets.
     Anything,
 }
@@ -47,6 +50,8 @@ impl Returns {
             Call::ReadSet | Call::Drain => Returns::Numbers,
             Call::ReadAccounts { .. } => Returns::Balances,
             Call::Txn { .. } => Returns::Steps,
+            Call::Put { .. } => Returns::Revision,
+            Call::Watch { .. } => Returns::Events,
             Call::Inspect => Returns::Leader,
             Call::Breaker => Returns::States,
             Call::Echo { .. } | Call::Send { .. } | Call::Poll { .. } => Returns::Anything,
@@ -56,6 +61,8 @@ impl Returns {
     fn in_words(self) -> &'static str {
         match self {
             Returns::Nothing => "no value; report a declined call as `fail`",
+            Returns::Revision => "the write's revision (a whole number) or null",
+            Returns::Events => "a list of [revision, value] pairs of whole numbers",
             Returns::Anything => "a value",
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
@@ -94,6 +101,18 @@ impl Call {
             }
             (Returns::Identifier, Some(id @ (Value::Int(_) | Value::Str(_)))) => Some(id.clone()),
             (Returns::Numbers, Some(value)) => numbers(value).map(|numbers| ints(&numbers)),
+            (Returns::Revision, None | Some(Value::Nil)) => return Ok(None),
+            (Returns::Revision, Some(revision @ Value::Int(_))) => {
+                Some(Value::List(vec![self.value(), revision.clone()]))
+            }
+            (Returns::Events, Some(Value::Nil)) => Some(ints(&[])),
+            (Returns::Events, Some(value)) => {
+                let is_pair = |event| numbers(event).is_some_and(|pair| pair.len() == 2);
+                value
+                    .as_items()
+                    .filter(|events| events.iter().all(is_pair))
+                    .map(|_| value.clone())
+            }
             (Returns::Anything, value) => value.cloned(),
             (Returns::Balances, Some(value)) => balances(value),
             (Returns::Steps, Some(value)) => self.completed(value),

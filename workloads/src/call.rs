@@ -63,6 +63,10 @@ pub enum Call {
     Send { key: i64, message: i64 },
     /// Reads the messages that the client has not seen yet from the logs `key` and `key + 1`.
     Poll { key: i64 },
+    /// Writes a watched register, and may return the write's revision.
+    Put { key: i64, value: i64 },
+    /// Returns the changes of a register since the client's previous `Watch` of that register.
+    Watch { key: i64 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,7 +144,8 @@ impl Call {
                 "read"
             }
             Call::Custom { call } => call.f,
-            Call::Write { .. } => "write",
+            Call::Write { .. } | Call::Put { .. } => "write",
+            Call::Watch { .. } => "watch",
             Call::Cas { .. } => "cas",
             Call::Add { .. } | Call::Increment { .. } => "add",
             Call::Inc { .. } => "inc",
@@ -167,7 +172,7 @@ impl Call {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),
             Call::Custom { call } => call.f == "read",
-            _ => matches!(self.f(), "read" | "inspect" | "breaker"),
+            _ => matches!(self.f(), "read" | "inspect" | "breaker" | "watch"),
         }
     }
 
@@ -179,6 +184,8 @@ impl Call {
             | Call::Cas { key, .. }
             | Call::Inc { key }
             | Call::Poll { key }
+            | Call::Put { key, .. }
+            | Call::Watch { key }
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
             Call::Custom { call } => json::value(call.key.as_ref()?),
@@ -193,7 +200,7 @@ impl Call {
             Call::Custom { ref call } => json::value(&call.value).unwrap_or_default(),
             Call::Increment { by } => Value::Int(by),
             Call::Enqueue { element } => Value::Int(element),
-            Call::Write { value, .. } => Value::Int(value),
+            Call::Write { value, .. } | Call::Put { value, .. } => Value::Int(value),
             Call::Cas { old, new, .. } => Value::List(vec![Value::Int(old), Value::Int(new)]),
             Call::Add { element } | Call::Broadcast { element } => Value::Int(element),
             Call::OpenAccounts { accounts, balance } => {

@@ -25,6 +25,7 @@ pub mod set;
 mod table;
 pub mod transactions;
 pub mod unique_ids;
+pub mod watch;
 mod workload;
 
 pub use call::{Call, CustomCall, Step, ints};

@@ -3,7 +3,7 @@
 use crate::workload::WorkloadKind;
 use crate::{
     bank, breaker, counter, kv_mixed, last_write, leader_election, lock, maelstrom, monotonic,
-    queue, register, sessions, set, transactions, unique_ids,
+    queue, register, sessions, set, transactions, unique_ids, watch,
 };
 
 pub const WORKLOADS: &[WorkloadKind] = &[
@@ -86,6 +86,11 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         name: "unique-ids",
         about: "requests IDs from all nodes; no ID is issued twice",
         build: || Box::new(unique_ids::UniqueIds),
+    },
+    WorkloadKind {
+        name: "watch",
+        about: "writes and watches registers; every change arrives once and in order",
+        build: || Box::new(watch::Watches),
     },
 ];
 

@@ -89,13 +89,13 @@ impl OnOptions {
         let began = SystemTime::now().duration_since(UNIX_EPOCH);
         let store = &*matrix.output.store;
         let job = Job {
-            name: name.clone().into_owned(),
+            name: name.into_owned(),
             file: file.display().to_string(),
             text,
             program: program.display().to_string(),
             args: matrix.worker_args(),
             store: store.display().to_string(),
-            folder: Folder::of(store, &name),
+            folder: Folder::of_file(store, file),
             resources: self.resources.or(&gate.on),
             began_s: began.unwrap_or_default().as_secs(),
         };
@@ -105,6 +105,8 @@ impl OnOptions {
             return Ok(crate::verdict::Exit::Valid);
         }
         let broken = |error| matrix::broken(&job.folder, error);
+        job.folder.claim(file).map_err(broken)?;
+        let _held = job.folder.hold_for_job().map_err(broken)?;
         let prepared = job.folder.prepare(&gate.cases, None, matrix.resume);
         let known = prepared.and_then(|()| Reader::all(&job.folder));
         let known = Summary::of(&gate.cases, &known.map_err(broken)?);

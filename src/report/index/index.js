@@ -14,7 +14,8 @@ const runs = data.map((run, n) => {
     run.sentence, ...run.anomalies];
   return {
     ...run, word, row: rows[n], look: chip.className.replace("chip ", ""),
-    place: `${run.system}, ${run.workload}`, text: told.join(" ").toLowerCase(),
+    place: `${run.system}${run.version && ` (${run.version})`}, ${run.workload}`,
+    text: told.join(" ").toLowerCase(),
   };
 });
 

@@ -147,7 +147,7 @@ impl Description {
             !self
                 .shell
                 .iter()
-                .any(|word| word.names(&["ip", "first", "peers", "others"])),
+                .any(|word| word.names(&["ip", "first"]) || self.lists_nodes(word)),
             "addresses are unknown until `shell` has run; use {host} or {n} in `shell`",
         )?;
         require(

@@ -41,6 +41,8 @@ fn every_built_in_description_is_sound() {
 
 #[test]
 fn invalid_fields_are_reported() {
+    assert!(problem("nodes = 3", "nodes = 3\nlists.all.each = '{all}'").contains("nested"));
+    assert!(problem("nodes = 3", "nodes = 3\nlists.ip.each = '{n}'").contains("unused name"));
     assert!(problem("{port}", "{prot}").contains("no placeholder {prot}"));
     assert!(problem("[\"register\"]", "[\"regster\"]").contains("no workload \"regster\""));
     assert!(problem("nodes = 3", "nodes = 0").contains("`nodes` needs 1 <= min"));

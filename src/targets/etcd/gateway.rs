@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use faultbench_workloads::{Call, Outcome};
 use hyper::Method;
+use hyper::body::Incoming;
 use serde_json::{Value as Json, json};
 
 use crate::targets::access::Access;
@@ -82,6 +83,13 @@ impl Gateway {
             tokens().remove(&self.server);
         }
         answer
+    }
+
+    /// Opens a stream of responses, with the login of the previous request.
+    pub async fn stream(&mut self, path: &str, request: &Json) -> Result<Incoming, HttpError> {
+        self.http
+            .stream(path, request.to_string().into_bytes())
+            .await
     }
 
     async fn post(&mut self, path: &str, request: &Json) -> Result<Json, GatewayError> {

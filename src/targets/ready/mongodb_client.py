@@ -3,6 +3,7 @@
 import sys
 from contextlib import contextmanager
 
+from bson import Timestamp
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError, ServerSelectionTimeoutError
 from pymongo.read_concern import ReadConcern
@@ -100,12 +101,40 @@ class Transactions(Mongo):
         return [f, key, value]
 
 
+class Watch(Mongo):
+    """Change streams. A revision is a cluster time."""
+
+    # Shared by all instances, so that a watch resumes after the client has reconnected.
+    tokens = {}
+
+    def write(self, key, value):
+        with self.driver.start_session() as session:
+            self.documents.insert_one({"key": key, "value": value}, session=session)
+            return revision(session.operation_time)
+
+    def watch(self, key):
+        documents = self.documents.with_options(read_concern=ReadConcern("majority"))
+        token, events = self.tokens.get(key), []
+        start = {"resume_after": token} if token else {"start_at_operation_time": Timestamp(1, 0)}
+        pipeline = [{"$match": {"fullDocument.key": key}}]
+        with documents.watch(pipeline, max_await_time_ms=1, **start) as stream:
+            while change := stream.try_next():
+                events.append([revision(change["clusterTime"]), change["fullDocument"]["value"]])
+            self.tokens[key] = stream.resume_token
+        return events
+
+
+def revision(timestamp):
+    return timestamp.time * 1_000_000 + timestamp.inc
+
+
 WORKLOADS = {
     "bank": Bank,
     "list-append": Transactions,
     "register": Registers,
     "rw-register": Transactions,
     "set": Set,
+    "watch": Watch,
 }
 
 

@@ -1,7 +1,6 @@
 """A PostgreSQL client that connects to any node that accepts writes."""
 
 import random
-import re
 import sys
 from contextlib import contextmanager
 
@@ -12,8 +11,8 @@ from skeleton.faultbench_client import Declined, no_effect, serve
 
 
 class Postgres:
-    def __init__(self, peers, port, isolation):
-        hosts = re.findall(r"//([^:]+):", peers)
+    def __init__(self, addresses, port, isolation):
+        hosts = addresses.split(",")
         # With a fixed order, a paused first node would block every client.
         random.shuffle(hosts)
         self.connection = psycopg2.connect(

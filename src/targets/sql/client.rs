@@ -7,7 +7,7 @@ use faultbench_workloads::{Call, Outcome};
 use super::calls::Calls;
 use super::error::SqlError;
 use super::tables::Tables;
-use super::{Connection, Dialect};
+use super::{Connection, Dialect, failover};
 use crate::runner::client::Client;
 use crate::targets::description::Database;
 use crate::targets::seat::ClientLocation;
@@ -111,7 +111,7 @@ impl SqlClient {
         let settings = settings.map_err(|problem| SqlError::Misconfigured(problem.clone()))?;
         if self.open[purpose].is_none() {
             let url = settings.urls[purpose].as_deref().unwrap_or_default();
-            let connected = self.dialect.connect(&self.seat, url).await;
+            let connected = failover::connect(self.dialect, &self.seat, url, purpose == ALL).await;
             let mut connection = connected.map_err(SqlError::before_commit)?;
             for statement in &settings.session {
                 let made = connection.run(statement).await;

@@ -36,6 +36,10 @@ const MISCONFIGURED: &[u16] = &[1044, 1045, 1049];
 pub struct Mysql;
 
 impl Dialect for Mysql {
+    fn read_only(&self) -> &'static str {
+        "SELECT CONCAT(@@global.read_only) NOT IN ('0', 'OFF')"
+    }
+
     fn or_update(&self) -> &'static str {
         "ON DUPLICATE KEY UPDATE"
     }

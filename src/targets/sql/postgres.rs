@@ -38,6 +38,10 @@ const COMPLETION_UNKNOWN: &str = "40003";
 pub struct Postgres;
 
 impl Dialect for Postgres {
+    fn read_only(&self) -> &'static str {
+        "SELECT current_setting('transaction_read_only')::boolean::integer"
+    }
+
     fn or_update(&self) -> &'static str {
         "ON CONFLICT (k) DO UPDATE SET"
     }
@@ -158,7 +162,7 @@ fn server(url: &str) -> Result<(Config, SocketAddr), String> {
         _ => None,
     };
     let address = address.ok_or_else(|| {
-        "the database URL must have one host, an IP address such as {ip}".to_owned()
+        "the database URL must name its hosts by IP address, as {ip} and {peers} do".to_owned()
     })?;
     Ok((config, SocketAddr::new(address, port)))
 }

@@ -1,0 +1,269 @@
+//! `faultbench campaign`: tests a target for a fixed time and writes one report.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use clap::Args;
+
+use super::run::{OutputOptions, check_installed};
+use super::shrink::ShrinkOptions;
+use super::{CommandResult, Failure, matrix};
+use crate::execute::Options;
+use crate::gate::campaign::{Campaign, Matrix};
+use crate::gate::journal::{Folder, Reader};
+use crate::gate::seeds::SeedList;
+use crate::report::{campaign as report, progress};
+use crate::store::RunDir;
+use crate::targets::{self, description::ClientKind};
+use crate::verdict::Exit;
+
+/// After the first finding, this share of the time limit is reserved for shrinking.
+const SHRINKING_SHARE: f64 = 0.35;
+const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
+/// Longer than the default, because every timeout restarts a client program.
+const PROGRAM_OP_TIMEOUT: &str = "3s";
+const PAGE: &str = "report.html";
+
+/// Test a target's workloads, faults and settings, and write one report
+///
+/// Runs the most promising combinations first, skips settings that are already known to be broken,
+/// and shrinks the first finding of each kind.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  faultbench campaign etcd
+  faultbench campaign consul --binary consul=./consul/bin/consul
+  faultbench campaign ./mystore.toml --list
+  faultbench campaign patroni --with synchronous-mode=on --time-limit 1h --resume
+
+The worst run sets the exit code, as for `run`.")]
+pub struct CampaignArgs {
+    /// The system under test: a name from `faultbench list targets`, or the path of a target file
+    #[arg(value_name = "NAME|FILE", value_parser = targets::typed)]
+    target: String,
+
+    /// Time for the whole campaign, including shrinking
+    #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::duration::parse)]
+    time_limit: Duration,
+
+    /// Workloads, comma-separated [default: all that the target supports]
+    #[arg(long, short, value_delimiter = ',')]
+    workload: Vec<String>,
+
+    /// Faults, comma-separated [default: partition, pause and kill the leader; kill all nodes; the
+    /// target's own faults]
+    #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
+    nemesis: Vec<String>,
+
+    /// Fix a target option instead of trying its choices
+    #[arg(long, value_name = "OPTION=VALUE")]
+    with: Vec<String>,
+
+    /// Use this program instead of the one on PATH
+    #[arg(long, value_name = "PROGRAM=PATH")]
+    binary: Vec<String>,
+
+    /// Operations per second across all clients [default: at most 40]
+    #[arg(long, short, value_name = "HZ")]
+    rate: Option<u32>,
+
+    /// Run all combinations once with each of these seeds, as time allows
+    #[arg(long, default_value = "1-3", value_name = "SEEDS")]
+    seeds: SeedList,
+
+    /// Do not shrink the findings
+    #[arg(long)]
+    no_shrink: bool,
+
+    /// Continue the previous campaign, skipping runs that have already finished
+    #[arg(long)]
+    resume: bool,
+
+    /// List the combinations in order without running them
+    #[arg(long)]
+    list: bool,
+
+    #[command(flatten)]
+    output: OutputOptions,
+
+    /// More options for every run, such as --nodes 5
+    #[arg(last = true, value_name = "RUN OPTIONS")]
+    more: Vec<String>,
+}
+
+pub fn main(args: &CampaignArgs) -> CommandResult {
+    let started = Instant::now();
+    if args.time_limit > TIME_LIMIT_MAX {
+        return Err(Failure::usage("--time-limit can be at most 365 days"));
+    }
+    let mut campaign = args.campaign()?;
+    let cases: Vec<_> = campaign
+        .combinations
+        .iter()
+        .map(|one| one.case.clone())
+        .collect();
+    if args.list {
+        matrix::list(&cases);
+        return Ok(Exit::Valid);
+    }
+    let first = [matrix::check(&cases[0])?];
+    check_installed(&first)?;
+    let options = args
+        .output
+        .enter(&first, started, progress::bar_on_terminal)?;
+    let folder = Folder::of(&args.output.store, &format!("campaign-{}", campaign.target));
+    let broken = |error| matrix::broken(&folder, error);
+    let _held = folder.hold(false).map_err(broken)?;
+    folder.prepare(&cases, None, args.resume).map_err(broken)?;
+    let goes_on = args
+        .explore(&mut campaign, &folder, &options)
+        .map_err(broken)?;
+    if goes_on && !args.no_shrink {
+        args.shrink(&mut campaign, started);
+    }
+    let page = folder.path().join(PAGE);
+    fs::write(&page, report::page(&campaign)).map_err(broken)?;
+    super::print_either(&campaign, args.output.json, |campaign| {
+        report::text(campaign, &page)
+    });
+    Ok(campaign.exit())
+}
+
+impl CampaignArgs {
+    /// Plans the combinations that the target supports. Fails if there are none.
+    fn campaign(&self) -> Result<Campaign, Failure> {
+        let target = targets::describe(&self.target).map_err(Failure::usage)?;
+        let fixed: Vec<&str> = self
+            .with
+            .iter()
+            .filter_map(|pair| pair.split('=').next())
+            .map(str::trim)
+            .collect();
+        let mut all = Matrix::of(&target, &fixed);
+        all.rate_per_s = self.rate;
+        if !self.workload.is_empty() {
+            all.workloads.clone_from(&self.workload);
+        }
+        if !self.nemesis.is_empty() {
+            all.faults.clone_from(&self.nemesis);
+        }
+        let mut common = vec![format!("--target={}", self.target)];
+        common.extend(self.with.iter().map(|pair| format!("--with={pair}")));
+        common.extend(self.binary.iter().map(|pair| format!("--binary={pair}")));
+        common.extend(self.more.iter().cloned());
+        let has_timeout = self.more.iter().any(|arg| arg.starts_with("--op-timeout"));
+        if matches!(target.client, ClientKind::Command(_)) && !has_timeout {
+            common.push(format!("--op-timeout={PROGRAM_OP_TIMEOUT}"));
+        }
+        let (mut combinations, mut rejected) = (Vec::new(), Vec::new());
+        for combination in all.combinations(&common, &self.seeds.0) {
+            let plan = matrix::check(&combination.case);
+            match plan.and_then(|plan| target.check_plan(&plan).map_err(Failure::usage)) {
+                Ok(()) => combinations.push(combination),
+                Err(failure) => rejected.push((combination, failure)),
+            }
+        }
+        let mut notes = BTreeSet::new();
+        for (one, failure) in rejected {
+            // A workload or fault that the user named must run in some combination.
+            let has_workload = self.workload.is_empty()
+                || combinations
+                    .iter()
+                    .any(|other| other.workload == one.workload);
+            let has_fault = self.nemesis.is_empty()
+                || combinations.iter().any(|other| other.fault == one.fault);
+            if combinations.is_empty() || !has_workload || !has_fault {
+                return Err(failure);
+            }
+            notes.insert(format!("Left out: {}", failure.message));
+        }
+        if combinations.is_empty() {
+            return Err(Failure::usage("the target file needs `workloads`"));
+        }
+        Ok(Campaign {
+            target: target.name,
+            combinations,
+            notes,
+        })
+    }
+
+    /// Runs the combinations while time remains. Returns false if the campaign must end at once.
+    fn explore(
+        &self,
+        campaign: &mut Campaign,
+        folder: &Folder,
+        options: &Options,
+    ) -> io::Result<bool> {
+        let (mut journal, earlier) = (folder.journal(None)?, Reader::all(folder)?);
+        for combination in &mut campaign.combinations {
+            let runs = earlier.of(&combination.case).into_iter();
+            let usable = runs.filter(|run| run.harness.is_empty() && run.ok_ops > 0);
+            combination.runs = usable.cloned().collect();
+        }
+        for &seed in &self.seeds.0 {
+            for at in 0..campaign.combinations.len() {
+                let next = &campaign.combinations[at];
+                if campaign.is_settled(next) || next.runs.iter().any(|run| run.seed == seed) {
+                    continue;
+                }
+                if !self.has_time(campaign, options.started) {
+                    return Ok(true);
+                }
+                let ran = matrix::run(&next.case, seed, &[], options);
+                if ran.interrupted {
+                    return Ok(false);
+                }
+                journal.write(&ran.record)?;
+                if !self.output.quiet {
+                    errln!("{}", report::ended(&ran.record));
+                }
+                campaign.combinations[at].runs.push(ran.record);
+                fs::write(folder.path().join(PAGE), report::page(campaign))?;
+                // The first run doubles as the probe, which saves starting a cluster.
+                if campaign.runs().all(|run| run.ok_ops == 0) {
+                    let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
+                    campaign.notes.insert(note.to_owned());
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether another run fits, assuming that it takes as long as the longest run so far.
+    fn has_time(&self, campaign: &Campaign, started: Instant) -> bool {
+        let shrinks = !self.no_shrink && !campaign.findings().is_empty();
+        let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
+        let longest = campaign.runs().map(|run| run.seconds).fold(0.0, f64::max);
+        started.elapsed().as_secs_f64() + longest < share * self.time_limit.as_secs_f64()
+    }
+
+    /// Divides the remaining time among the findings.
+    fn shrink(&self, campaign: &mut Campaign, started: Instant) {
+        let mut dirs: Vec<String> = campaign
+            .findings()
+            .iter()
+            .filter_map(|run| run.dir.clone())
+            .collect();
+        dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
+        for (done, dir) in dirs.iter().enumerate() {
+            let left = self.time_limit.saturating_sub(started.elapsed());
+            if left.is_zero() {
+                return;
+            }
+            let how = ShrinkOptions {
+                within: left / (dirs.len() - done) as u32,
+                fabric: self.output.fabric,
+                json: false,
+                quiet: self.output.quiet,
+            };
+            if let Err(failure) = how.find(Path::new(dir)) {
+                campaign
+                    .notes
+                    .insert(format!("faultbench shrink {dir}: {}", failure.message));
+            }
+        }
+    }
+}

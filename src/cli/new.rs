@@ -1,0 +1,65 @@
+//! `faultbench new`: writes starter files.
+
+use std::fs;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, ValueEnum};
+
+use super::{CommandResult, Failure};
+use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
+use crate::verdict::Exit;
+
+/// Write starter files
+#[derive(Args)]
+pub struct NewArgs {
+    #[command(subcommand)]
+    starter: Starter,
+}
+
+#[derive(Subcommand)]
+enum Starter {
+    /// Write a client program that needs only your store's calls
+    Client {
+        /// The client's language
+        #[arg(long, value_enum, default_value = "python")]
+        lang: Language,
+
+        /// The directory for the files
+        #[arg(default_value = ".")]
+        dir: PathBuf,
+    },
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Language {
+    Python,
+    Go,
+}
+
+pub fn main(args: &NewArgs) -> CommandResult {
+    let Starter::Client { lang, dir } = &args.starter;
+    let files = match lang {
+        Language::Python => PYTHON_SKELETON,
+        Language::Go => GO_SKELETON,
+    };
+    let mut paths = files.iter().map(|(name, _)| dir.join(name));
+    if let Some(path) = paths.find(|path| path.symlink_metadata().is_ok()) {
+        return Err(Failure::usage(format!(
+            "{} already exists; give another directory",
+            path.display()
+        )));
+    }
+    for (name, text) in files {
+        let path = dir.join(name);
+        let written = fs::create_dir_all(dir).and_then(|()| fs::write(&path, text));
+        written.map_err(|error| {
+            Failure::harness(format!("cannot write {}: {error}", path.display()))
+        })?;
+        outln!("wrote {}", path.display());
+    }
+    outln!(
+        "Put your store's calls in {}. Its header has the line for your target file.",
+        files[0].0
+    );
+    Ok(Exit::Valid)
+}

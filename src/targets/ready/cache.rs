@@ -1,0 +1,87 @@
+//! Unpacks the embedded clients into a directory that only the current user can change.
+
+use std::fs::{self, DirBuilder};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+use nix::unistd::geteuid;
+
+use super::CLIENTS;
+
+/// How many temporary directories to try. They are numbered instead of named after the user,
+/// because every user is root inside a sandbox.
+const FALLBACKS_MAX: usize = 64;
+
+/// Unpacks the clients if necessary, and returns their directory.
+pub fn unpack() -> Result<PathBuf, String> {
+    let var = |name| {
+        env::var_os(name)
+            .map(PathBuf::from)
+            .filter(|path| path.is_absolute())
+    };
+    let cache = var("XDG_CACHE_HOME").or_else(|| Some(var("HOME")?.join(".cache")));
+    // With `sudo`, HOME may belong to another user.
+    let cache = cache.filter(|cache| {
+        let existing = cache.ancestors().find_map(|dir| dir.metadata().ok());
+        existing.is_some_and(|dir| dir.uid() == geteuid().as_raw())
+    });
+    let cache = cache.map(|cache| cache.join("faultbench/clients"));
+    let fallback = |n| env::temp_dir().join(format!("faultbench-clients-{n}"));
+    let mut first_problem = None;
+    for base in cache.into_iter().chain((0..FALLBACKS_MAX).map(fallback)) {
+        match unpack_below(&base) {
+            Ok(dir) => return Ok(dir),
+            Err(error) => first_problem.get_or_insert(format!("{}: {error}", base.display())),
+        };
+    }
+    Err(format!(
+        "cannot unpack the target's client into {}; set XDG_CACHE_HOME to a directory that you own",
+        first_problem.unwrap_or_default()
+    ))
+}
+
+fn unpack_below(base: &Path) -> io::Result<PathBuf> {
+    DirBuilder::new().recursive(true).mode(0o700).create(base)?;
+    let found = base.symlink_metadata()?;
+    if !found.is_dir() || found.uid() != geteuid().as_raw() || found.mode() & 0o077 != 0 {
+        return Err(io::Error::other("the directory is not private"));
+    }
+    // Different versions of faultbench may run at the same time.
+    let mut version = DefaultHasher::new();
+    CLIENTS.hash(&mut version);
+    let dir = base.join(format!("{:016x}", version.finish()));
+    for (name, text) in CLIENTS {
+        let path = dir.join(name);
+        if !fs::read(&path).is_ok_and(|found| found == text.as_bytes()) {
+            fs::create_dir_all(path.parent().unwrap_or(&dir))?;
+            let partial = dir.join(format!("{:x}.partial", rand::random::<u64>()));
+            fs::write(&partial, text)?;
+            fs::rename(partial, path)?;
+        }
+    }
+    dir.canonicalize()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    use super::*;
+
+    #[test]
+    fn changed_files_are_restored_and_shared_directories_refused() {
+        let temp = tempfile::tempdir().unwrap();
+        let (base, link) = (temp.path().join("base"), temp.path().join("link"));
+        let (name, text) = CLIENTS[0];
+        let file = unpack_below(&base).unwrap().join(name);
+        fs::write(&file, "changed").unwrap();
+        unpack_below(&base).unwrap();
+        assert_eq!(fs::read_to_string(file).unwrap(), text);
+        symlink(&base, &link).unwrap();
+        assert!(unpack_below(&link).is_err());
+        fs::set_permissions(&base, fs::Permissions::from_mode(0o777)).unwrap();
+        assert!(unpack_below(&base).is_err());
+    }
+}
