@@ -128,8 +128,13 @@ fn hostile_plan_files_are_refused() {
     let version = format!("\"version\": {PLAN_VERSION},");
     assert!(refused(&version, "\"version\": 9,").contains("version 9"));
     assert!(refused(&version, "").contains("version"));
-    let unknown = refused("\"fault\":\"partition\"", "\"fault\":\"partitoin\"");
+    let unknown = refused("\"fault\":\"partition\"", "\"fault\":\"delay=fast\"");
     assert!(unknown.contains("not a plan of version 2"), "{unknown}");
+    // Only the target knows the names of its custom faults.
+    let misspelled = text.replacen("\"fault\":\"partition\"", "\"fault\":\"partitoin\"", 1);
+    let plan = Plan::read(misspelled.as_bytes()).unwrap();
+    let checked = crate::targets::describe("raft").unwrap().check_plan(&plan);
+    assert!(checked.unwrap_err().contains("partitoin"));
     for cut in 0..text.len().min(3000) {
         assert!(Plan::read(&text.as_bytes()[..cut]).is_err());
     }
