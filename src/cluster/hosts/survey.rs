@@ -251,7 +251,7 @@ mod tests {
     fn only_a_store_receives_signals() {
         let problem = |allow: &str, facts: &str| {
             let file = format!(
-                "nodes = ['a']\nport = 1\nworkloads = []\nclient = 'resp'\nallow = ['{allow}']"
+                "nodes = ['a']\nport = 1\nworkloads = ['set']\nclient = 'resp'\nallow = ['{allow}']"
             );
             let description = Description::parse(&file, "mine", "/".into()).unwrap();
             Survey::parse(&format!("user 0\nsocket *:1\n{facts}")).problem(&description)
