@@ -280,7 +280,10 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
     for (lane, node) in queue.workers(sharing, context.system.nodes()) {
         let mut worker = Worker::new(node, context);
         let queue = Arc::clone(&queue);
-        workers.spawn(async move { worker.work(&queue, lane).await });
+        workers.spawn(async move {
+            worker.work(&queue, lane).await;
+            worker
+        });
     }
     let for_faults = Arc::clone(context);
     // A `JoinSet` aborts the task when dropped.
@@ -288,10 +291,15 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
     faults.spawn(async move { faults::carry_out(&for_faults, start).await });
     let mut ticks = tokio::time::interval(PROGRESS_EVERY);
     let mut reported = start;
+    let mut holders = JoinSet::new();
     loop {
         tokio::select! {
             biased;
-            done = workers.join_next() => if done.is_none() { break },
+            done = workers.join_next() => match done {
+                Some(Ok(worker)) => drop(holders.spawn(worker.keep_lock())),
+                Some(Err(_)) => {}
+                None => break,
+            },
             due = ticks.tick() => {
                 // Time spent blocked on progress output is not a stall: the workers keep running.
                 facts.standstill = facts.standstill.max(due.max(reported).elapsed());

@@ -259,6 +259,12 @@ impl Worker {
         }
     }
 
+    /// Keeps the client's lock after its last call. Dropping the client would let the lease expire
+    /// while the history still shows a holder, and the next holder would look like a violation.
+    pub async fn keep_lock(mut self) {
+        while self.holds.is_some() && self.until(Instant::now() + RETRY_PAUSE).await {}
+    }
+
     /// Makes a lane's calls at their planned times, until the lane is empty or the load ends.
     pub async fn work(&mut self, queue: &OpQueue, lane: usize) {
         while let Some(n) = queue.take(lane) {

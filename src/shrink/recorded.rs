@@ -139,6 +139,11 @@ impl Recorded {
             } else if op.kind == OpType::Invoke && is_load {
                 let call_made =
                     known.get(&signature(op.f.clone(), op.key.clone(), op.value.clone()));
+                // The runner also records the loss of a lock as a release.
+                if call_made.is_none() && op.f == "release" {
+                    pairing.take(op, paired);
+                    continue;
+                }
                 let (Some(call_made), Some(by)) = (call_made, maker(op)) else {
                     let f = &op.f;
                     return Err(format!("operation {} ({f}) is not in the plan", op.index));

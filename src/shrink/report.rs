@@ -139,11 +139,18 @@ fn gate_case(shrunk: &Shrunk) -> Vec<String> {
         .map(|a| a.to_string())
         .collect();
     let file = toml::Value::String(shrunk.file.clone());
+    let setting = &shrunk.plan.setting;
+    // In virtual time, only the plan's own seed is known to fail.
+    let seeds = if setting.virtual_time.is_some() {
+        setting.seed.to_string()
+    } else {
+        GATE_SEEDS.to_owned()
+    };
     vec![
         "[[case]]".to_owned(),
         format!("plan = {file}"),
         format!("expect = [{}]", anomalies.join(", ")),
-        format!("seeds = \"{GATE_SEEDS}\""),
+        format!("seeds = \"{seeds}\""),
         "at-least = 1".to_owned(),
     ]
 }

@@ -17,6 +17,7 @@ pub const TESTS: &[Test] = tests![
     zookeeper_clients_reconnect,
     a_serializable_read_of_etcd_is_caught_being_stale,
     lock_holder_detects_lease_expiry,
+    a_holder_keeps_its_lock_after_its_last_call,
     redis_loses_what_a_deposed_primary_acknowledged,
     every_node_of_a_redis_cluster_serves_every_workload,
     no_database_process_outlives_a_killed_run,
@@ -340,4 +341,29 @@ fn target(command: &str, more: &str) -> String {
         "nodes = 1\nport = 7000\nworkloads = {WORKLOADS:?}\nclient = \"resp\"\n\
          [[process]]\ncommand = [\"{command}\"]\n{more}\n"
     )
+}
+
+/// In a shrunk plan, a client can run out of calls long before the run ends.
+fn a_holder_keeps_its_lock_after_its_last_call() -> Outcome {
+    let lab = lab(&["etcd"])?;
+    let mut plan = lab
+        .faultbench(&[
+            "plan",
+            "-t=etcd",
+            "-w=lock",
+            "-n=1",
+            "--with=lease=4",
+            "--time-limit=9s",
+        ])
+        .json();
+    let acquire = |client: u64| {
+        let by = serde_json::json!({ "client": client, "node": "n1" });
+        serde_json::json!({ "at_us": client * 6_000_000, "by": by, "f": "acquire", "lock": 1 })
+    };
+    plan["ops"] = vec![acquire(0), acquire(1)].into();
+    plan["setting"]["origin"] = serde_json::json!({ "calls": 2 });
+    fs::write(lab.path("plan.json"), plan.to_string()).unwrap();
+    let run = lab.faultbench(&["replay", "plan.json"]);
+    assert_eq!(run.code, Some(0), "{run}");
+    Ok(())
 }
