@@ -66,7 +66,6 @@ impl Thread {
         self.deadline.is_some() && self.waiting.is_none()
     }
 
-    /// A thread in a ptrace stop that has not been collected yet may appear to be blocked.
     pub fn state(&self) -> State {
         if self.is_held() {
             return State::Blocked;
@@ -75,14 +74,10 @@ impl Thread {
         // call such as wait4(2). A read of `syscall` waits until the thread has left the run queue.
         let mut start = [0; 40];
         let length = self.syscall.read_at(&mut start, 0).unwrap_or(0);
-        let word = str::from_utf8(&start[..length])
-            .ok()
-            .and_then(|text| text.split_ascii_whitespace().next());
-        match word {
-            Some("running") => return State::Busy,
-            Some(number) if number.parse() == Ok(libc::SYS_futex) => return State::Blocked,
-            _ => {}
+        if start[..length].starts_with(b"running") {
+            return State::Busy;
         }
+        // `syscall` alone would not do either: a woken thread looks blocked until a core queues it.
         let length = self.stat.read_at(&mut start, 0).unwrap_or(0);
         match parse_state(&start[..length]) {
             Some('S') => State::Blocked,
