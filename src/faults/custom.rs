@@ -77,6 +77,13 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
             };
         }
     };
+    if step(FaultStep::Evidence)
+        .await
+        .is_ok_and(|again| again != before)
+    {
+        let reason = format!("the output of `evidence` on {node} changes even without the fault");
+        return Evidence::Skipped { reason };
+    }
     if let Err(why) = step(FaultStep::Begin).await {
         // The command may have done part of its work. If it did nothing, `end` may fail too.
         let _ = step(FaultStep::End).await;

@@ -23,6 +23,15 @@ const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
 /// Returns the coverage problems, most significant first.
 pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
+    // Advice on coverage would mislead if the harness kept the history from being made or read.
+    let is_unread = findings.report.is_none() && !findings.harness.is_empty();
+    if is_unread
+        || findings
+            .facts
+            .is_some_and(|facts| !facts.checks_broken.is_empty())
+    {
+        return Vec::new();
+    }
     let mut problems: Vec<String> = nothing(findings).into_iter().collect();
     let statistics = findings.statistics.filter(|_| problems.is_empty());
     let is_drawn = findings.setting.is_some_and(|setting| setting.is_drawn());
@@ -30,6 +39,12 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
     if let Some(statistics) = statistics {
         let read = (statistics.observations, OBSERVATIONS_MIN);
         problems.extend(too_few(read, "after an update", statistics));
+        if findings
+            .setting
+            .is_some_and(|setting| setting.custom_workload.is_some())
+        {
+            problems.extend(never_succeeded(statistics));
+        }
     }
     let faults = findings.facts.map_or(&[][..], |facts| &facts.faults);
     // Individual faults may have no effect, so require one observed fault per requested kind. A
@@ -59,6 +74,21 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
         problems.extend(unserved(&kinds).filter(|_| problems.is_empty()));
     }
     problems
+}
+
+/// The number of calls after which a function of a custom workload must have succeeded.
+const ATTEMPTS_MIN: u64 = 10;
+
+/// A client declines functions that it does not know, so a misspelled name would go unnoticed.
+fn never_succeeded(statistics: &Statistics) -> impl Iterator<Item = String> {
+    let functions = statistics.overall.functions.iter();
+    let failed = functions.filter(|function| function.ok == 0 && function.invoked >= ATTEMPTS_MIN);
+    failed.map(|function| {
+        format!(
+            "none of {} calls of `{}` succeeded; check that the client supports this function",
+            function.invoked, function.f
+        )
+    })
 }
 
 /// The shortest outage that counts as an effect of a fault.

@@ -23,6 +23,7 @@ pub const TESTS: &[Test] = tests![
     reentrant_lock => shop("reentrant-lock"),
     bank_that_opens_accounts => shop("accounts"),
     a_broken_model_is_an_error,
+    a_function_that_never_succeeds_is_not_covered,
     the_http_client_speaks_to_etcd,
 ];
 
@@ -122,6 +123,12 @@ fn mistakes_in_faults_and_checks_do_not_blame_the_store() -> Outcome {
             "must pass before the load",
         ),
         ("'touch'", "'echo'", Exit::Coverage, "both before and after"),
+        (
+            "'ls'",
+            "'date', '+%N'",
+            Exit::Coverage,
+            "even without the fault",
+        ),
         ("'true'", "'false'", Exit::Harness, "did not heal"),
     ] {
         fs::write(&path, file.replace(text, by)).unwrap();
@@ -209,6 +216,33 @@ fn the_http_client_speaks_to_etcd() -> Outcome {
     assert_eq!(
         stale.check_model(Register).unwrap().validity,
         Validity::Invalid
+    );
+    Ok(())
+}
+
+fn a_function_that_never_succeeds_is_not_covered() -> Outcome {
+    let lab = lab(&["redis-server", "python3"])?;
+    assert_eq!(
+        lab.faultbench(&["new", "client", "--lang=python"]).code,
+        Some(0)
+    );
+    let file = "nodes = 1\nport = 6379
+        client.command = ['python3', '{dir}/client.py', '{ip}', '{port}']
+        process = [{ command = ['redis-server', '--protected-mode', 'no'], ready.tcp = '{ip}:{port}' }]
+        [workload.mine]
+        model = 'cas-register'
+        final-reads = [{ f = 'read', key = 1 }]
+        ops = [
+            { f = 'read', key = 1, weight = 2 },
+            { f = 'write', key = 1, value.unique = true },
+            { f = 'cas', key = 1, value = [0, 0] },
+        ]";
+    let path = lab.path("mine.toml");
+    fs::write(&path, file).unwrap();
+    expect(
+        run(&lab, path.to_str().unwrap(), "mine", 5),
+        Exit::Coverage,
+        "calls of `cas` succeeded",
     );
     Ok(())
 }
