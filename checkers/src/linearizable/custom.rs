@@ -338,7 +338,8 @@ mod tests {
         fn a_custom_register_agrees_with_the_built_in_one(
             events in prop::collection::vec((0..3_i64, prop::bool::weighted(0.7), 0..2_i64), 0..20)
         ) {
-            let built_in = model_named("register").unwrap().checker(&Params::default());
+            let empty = Params { init: Some(Value::Nil), ..Params::default() };
+            let built_in = model_named("register").unwrap().checker(&empty);
             let is_invalid = |report: Report| report.validity == Validity::Invalid;
             let expected = is_invalid(verdict(built_in, &events));
             prop_assert_eq!(is_invalid(custom(REGISTER, &events)), expected);
