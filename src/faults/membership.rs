@@ -1,7 +1,7 @@
 //! Membership changes. A node always joins as a new member with an empty disk.
 //!
-//! A store must tolerate these faults, because the other nodes are told that the new member has no
-//! state. With [`lose_disk`](super::lose_disk), they are not told.
+//! A store must tolerate these faults, because the other nodes know that the new member is empty.
+//! [`lose_disk`](super::lose_disk) empties a member without their knowledge.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
