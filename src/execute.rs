@@ -57,8 +57,8 @@ pub struct Options {
 /// How often to check for crashed nodes.
 const WATCH_EVERY: Duration = Duration::from_millis(250);
 
-/// Runs or simulates a plan. To start a local cluster, the calling process must be a sandbox's
-/// controller. An error means that the harness failed.
+/// Runs or simulates a plan. A local cluster can be started only from the controller process of a
+/// sandbox. An error means that the harness failed.
 pub fn execute(mut plan: Plan, options: &Options) -> Result<Results, String> {
     if plan.setting.simulated {
         return Judged::of(plan, options.limits)?.keep(&options.store);
@@ -247,7 +247,6 @@ async fn bring_up(
     }
 }
 
-/// Runs the plan while watching for crashed nodes.
 async fn run_and_watch(context: Arc<RunContext>, cluster: Arc<dyn Deployment>) -> RunFacts {
     if let Err(problem) = cluster.check_unused().await {
         return RunFacts {

@@ -1,9 +1,9 @@
 //! Runs nodes written for Jepsen's Maelstrom, which exchange JSON messages over stdin and stdout.
 //!
-//! The plan, runner, faults, checkers and page are those of any other run. This module supplies the
-//! `System` and the `Testbed`: one thread routes all messages through a simulated network. The
-//! runner and the network use Tokio's paused clock, which `cluster` keeps in step with the nodes'
-//! virtual clock or with real time.
+//! These runs use the same plan, runner, faults, checkers and report as any other run. This module
+//! supplies the `System` and the `Testbed`: one thread routes all messages through a simulated
+//! network. The runner and the network use Tokio's paused clock. `cluster` keeps it in step with
+//! the nodes' clock, which either fast-forwards through idle time or follows real time.
 
 mod client;
 mod cluster;
@@ -56,8 +56,8 @@ pub const FAMILIES: [&str; 7] = [
     "reorder",
 ];
 
-/// The share of calls that start together with the previous call. In virtual time a call may take
-/// no time at all, so calls would otherwise never overlap, and races would stay hidden.
+/// The share of calls that start together with the previous call. With fast-forwarding, a call may
+/// take no time at all, so calls would otherwise never overlap, and races would stay hidden.
 const SIMULTANEOUS_SHARE: f64 = 0.25;
 
 /// How long the nodes get to converge before the final reads, as in Maelstrom.
@@ -75,12 +75,11 @@ pub fn nemesis(text: &str) -> Result<Request, String> {
     }
 }
 
-/// Generates a plan. Fails if the setting is invalid.
 pub fn plan(setting: Setting, timing: &Timing) -> Result<Plan, String> {
     let workload = Options::of(&setting)?.exercise(&setting)?;
     let mut plan =
         Plan::outline(setting, timing).map_err(|error| measures::reworded(&error.to_string()))?;
-    // The list of runs reads all settings with the usual node names, among which there is no n0.
+    // Drop node lists with n0: run listings number nodes from n1 and could not parse the setting.
     for request in &mut plan.setting.nemesis {
         if let Some((fault, nodes)) = request.to_string().rsplit_once(':')
             && nodes.contains("n0")
@@ -168,7 +167,7 @@ fn run_with_messages(
     Ok((results, session.entries))
 }
 
-/// Runs the shrunk plan of `run` once more, and adds its messages to the page of `run`. Returns the
+/// Reruns a shrunk plan and adds its messages to the report of the original `run`. Also returns the
 /// messages as text.
 pub fn show_smallest(plan: &Plan, run: &Path) -> Result<String, String> {
     let store = run.join("shrinking");

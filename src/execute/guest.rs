@@ -95,7 +95,7 @@ fn execute(run: &RunDir) -> Result<(), Box<dyn Error>> {
         progress: || Box::new(ToHost),
         started: Instant::now(),
     };
-    // A separate file, because the size of the host's log varies.
+    // Do not append to the host's log: its size varies, which would break determinism.
     options.log.switch_to(&run.path().join("guest.log"))?;
     let ran = drive(plan, run, &options).map(Box::new);
     ran.map_or_else(Event::Failed, Event::Finished)

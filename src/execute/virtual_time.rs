@@ -1,5 +1,5 @@
 //! The host's side of a run in virtual time: boots a guest, follows its progress, and collects the
-//! result. The host checks the history, because time limits for checking mean real time.
+//! result. The history is checked on the host, because the checkers' time limits are in real time.
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -42,7 +42,7 @@ pub(super) struct Kernel {
     path: PathBuf,
     hash: String,
     seed: u64,
-    /// The hash of the kernel that ran the plan before.
+    /// On a replay, the hash of the kernel that the original run used.
     previous: Option<String>,
 }
 
@@ -139,7 +139,7 @@ impl Kernel {
         Ok(ran)
     }
 
-    /// The reasons why the run may not repeat.
+    /// Warnings that the run may not be repeatable.
     pub fn warnings(&self, virtual_run: &VirtualRun, run: &RunDir) -> Vec<String> {
         let other = self
             .previous

@@ -53,7 +53,6 @@ impl State {
     }
 }
 
-/// The results of probing a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Abilities {
     /// In display order, with required features first.
@@ -63,7 +62,6 @@ pub struct Abilities {
 }
 
 impl Abilities {
-    /// Whether a run is possible at all.
     pub fn can_run(&self) -> bool {
         self.has_namespaces() || self.has(trial::FABRIC_LOOPBACK)
     }

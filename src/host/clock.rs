@@ -114,7 +114,6 @@ impl Clock {
         });
     }
 
-    /// Resets the clock to the host's time.
     pub fn reset(&self) {
         self.change(|_, _| Line::HOST);
     }

@@ -144,7 +144,6 @@ impl Fabric {
         })
     }
 
-    /// The backend in use and the reason it was chosen.
     pub fn backend(&self) -> &FabricChoice {
         &self.choice
     }
@@ -191,7 +190,6 @@ impl Fabric {
         }
     }
 
-    /// Removes all imposed conditions.
     pub fn heal_all(&self) -> Result<(), String> {
         self.control.change(ActiveConditions::lift_all);
         self.apply()

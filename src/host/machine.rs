@@ -10,7 +10,7 @@ pub fn describe() -> String {
         parts.map(part).join(" ")
     });
     let cores = std::thread::available_parallelism().ok();
-    let cores = cores.map(|cores| format!("{cores} cores"));
+    let cores = cores.map(|n| format!("{n} core{}", if n.get() == 1 { "" } else { "s" }));
     let memory = std::fs::read_to_string("/proc/meminfo").ok();
     let memory = memory.as_deref().and_then(memory_kib);
     let memory = memory.map(|kib| format!("{:.1} GiB", kib as f64 / f64::from(1 << 20)));

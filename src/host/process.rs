@@ -324,8 +324,7 @@ impl Process {
         self.signal_and_observe(Signal::SIGSTOP, Member::is_stopped)
     }
 
-    /// Sends SIGCONT and waits up to 5 s for all threads to resume. Fails if the process has
-    /// exited.
+    /// Sends SIGCONT and waits up to 5 s for all threads to resume. Fails if the process exited.
     pub fn resume(&mut self) -> Result<Observed, ProcessError> {
         self.signal_and_observe(Signal::SIGCONT, Member::is_resumed)
     }

@@ -31,7 +31,6 @@ use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 use signals::Signals;
 
-/// How to enter the sandbox.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Options {
     pub user_namespace: UserNamespace,

@@ -23,7 +23,7 @@ const KERNEL_NAME: &str = "faultbench-kernel";
 pub const HOW_TO_GET: &str =
     "install a release package, or run `kernel/build.sh --download` in faultbench's source tree";
 
-/// Shared by the nodes' processes and files. The host provides only the pages that are used.
+/// The guest's memory, which also holds the nodes' files. The host allocates pages on demand.
 pub const MEMORY_GIB: u64 = 6;
 /// The guest's wall clock starts at 2026-01-01 00:00 UTC.
 const BOOT_TIME_NS: u64 = 1_767_225_600_000_000_000;
@@ -79,7 +79,7 @@ impl Guest {
                 "uml_dir=.",
             ])
             .args(["stderr=1", "console=stderr", "con=null", "quiet"])
-            // Until the guest mounts its own /proc, this path leads to `exchange`.
+            // Until the guest mounts its own /proc, /proc/self/cwd resolves to `exchange`.
             .args([
                 "root=hostfs",
                 "rootfstype=hostfs",
@@ -90,7 +90,7 @@ impl Guest {
             ])
             .current_dir(exchange)
             .env_clear()
-            // The kernel finds the top of its stack through the address of a variable.
+            // The kernel needs at least one environment variable to locate the top of its stack.
             .env("HOME", "/")
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -99,7 +99,7 @@ impl Guest {
         let (_, files_max) = getrlimit(Resource::RLIMIT_NOFILE)?;
         let prepare = move || {
             prctl::set_pdeathsig(Signal::SIGKILL)?;
-            // The kernel keeps every host file that the guest has used open.
+            // The kernel holds a descriptor for every host file that the guest has used.
             setrlimit(Resource::RLIMIT_NOFILE, files_max, files_max)?;
             setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
             Ok(sched_setaffinity(Pid::from_raw(0), &core)?)
@@ -126,8 +126,8 @@ impl Drop for Guest {
     }
 }
 
-/// Picks a core, preferring one without a guest. Every system call in the guest switches between
-/// two host processes, which is much faster on one core. The socket marks the core as taken.
+/// Picks a core, preferably one that no other guest uses. The returned socket reserves the core.
+/// Pinning is much faster, because each guest system call switches between two host processes.
 fn claim_core() -> io::Result<(CpuSet, Option<UnixDatagram>)> {
     let (current, allowed) = (sched_getcpu()?, sched_getaffinity(Pid::from_raw(0))?);
     let others = (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true));
@@ -147,7 +147,7 @@ pub fn preempted(log: &str) -> impl Iterator<Item = &str> {
         .filter_map(|line| line.strip_prefix("faultbench: preempted "))
 }
 
-/// Whether the log shows that the guest or the host had no memory left for a process.
+/// Whether the kernel log reports that the guest or the host ran out of memory.
 pub fn ran_out_of_memory(log: &str) -> bool {
     log.to_lowercase().contains("out of memory")
 }

@@ -66,7 +66,6 @@ impl Conditions {
         *self == Conditions::default()
     }
 
-    /// A link that drops all packets, as in a partition.
     pub fn cut() -> Conditions {
         Conditions {
             cut: true,

@@ -82,8 +82,8 @@ impl Dice {
     /// Decides whether the next packet is lost, using Gilbert's two-state model (*Capacity of a
     /// Burst-Noise Channel*, 1960). Packets are lost in the bad state.
     ///
-    /// Even independent losses form bursts, with a mean length of `1 / (1 - share)`. That length is
-    /// therefore the minimum. A shorter `burst` setting gives independent losses.
+    /// Even independent losses form bursts, with a mean length of `1 / (1 - share)`. If `burst` is
+    /// below that length, losses are simply independent.
     pub fn loses(&mut self, loss: Loss, roll: Roll) -> bool {
         let share = loss.share.fraction();
         let passed = 1.0 - share;

@@ -67,7 +67,6 @@ impl ActiveConditions {
         &self.merged[self.index(link)]
     }
 
-    /// Lists every link together with its conditions.
     pub fn all(&self) -> impl Iterator<Item = (Link, &Conditions)> {
         let link = |index| Link {
             from: NodeId(index / self.nodes),

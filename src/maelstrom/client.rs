@@ -43,7 +43,7 @@ impl System for Clients {
         })
     }
 
-    /// Nodes do not report convergence, so they get all the time that is allowed.
+    /// Nodes do not report convergence, so always wait for the full duration.
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             if self.kind.converges() {
@@ -77,7 +77,7 @@ impl Client for Connection {
         })
     }
 
-    /// A node may treat each client differently, so comparing two clients would prove nothing.
+    /// Nodes may keep per-client state, so do not replace a failing client with a new one.
     fn has_seen_more(&self) -> bool {
         true
     }
@@ -141,7 +141,7 @@ impl Connection {
     }
 
     /// Polls from the client's own offsets, then commits the offsets that it received. As in
-    /// Maelstrom, committed offsets are listed for each new key, but only their format is checked.
+    /// Maelstrom, a new key triggers `list_committed_offsets`. Only that reply's format is checked.
     async fn poll(&mut self, keys: [String; 2]) -> Result<Value, Outcome> {
         if keys.iter().any(|key| !self.offsets.contains_key(key)) {
             let reply = self
@@ -226,7 +226,7 @@ impl Connection {
         T::deserialize(&reply.body[name]).map_err(|_| self.malformed(reply, name, expected))
     }
 
-    /// As in Maelstrom, the outcome is unknown and the run continues.
+    /// Handles a malformed reply. As in Maelstrom, the outcome is unknown and the run continues.
     fn malformed(&self, reply: &Message, field: &str, expected: &str) -> Outcome {
         let problem = format!(
             "{} sent a malformed reply: {}. Its `{field}` must be {expected}",
@@ -242,7 +242,7 @@ impl Connection {
     }
 }
 
-/// An id can be any JSON value. Anything but a string or a small integer is recorded as its text.
+/// An id can be any JSON value. All but strings and small integers are recorded as JSON text.
 fn identifier(reply: &Message) -> Option<Value> {
     let id = reply.body.get("id")?;
     if id.is_i64() || id.is_string() {

@@ -16,9 +16,9 @@ use super::router::{Abort, Node, Router};
 const TICK: Duration = Duration::from_millis(1);
 /// After a stall, the clock catches up in steps, so that nodes can reply before clients time out.
 const STEP_MS_MAX: u128 = 10;
-/// The virtual time that a round of messages takes, so that time passes even without latency.
+/// How far each round of messages advances the clock, so that time passes even without latency.
 const ROUND: Duration = Duration::from_micros(50);
-/// Warn if busy nodes have kept the clock at the pace of real time for this long.
+/// Warn if busy nodes have prevented fast-forwarding for this long.
 const BUSY_WARNING_AFTER: Duration = Duration::from_secs(1);
 
 pub struct Cluster {
@@ -29,7 +29,7 @@ pub struct Cluster {
 
 /// How the clock proceeds after a round.
 enum Next {
-    /// Catch up with the nodes' clock, which shows this time, and start another round.
+    /// Advance to this time on the nodes' clock, then start another round.
     Round(Duration),
     /// Nothing happens until this time, unless a client or a fault acts first.
     Idle(Option<Instant>),
@@ -37,7 +37,7 @@ enum Next {
 
 #[derive(Default)]
 struct Pace {
-    /// The real and the virtual time at which the clock began to follow real time.
+    /// When fast-forwarding stopped, in real time and on the run's clock.
     following: Option<(std::time::Instant, Duration)>,
     /// Real time spent on busy nodes, not counting their startup.
     busy: Duration,

@@ -22,7 +22,7 @@ const TIME_COLUMN: f64 = 120.0;
 const CLIENT_COLOUR: &str = "#3b82c4";
 const DROPPED_COLOUR: &str = "#e5534b";
 
-/// The contents of a page section. `prefix` begins the name of the file with all messages.
+/// Renders a section of the report. `prefix` is prepended to the link to `messages.jsonl`.
 pub fn section(title: &str, results: &Results, entries: &[Entry], prefix: &str) -> String {
     let mut out = format!("<h2>{title}</h2>\n<dl class=\"setup\">\n");
     for (name, line) in results.messages.iter().flat_map(messages::lines) {
@@ -86,10 +86,9 @@ fn select<'a>(results: &Results, entries: &'a [Entry]) -> (Vec<&'a Entry>, &'sta
     )
 }
 
-/// An operation's requests and replies, and up to `count` messages that servers sent after they
-/// could have heard of the operation.
+/// An operation's requests and replies, plus up to `count` server messages that it may have caused.
 fn following<'a>(operation: &Operation, entries: &'a [Entry], count: usize) -> Vec<&'a Entry> {
-    /// How long after the end of an operation its effects are followed.
+    /// Include messages sent up to this long after the operation ends.
     const EFFECTS_MS: u64 = 1000;
     let [begin_ms, end_ms] =
         [operation.begin_ns, operation.end_ns].map(|ns| ns.unwrap_or(0) as u64 / 1_000_000);
@@ -132,7 +131,7 @@ fn caption(entry: &Entry) -> String {
     format!("{} → {}  {}{fate}", entry.from, entry.to, entry.label)
 }
 
-/// All clients share the first line.
+/// All clients share the first vertical line.
 fn lane(address: Address) -> Address {
     if address.is_client() { Address::SETUP } else { address }
 }
@@ -144,7 +143,7 @@ fn svg(entries: &[&Entry]) -> String {
         .map(lane)
         .collect();
     let x = |address| TIME_COLUMN + COLUMN * lanes.range(..lane(address)).count() as f64;
-    // Each event starts with its height, which is then replaced with its position.
+    // Collect each event's height, then turn the heights into y positions with a running sum.
     let mut y: BTreeMap<u64, f64> = entries
         .iter()
         .map(|entry| (entry.sent.order, LINE))

@@ -36,9 +36,9 @@ pub fn mark(dir: &RunDir, kind: Kind) -> Result<(), String> {
         .map_err(|error| cannot_write(&new, &error))
 }
 
-/// The set checker calls an element lost only if the last read misses it, yet every node must have
-/// every element. The final reads are sent at the same instant, so their invocations may be listed
-/// in any order. This function lists the read with the fewest elements last.
+/// Every node must end up with every element, but the set checker reports an element as lost only
+/// if the last read misses it. So we move the read with the fewest elements to the end. Reordering
+/// is safe, because all final reads are sent at the same instant.
 fn put_smallest_set_last(reads: &mut [Op]) {
     let count = reads
         .iter()

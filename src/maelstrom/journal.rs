@@ -1,4 +1,4 @@
-//! Records every message: in full in `messages.jsonl`, and in short for the diagram.
+//! Writes every message to `messages.jsonl`, and keeps a summary in memory for the diagram.
 
 use std::fmt;
 use std::fs::File;
@@ -13,11 +13,11 @@ use crate::report::html::texts::clipped;
 
 pub const FILE: &str = "messages.jsonl";
 
-/// Later messages appear only in the file. An entry takes about 200 bytes.
+/// Messages beyond this limit appear only in the file. An entry takes about 200 bytes.
 const ENTRIES_MAX: usize = 2_000_000;
 const LABEL_CHARS_MAX: usize = 60;
 
-/// A moment of the run. `order` also orders the events within a millisecond.
+/// A point in time during the run. `order` breaks ties within a millisecond.
 #[derive(Debug, Clone, Copy)]
 pub struct Moment {
     pub ms: u64,
@@ -35,7 +35,7 @@ pub struct Entry {
 }
 
 pub struct Journal {
-    /// The first write error replaces the file.
+    /// The open file, or the first write error.
     file: io::Result<BufWriter<File>>,
     output: Output,
     start: Instant,
@@ -121,7 +121,7 @@ impl Journal {
     }
 }
 
-/// A body without its bookkeeping, as in `broadcast message=7`.
+/// Displays a message body without its ids, as in `broadcast message=7`.
 struct Label<'a>(&'a Message);
 
 impl fmt::Display for Label<'_> {

@@ -1,4 +1,4 @@
-//! Adds the exercises' measurements to the results, and applies their limits to the verdict.
+//! Adds message counts and latencies to the results, and fails the run if they exceed their limits.
 
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::history::events::Phase;
@@ -36,7 +36,7 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
         };
         [messages.latency_median_ms, messages.latency_max_ms] =
             latencies_ns.map(|ns| Some(ns? / NS_PER_MS));
-        // Limits apply to a whole exercise, not to the few calls of a shrunk plan.
+        // Limits apply to a full run, not to the few calls of a shrunk plan.
         if results.setting.is_drawn() {
             let must_answer = kind == Kind::Echo && results.faults.is_empty();
             problems.extend(unavailable(
@@ -45,14 +45,14 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
             ));
             problems.extend(exceeded(&messages, options));
         }
-        // Most exercises ask for nodes that stay available during faults.
+        // Most workloads expect nodes to stay available, so do not warn that faults had no effect.
         let unfelt = coverage::unfelt(statistics);
         results
             .warnings
             .retain(|warning| Some(warning) != unfelt.as_ref());
         results.messages = Some(messages);
     } else if results.verdict.exit() != Exit::Coverage {
-        // The reason why nothing was checked is already stated.
+        // Another problem in the verdict already explains why nothing was checked.
         results.verdict.coverage.problems.clear();
     }
     let (verdict, name) = (&mut results.verdict, options.name());
@@ -73,8 +73,8 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
     };
 }
 
-/// These nodes may acknowledge an element before spreading it. If the element is lost, the wrong
-/// answer is therefore the read that misses it, and not the acknowledgment.
+/// Maelstrom nodes may acknowledge an element before replicating it. For a lost element, we
+/// therefore blame the read that misses it instead of the acknowledgment.
 fn blame_the_read(finding: &mut Finding) {
     if finding.anomaly == "lost" {
         // The read ends after every other event of the finding.

@@ -1,7 +1,7 @@
-//! Messages in flight. Unlike a TCP connection, this network really loses, duplicates and reorders.
+//! Messages in flight. Unlike with TCP, nodes see lost, duplicated and reordered messages.
 //!
-//! As in Maelstrom, latency applies between servers, faults apply only between nodes, and a
-//! partition drops the messages that would arrive while it lasts.
+//! As in Maelstrom, latency applies between servers (nodes and services), but faults apply only
+//! between nodes. A partition drops messages when they arrive, not when they are sent.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -47,19 +47,19 @@ pub struct Options {
     #[arg(long, value_name = "SHARE", value_parser = share)]
     pub availability: Option<f64>,
 
-    /// Fail if the servers exchange more messages per operation
+    /// Fail if the servers exchange more than N messages per operation
     #[arg(long, value_name = "N", value_parser = amount)]
     pub max_msgs_per_op: Option<f64>,
 
-    /// Fail if the median latency is higher
+    /// Fail if the median latency exceeds MS
     #[arg(long, value_name = "MS")]
     pub max_median_latency_ms: Option<u64>,
 
-    /// Fail if the maximum latency is higher
+    /// Fail if the maximum latency exceeds MS
     #[arg(long, value_name = "MS")]
     pub max_latency_ms: Option<u64>,
 
-    /// Run the nodes on the host's clock instead of virtual time
+    /// Run the nodes in real time instead of fast-forwarding through idle time
     #[arg(long)]
     pub real_time: bool,
 
@@ -67,7 +67,7 @@ pub struct Options {
     #[arg(last = true, index = 2)]
     pub args: Vec<String>,
 
-    /// Optional, so that a `maelstrom test` command works as it is
+    /// Ignored; accepted so that `maelstrom test` command lines work unchanged
     #[arg(index = 1, value_name = "test", value_parser = ["test"], hide_possible_values = true)]
     #[serde(skip)]
     verb: Option<String>,
@@ -83,7 +83,7 @@ pub enum Distribution {
     Exponential,
 }
 
-// A doc comment would replace the description of the command.
+// No doc comment here, because clap would use it as the command's description.
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub struct Output {
     /// Print the nodes' standard error
@@ -128,7 +128,7 @@ impl Options {
         Ok(Options { args, ..options })
     }
 
-    /// The options by name, without those that are not set.
+    /// The options that are set, by name.
     pub fn stored(&self) -> BTreeMap<String, String> {
         let fields = serde_json::json!(self);
         let entry = |(name, value): (&String, &Json)| match value {

@@ -11,9 +11,9 @@ use super::options::Options;
 use crate::host::process::{Process, Spawn};
 use crate::report::html::texts::clipped;
 
-/// The longest line that a node may write, and the most input that it may leave unread.
+/// The size limit for one line of a node's output, and for the node's unread input.
 pub const BUFFER_BYTES_MAX: usize = 64 << 20;
-/// The most output that is taken at a time, so that one node cannot hold up the others.
+/// The maximum size of one read, so that one node cannot starve the others.
 const READ_BYTES_MAX: u64 = 1 << 20;
 
 /// Limits on the excerpt of standard error in a message.
@@ -73,7 +73,7 @@ impl Program {
         if self.input.is_empty() {
             return false;
         }
-        // The pipe is either full or closed. An exit is noticed on stdout.
+        // On error, the pipe is full or closed. We detect an exit through EOF on stdout instead.
         let written = self.stdin.write(self.input.make_contiguous()).unwrap_or(0);
         self.input.drain(..written);
         written > 0

@@ -10,9 +10,9 @@ use crate::report::html::texts::clipped;
 pub const NOT_SUPPORTED: i64 = 10;
 pub const KEY_DOES_NOT_EXIST: i64 = 20;
 pub const PRECONDITION_FAILED: i64 = 22;
-/// Definite errors of a node that cannot serve the request.
+/// Error codes for definite failures: the node cannot serve the request.
 pub const UNAVAILABLE: [i64; 4] = [1, NOT_SUPPORTED, 11, 12];
-/// Definite errors of a node that evaluated the request and refused it.
+/// Error codes for definite failures: the node evaluated the request and refused it.
 pub const DECLINED: [i64; 5] = [14, KEY_DOES_NOT_EXIST, 21, PRECONDITION_FAILED, 30];
 
 /// The maximum length of a message that is quoted in an error.
@@ -77,7 +77,7 @@ impl fmt::Display for Address {
 pub struct Message {
     /// The actual sender.
     pub from: Address,
-    /// The sender named in `src`. A node that forwards a request may leave its client there.
+    /// The `src` field. In a forwarded request, it may still name the original client.
     pub reply_to: Address,
     pub to: Address,
     pub body: Json,
@@ -86,7 +86,7 @@ pub struct Message {
     pub has_id: bool,
 }
 
-/// Why a line of a node's output cannot be delivered. Each text continues the node's name.
+/// Why a line of a node's output cannot be delivered. Each text is printed after the node's name.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Undeliverable {
     Malformed(String),
@@ -150,7 +150,6 @@ impl Message {
         })
     }
 
-    /// The `type` of the body.
     pub fn kind(&self) -> &str {
         self.body["type"].as_str().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! Moves messages between clients, nodes and services, and names the nodes' protocol errors.
+//! Moves messages between clients, nodes and services, and reports the nodes' protocol errors.
 
 mod lifecycle;
 
@@ -24,7 +24,7 @@ use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::store::RunDir;
 
-/// Nodes that send more messages within a second are taken to be forwarding them in a loop.
+/// Above this rate, we assume that the nodes are forwarding messages in a loop.
 const MESSAGES_PER_S_MAX: u64 = 200_000;
 
 /// Why a run cannot continue.
@@ -107,7 +107,7 @@ impl Router {
         }
     }
 
-    /// Ends the run. `problem` continues the name of the sender.
+    /// Ends the run with the error "{sender} {problem}".
     pub fn blame(&mut self, sender: Address, problem: &str) {
         self.abort.get_or_insert_with(|| {
             let log = match sender {
@@ -197,7 +197,7 @@ impl Router {
         if let Some(link) = link.filter(|link| self.network.drops(*link)) {
             return Some(if self.network.conditions.of(link).cut { "partition" } else { "loss" });
         }
-        // Nodes do not expect requests from their peers before they know the cluster.
+        // Nodes do not expect requests from their peers until setup has finished.
         let is_request = link.is_some() && message.body["in_reply_to"].is_null();
         let is_restarting = node.starts > 1 && node.setup.is_some();
         (node.program.is_none() || is_restarting && is_request).then_some("node down")
@@ -248,7 +248,7 @@ impl Router {
             return self.continue_setup(node, in_reply_to, &reply);
         }
         match self.pending.remove(&reply.to) {
-            // If the client has timed out, nobody is listening.
+            // The send fails harmlessly if the client has timed out.
             Some((msg_id, channel)) if msg_id == in_reply_to => drop(channel.send(reply)),
             Some((msg_id, channel)) => {
                 let warning = || {
@@ -264,8 +264,8 @@ impl Router {
         }
     }
 
-    /// Waits up to `timeout` of real time for output, and sends the messages in it. Returns whether
-    /// there was any output.
+    /// Waits up to `timeout` of real time for the nodes to write messages, and routes them. Returns
+    /// whether there was any output.
     pub fn collect(&mut self, timeout: Duration) -> bool {
         let running = self.nodes.iter().enumerate().filter_map(|(id, node)| {
             let stdout = node.program.as_ref()?.stdout.as_fd();

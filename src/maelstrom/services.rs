@@ -13,7 +13,7 @@ use crate::seed::Seed;
 
 /// `seq-kv` serves states that are at most this many writes old.
 const STALE_WRITES_MAX: u64 = 31;
-/// The chance that the `lww-kv` replicas exchange a key before they serve a request for it.
+/// The chance that the `lww-kv` replicas synchronize a key before serving a request for it.
 const MERGE_CHANCE: f64 = 0.25;
 
 /// A value and the number of the write that stored it.
@@ -68,7 +68,7 @@ impl Services {
         reply
     }
 
-    /// A request that changes nothing may run on any state since the client's previous request.
+    /// A request that writes nothing may see a stale state, but no older than the client last saw.
     fn serve_sequential(&mut self, key: String, client: Address, request: &Json) -> Json {
         let versions = self.sequential.entry(key).or_default();
         let observed = self.observed.entry(client).or_default();
@@ -150,7 +150,7 @@ fn error(code: i64, text: &str) -> Json {
 mod tests {
     use super::*;
 
-    /// Client 1 writes 0 to 199, and `reader` reads after each write and 50 more times.
+    /// Client 1 writes the values 0 to 199. `reader` reads after each write, then 50 more times.
     fn reads(service: Service, reader: u64) -> Vec<Option<i64>> {
         let mut services = Services::new(1);
         let round = |n| {

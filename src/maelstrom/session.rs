@@ -1,4 +1,4 @@
-//! Starts the nodes and records a history: in virtual time if possible, otherwise in real time.
+//! Starts the nodes and records a history. Falls back to real time if fast-forwarding fails.
 
 use std::fs;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::store::RunDir;
 /// Everything recorded about a run except its history.
 pub struct Session {
     pub run: FinishedRun,
-    /// The counts and times. The other measurements need the checked history.
+    /// Only message counts and run times. `measures` adds the rest after the history is checked.
     pub messages: Messages,
     pub entries: Vec<Entry>,
     pub warnings: Vec<String>,
@@ -43,7 +43,7 @@ pub fn run(
         .build();
     let runtime = runtime.map_err(|error| format!("cannot start the runtime: {error}"))?;
     let (mut session, abort) = runtime.block_on(attempt(plan, options, dir, output))?;
-    // The runtime's remaining tasks keep the nodes alive.
+    // Drop the runtime now, because its remaining tasks would keep the nodes alive.
     drop(runtime);
     match abort {
         None => {}
@@ -60,7 +60,7 @@ pub fn run(
             options.real_time = true;
             session = run(plan, &options, dir, output)?;
             session.warnings.push(format!(
-                "the run used real time instead of virtual time: {reason}"
+                "the run used real time instead of fast-forwarding: {reason}"
             ));
         }
     }
@@ -163,8 +163,8 @@ fn finish(
     }
 }
 
-/// Maelstrom does not require every node to serve: a follower may refuse all requests. Nodes must
-/// only answer the final reads, if there are any. Returns a warning in place of the failure.
+/// Failure to recover is at most a warning, because in Maelstrom a follower may refuse all
+/// requests. Nodes are required to answer only the final reads, if the workload has any.
 fn forgive_outage(facts: &mut RunFacts, kind: Kind) -> Option<String> {
     let mut recovery = std::mem::take(&mut facts.recovery).into_iter();
     let (node, why) = recovery.find_map(|(node, served)| Some((node, served.err()?)))?;

@@ -16,7 +16,7 @@ use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::trouble::DiskFault;
 
-/// The answer to any fault outside [`super::FAMILIES`].
+/// The error for any fault outside [`super::FAMILIES`].
 fn unsupported<T>() -> Result<T, String> {
     Err("Maelstrom nodes do not support this fault".to_owned())
 }

@@ -157,7 +157,7 @@ fn live() -> i32 {
     let (host, node) = (host_ns(), shell.ask());
     std::thread::sleep(Duration::from_millis(100));
     let (node, host) = (shell.ask() - node, host_ns() - host);
-    // The host's interval contains both of the node's readings.
+    // The node's two readings were taken between the host's two readings.
     assert!(
         (16 * S / 10..=16 * host).contains(&node),
         "{node} in {host}"

@@ -23,7 +23,6 @@ pub const SCENARIOS: &[Scenario] = &[
     ("files", files),
 ];
 
-/// A mounted disk and its directory.
 struct OnDisk {
     disk: Disk,
     data: PathBuf,

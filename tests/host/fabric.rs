@@ -75,7 +75,7 @@ fn counts_bad_links_only(fabric: &Fabric) -> bool {
     fabric.backend().backend == Backend::Kernel
 }
 
-/// Runs in a namespace, on a thread of its own; sockets stay in the namespace.
+/// Runs `job` on a new thread in the namespace. Sockets that it creates stay in that namespace.
 fn within<T: Send>(namespace: Option<BorrowedFd<'_>>, job: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let thread = scope.spawn(|| {
@@ -169,7 +169,7 @@ fn streams_survive_a_cut(fabric: &Fabric) {
         client.write_all(rest).unwrap();
         reader.join().unwrap().unwrap()
     });
-    assert!(received == sent, "the stream was changed on its way");
+    assert!(received == sent, "the stream was modified in transit");
     assert!(!fabric.is_cut(N2_TO_N1));
 }
 
@@ -265,8 +265,10 @@ fn dropped() -> i32 {
             SEED,
             FabricChoice::wanted(backend),
         )));
-        // A joined thread is listed until the kernel has taken it down.
-        crate::leftovers::eventually("all is closed", || (count("fd"), count("task")) == before);
+        // A joined thread stays in /proc until the kernel has cleaned it up.
+        crate::leftovers::eventually("all descriptors and threads are gone", || {
+            (count("fd"), count("task")) == before
+        });
     }
     0
 }

@@ -101,7 +101,6 @@ pub fn needs(who: As) -> Outcome {
     Ok(())
 }
 
-/// The command that runs a scenario.
 pub fn scenario(name: &str, who: As) -> Command {
     let mut command = match who {
         As::PlainUser if is_root() => {
@@ -131,7 +130,7 @@ fn program_for_all() -> &'static Path {
     })
 }
 
-/// In a directory of its own, removed by `clean`.
+/// The copy lives in a temporary directory, which `clean` removes.
 static PROGRAM_FOR_ALL: OnceLock<PathBuf> = OnceLock::new();
 
 /// Runs a scenario and asserts that it exits with 0.

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use faultbench::host::fabric::INTERFACE;
 
-/// A live process.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Living {
     pub pid: i32,
@@ -99,8 +98,7 @@ fn namespace(link: &Path) -> Option<String> {
     })
 }
 
-/// The host's mounts and interfaces that a run could have created. Unrelated ones may change
-/// freely.
+/// The host's mounts and interfaces, limited to the kinds that a run creates.
 pub fn host_state() -> Vec<String> {
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap();
     let of_proc = mounts.lines().filter(|line| line.contains(" proc "));
@@ -116,7 +114,7 @@ pub fn host_state() -> Vec<String> {
     state
 }
 
-/// Polls until `done` or a generous deadline.
+/// Polls until `done` returns true. Panics after 20 s.
 pub fn eventually(what: &str, mut done: impl FnMut() -> bool) {
     let start = Instant::now();
     while !done() {

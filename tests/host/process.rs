@@ -144,8 +144,7 @@ fn daemon_of_another_user() -> Outcome {
     harness::succeeds("daemon-of-another-user", As::Oneself)
 }
 
-/// A shell is in uninterruptible sleep between vfork and the child's exec. Pausing must handle
-/// that.
+/// Pausing must work on a shell in uninterruptible sleep between vfork and the child's exec.
 fn restless() -> i32 {
     harness::enter();
     let mut process = shell("while :; do /bin/true; done").start().unwrap();

@@ -28,7 +28,7 @@ fn shell(script: &str) -> Process {
 fn cpu_time() -> i32 {
     harness::enter();
     let busy = shell("while :; do :; done & while :; do :; done");
-    eventually("both are seen busy", || {
+    eventually("the busy loops have used CPU time", || {
         busy.cpu_time().unwrap() >= Duration::from_millis(30)
     });
     let idle = shell("sleep 60");

@@ -113,7 +113,7 @@ fn signals_reach_the_controller() -> Outcome {
     Ok(())
 }
 
-/// A run that inherits these signals as ignored keeps ignoring only SIGHUP.
+/// If a run starts with SIGHUP, SIGINT, SIGTERM and SIGQUIT ignored, only SIGHUP stays ignored.
 fn signals_reach_a_run_in_the_background() -> Outcome {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT] {
         let played = scenario("await-signal", As::Oneself);
@@ -129,7 +129,7 @@ fn signals_reach_a_run_in_the_background() -> Outcome {
     Ok(())
 }
 
-/// Whether this process ignores the signal, as under nohup. Its children inherit that.
+/// Whether this process, and therefore each child, ignores the signal, as under nohup.
 fn is_ignored(signal: Signal) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -351,7 +351,7 @@ fn leaves_nothing(cluster: &str, part: Part, who: As) -> Outcome {
     let run = leftovers::descendants(outer_pid);
     assert!(run.len() >= 3 + 3 * 3, "{run:?}");
     let made: BTreeSet<_> = &leftovers::namespaces_of(&run) - &own;
-    // Root sees them all: the run's PID and mount namespaces, three nodes, the hub.
+    // Root sees at least six namespaces: PID, mount, and a network for each node and the hub.
     assert!(made.len() >= 6 || !harness::is_root(), "{made:?}");
     // No outside process may hold these namespaces, or they would outlive the run. Check before the
     // kill, because the kernel reuses the numbers of freed namespaces.
@@ -382,7 +382,7 @@ fn leaves_nothing(cluster: &str, part: Part, who: As) -> Outcome {
             .unwrap();
         assert!(stderr.contains("was killed by SIGKILL"), "{stderr}");
     }
-    eventually("no process of the run lives", || {
+    eventually("all processes of the run have exited", || {
         leftovers::living()
             .iter()
             .all(|living| !run.contains(&living.pid))
@@ -408,7 +408,7 @@ fn at_any_moment(cluster: &str) -> Outcome {
         std::thread::sleep(Duration::from_millis(delay_ms));
         outer.kill().unwrap();
         outer.wait().unwrap();
-        eventually("no process of the run lives", || {
+        eventually("all processes of the run have exited", || {
             leftovers::marked(&mark).is_empty()
         });
     }

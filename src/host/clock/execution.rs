@@ -23,7 +23,6 @@ use crate::host::refused::Refused;
 
 const MEANING: &str = "cannot make a program use the node's fake clock";
 
-/// The result of an intercepted exec.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Executed {
     /// The program uses its node's clock.

@@ -130,7 +130,7 @@ impl Rule {
     /// Emits code that expects the system call number in the accumulator and leaves it there.
     fn append_to(&self, program: &mut Vec<sock_filter>) {
         let mut body = Vec::new();
-        // The jumps that leave the rule. They are patched once the rule's length is known.
+        // The positions of jumps out of the rule, to be patched once its length is known.
         let mut exits = Vec::new();
         for &(argument, is) in self.when {
             let low = ARGUMENTS + 8 * argument;

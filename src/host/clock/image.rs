@@ -31,8 +31,7 @@ pub(super) struct Image {
     /// Offset of the vDSO copy in `bytes`.
     copy: usize,
     vdso_length: u64,
-    /// The next three fields are vDSO offsets: two functions for the shim and a `syscall`
-    /// instruction.
+    /// Offsets in the real vDSO of two functions that the shim calls, and of a `syscall` opcode.
     clock_gettime: u64,
     gettimeofday: u64,
     syscall: u64,

@@ -11,7 +11,7 @@ const PTRACE_EVENT_STOP: i32 = 128;
 #[derive(Debug)]
 pub(super) struct Tracee {
     pid: i32,
-    /// The calling thread has no other tracees, so a wait can follow a change of the id.
+    /// Whether our thread has no other tracee, so `wait` finds this one even if its id changes.
     is_alone: bool,
 }
 
@@ -36,7 +36,7 @@ impl Tracee {
         Ok(tracee)
     }
 
-    /// One of several threads that the calling thread traces.
+    /// Creates a handle for use when the calling thread has several tracees.
     pub(super) fn among_others(thread: i32) -> Tracee {
         Tracee {
             pid: thread,

@@ -1,15 +1,15 @@
-//! Virtual time for unmodified programs: a clock that can skip ahead while all of them are idle.
+//! Fast-forwarding for unmodified programs: their shared clock skips ahead while they are all idle.
 //!
 //! Three parts keep a program's timers consistent with this clock:
 //!
-//! - `counter` replaces the vDSO, so that wall clocks and monotonic clocks show the virtual time.
+//! - `counter` replaces the vDSO, so that wall clock and monotonic reads use the shared clock.
 //! - `calls` and `thread` remove the timeout from each blocking system call, and end the call when
-//!   the virtual clock reaches its deadline. They use seccomp and ptrace.
+//!   the shared clock reaches the deadline. They use seccomp and ptrace.
 //! - `tree` reads /proc to find out whether every thread is blocked.
 //!
 //! No wait ends before its deadline, and the clock never goes back. If a busy thread were mistaken
-//! for an idle one, the program would only see a scheduling delay. A program that uses other kinds
-//! of timers, such as `timerfd`, is reported, and the caller must run it in real time. Reads of the
+//! for an idle one, the program would only see a scheduling delay. Unsupported timers, such as
+//! `timerfd`, cause an error, and the caller must then run the program in real time. Reads of the
 //! CPU's time stamp counter and of file timestamps are not detected.
 
 mod calls;
@@ -30,25 +30,25 @@ use crate::host::refused::Refused;
 use counter::Counter;
 use tree::Tree;
 
-/// How long to wait for a ptrace event before looking at /proc again.
-const LOOK_AFTER_MIN: Duration = Duration::from_micros(30);
-const LOOK_AFTER_MAX: Duration = Duration::from_millis(2);
+/// How long to wait for a ptrace event before polling /proc again.
+const POLL_AFTER_MIN: Duration = Duration::from_micros(30);
+const POLL_AFTER_MAX: Duration = Duration::from_millis(2);
 
-/// How long to serve a tree that never becomes idle before returning to the caller.
+/// How long `run_until_idle` runs a tree that stays busy before it returns.
 const BUSY_SLICE: Duration = Duration::from_micros(500);
 
-/// Runs process trees on one virtual clock. A tree is identified by the pid of its root. Use a
+/// Runs process trees on one shared clock. A tree is identified by the pid of its root. Use a
 /// timekeeper only on the thread that created it, because ptrace is per thread.
 pub struct Timekeeper {
     counter: Counter,
     image: Image,
     trees: BTreeMap<i32, Tree>,
-    /// Stops of new threads whose parents have not reported them yet.
+    /// Ptrace stops of new threads that arrived before the parent's fork or clone event.
     unclaimed: Vec<(i32, i32)>,
 }
 
 impl Timekeeper {
-    /// Starts the clock at zero. Fails if the host does not support virtual time.
+    /// Starts the clock at zero. Fails if the host does not support fast-forwarding.
     pub fn new() -> Result<Timekeeper, Refused> {
         let (counter, image) = (Counter::new()?, counter::image()?);
         // Each traced thread needs descriptors. A shortage is reported when it occurs.
@@ -82,7 +82,7 @@ impl Timekeeper {
         Ok(())
     }
 
-    /// Kills a tree. The caller must reap the root, which is not possible before this call.
+    /// Kills a tree. The caller must then reap the root, which cannot be reaped any earlier.
     pub fn kill(&mut self, root: i32) {
         self.trees.remove(&root);
     }
@@ -105,7 +105,7 @@ impl Timekeeper {
         }
     }
 
-    /// The virtual time. Programs move the clock slightly whenever they read it.
+    /// The time on the shared clock. Each read by a program advances the clock slightly.
     pub fn now(&self) -> Duration {
         self.counter.now()
     }
@@ -122,7 +122,7 @@ impl Timekeeper {
 
     /// Ends the waits that are due, and runs the programs until all threads are blocked. Returns
     /// false if a tree stays busy; the clock should then follow real time.
-    /// Fails with the reason if a program cannot run in virtual time.
+    /// Fails with the reason if a program cannot be fast-forwarded.
     pub fn run_until_idle(&mut self) -> Result<bool, String> {
         let begun = Instant::now();
         for tree in self.trees.values_mut() {
@@ -154,7 +154,7 @@ impl Timekeeper {
             if is_idle || !will_be_idle && begun.elapsed() >= BUSY_SLICE {
                 return Ok(is_idle);
             }
-            wait_for_event((last_stop.elapsed() / 2).clamp(LOOK_AFTER_MIN, LOOK_AFTER_MAX));
+            wait_for_event((last_stop.elapsed() / 2).clamp(POLL_AFTER_MIN, POLL_AFTER_MAX));
         }
     }
 

@@ -49,7 +49,6 @@ impl Names {
         }
     }
 
-    /// Records that `path` was unlinked.
     pub fn removed(&mut self, path: &Path) {
         for known in self.known.values_mut() {
             known.paths.retain(|other| other != path);

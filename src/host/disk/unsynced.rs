@@ -26,7 +26,6 @@ use rand_chacha::ChaCha8Rng;
 
 use changed::Changed;
 
-/// Everything that was changed since the last sync.
 #[derive(Debug)]
 pub struct Unsynced {
     /// By inode number.
@@ -53,7 +52,7 @@ enum Change {
     Renamed {
         from: PathBuf,
         to: PathBuf,
-        /// If the rename overwrote `to`, the removal of that entry. Both commit together.
+        /// If the rename overwrote `to`, the removal of the old file. It commits with the rename.
         replaced: Option<Box<Change>>,
     },
     /// A file was resized. Its [`Changed`] entry has the details.
@@ -203,7 +202,6 @@ impl Unsynced {
             .for_each(|(_, change)| change.commit());
     }
 
-    /// Makes everything durable.
     pub fn all_synced(&mut self) {
         self.files.clear();
         self.commit_journal();
@@ -263,7 +261,6 @@ impl Change {
         }
     }
 
-    /// Makes the change permanent.
     fn commit(self) {
         match self {
             // Ignore errors: the node cannot see this file anyway.

@@ -41,7 +41,7 @@ struct Router {
 }
 
 impl Kernel {
-    /// Leaves the calling thread in the router's namespace.
+    /// As a side effect, moves the calling thread into the router's namespace.
     pub(super) fn new(links: &Links, control: Arc<Control>) -> Result<Kernel, Refused> {
         let nodes = links.nodes();
         let Veths { namespaces, middle } = veth::connect(nodes, PORT_MAC)?;

@@ -18,7 +18,6 @@ const RATE_QUEUE_BITS_MIN: u64 = 10 * 1500 * 8;
 /// How long a reordered packet waits for another packet to overtake it.
 const REORDER_WAIT: Duration = Duration::from_millis(10);
 
-/// A packet as it came from its sender.
 pub(super) struct Sent<'a> {
     pub frame: &'a [u8],
     /// The offset of the IP packet within the frame.

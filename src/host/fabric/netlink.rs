@@ -128,7 +128,6 @@ impl Batch {
     }
 }
 
-/// Reads a fixed-size array at offset `at`.
 fn chunk<const BYTES: usize>(bytes: &[u8], at: usize) -> Option<[u8; BYTES]> {
     bytes.get(at..)?.first_chunk().copied()
 }

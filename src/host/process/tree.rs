@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_is_stopped_once_no_thread_can_go_on() {
+    fn a_process_is_stopped_once_no_thread_can_run() {
         let stopped = |threads, stopped, waiting| {
             let member = Member {
                 pid: 1,

@@ -59,8 +59,7 @@ fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
     let meaning = "the run could keep going after faultbench exits";
     prctl::set_pdeathsig(signal)
         .map_err(|errno| Refused::new("prctl(PR_SET_PDEATHSIG)", errno, meaning))?;
-    // The outer process may already be dead. Check the pipe, since getppid(2) is always 0 for PID
-    // 1.
+    // The outer process may already be dead. Check the pipe, as getppid(2) returns 0 in PID 1.
     if at_end(alive) {
         exit(1);
     }

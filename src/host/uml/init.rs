@@ -9,7 +9,7 @@ use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::statfs::statfs;
 use nix::unistd::{chroot, sethostname};
 
-/// Where the guest sees the host directory that it may write to.
+/// The guest's mount point for the only writable host directory.
 pub const SHARED: &str = "/run/faultbench";
 
 const HOSTFS_MAGIC: u64 = 0x00c0_ffee;
@@ -21,10 +21,10 @@ pub fn is_first_process() -> bool {
     is_hostfs && std::process::id() == 1
 }
 
-/// Builds the guest's file system: the host's files, below a layer in memory that takes all writes.
+/// Builds the guest's file system: a writable in-memory overlay on top of the host's files.
 pub fn set_up() -> io::Result<()> {
     let shared = fs::canonicalize("/proc/self/cwd/..")?;
-    // Any directory can hold the layer. Every host has /proc.
+    // The overlay needs a scratch mount point. Use /proc, because it exists on every host.
     mount_memory(Path::new("/proc"))?;
     fs::create_dir("/proc/upper")?;
     fs::create_dir("/proc/work")?;
@@ -52,7 +52,6 @@ pub fn set_up() -> io::Result<()> {
     Ok(sethostname("localhost")?)
 }
 
-/// Mounts an empty file system that lives in the guest's memory.
 pub fn mount_memory(path: &Path) -> io::Result<()> {
     mount_new("tmpfs", path, None)
 }

@@ -89,7 +89,7 @@ impl Router {
                 self.request_setup(id, Setup::Topology)
             }
             _ if is_ok => self.nodes[id.0].setup = None,
-            // Both a library and its user may answer `init`.
+            // Ignore a second `init_ok`: both the node's library and its own code may reply.
             Setup::Topology if reply.kind() == "init_ok" => {}
             _ => {
                 let problem = format!(

@@ -58,7 +58,7 @@ fn by_system_call() -> Vec<(&'static str, Duration)> {
         check(name, result);
         times.push((name, duration(&time)));
     }
-    // SAFETY: the kernel writes to `time`, and nothing for the null pointer.
+    // SAFETY: the kernel writes to `time` and ignores the null pointer.
     unsafe {
         let mut time: libc::timeval = zeroed();
         let none = null_mut::<libc::c_void>();
@@ -99,7 +99,7 @@ type Wait = (&'static str, fn(libc::timespec));
 const WAITS: &[Wait] = &[
     ("clock_nanosleep", |deadline| {
         let clock = libc::CLOCK_REALTIME;
-        // SAFETY: the deadline is read, and nothing written to the null pointer.
+        // SAFETY: the call only reads the deadline, and accepts a null pointer for its output.
         unsafe {
             libc::clock_nanosleep(clock, libc::TIMER_ABSTIME, &raw const deadline, null_mut())
         };

@@ -146,7 +146,7 @@ impl Ends {
         let follows = |two: &[Vec<u8>]| two[1][0] == (two[0][0] + 1) % BATCH;
         let rows = arrived.windows(2).filter(|two| !follows(two)).count();
         let lost = 2_000 - arrived.len();
-        assert!(lost >= 4 * rows, "{lost} were lost in {rows} rows");
+        assert!(lost >= 4 * rows, "{lost} were lost in {rows} bursts");
     }
 
     fn repeats_and_reorders(&self) {
@@ -329,15 +329,17 @@ impl Ends {
         self.two
             .send_to(b"lost", (self.fabric.address(N1), PORT))
             .unwrap();
-        eventually("it is dropped", || {
+        eventually("the packet is dropped", || {
             self.fabric.counters(N2_TO_N1).cut_packets > 0
         });
         self.fabric.lift(cut);
         self.one.send(b"passed").unwrap();
         self.receive();
-        // Sent by n2; sent by n1 and received by n2.
+        // Expect one record at n1 (sent) and two at n2 (one sent, one received).
         let found = || packets_by_port(&std::fs::read(&path).unwrap());
-        eventually("all is written", || found() == [(0, 1), (1, 2)].into());
+        eventually("the capture is written", || {
+            found() == [(0, 1), (1, 2)].into()
+        });
     }
 }
 

@@ -1,4 +1,4 @@
-//! The system calls that depend on time, and their meaning on the virtual clock.
+//! Emulates time-dependent system calls on the fast-forwarding clock.
 
 use std::io::{IoSlice, IoSliceMut};
 use std::time::Duration;
@@ -34,7 +34,8 @@ const WAITS: [(c_long, usize, Format, i32); 12] = [
     (libc::SYS_semtimedop, 3, Format::Timespec, libc::EAGAIN),
 ];
 
-/// Calls that set timers on the host's clock, with an argument that is zero if no timer is set.
+/// Calls that set timers on the host's clock. If the argument at the given index is zero, the call
+/// sets no timer.
 const HOST_TIMERS: [(c_long, usize, &str); 6] = [
     (libc::SYS_timerfd_settime, 2, "timerfd_settime(2)"),
     (libc::SYS_timer_settime, 2, "timer_settime(2)"),
@@ -63,7 +64,7 @@ const HIDDEN: [c_long; 4] = [
     SYS_FUTEX_WAIT,
 ];
 
-/// The seccomp filter. A call without a timeout does not stop the program.
+/// Builds the seccomp filter. Waits without a timeout are not intercepted.
 pub fn filter() -> Vec<sock_filter> {
     let (trace, allow) = (end(libc::SECCOMP_RET_TRACE), end(libc::SECCOMP_RET_ALLOW));
     let equals = |value, then, otherwise| jump(libc::BPF_JEQ, value, then, otherwise);
@@ -138,7 +139,7 @@ impl Call {
         WAITS.iter().find(|wait| wait.0 == self.number())
     }
 
-    /// Whether the call waits for nothing but its deadline.
+    /// Whether the call is a plain sleep, as opposed to a wait for an event.
     pub fn is_sleep(&self) -> bool {
         matches!(
             self.number(),
@@ -162,7 +163,7 @@ impl Call {
         }
     }
 
-    /// If the call reads a clock, stores the virtual time and returns the call's result.
+    /// If the call reads a clock, writes the time to the tracee and returns the call's result.
     pub fn read_clock(&self, counter: &Counter) -> Option<i64> {
         let [first, second, ..] = self.arguments();
         match self.number() {
@@ -183,7 +184,7 @@ impl Call {
         Some(0)
     }
 
-    /// The virtual time at which the call times out. `None` if the call does not wait or is
+    /// The time at which the call times out. `None` if the call does not wait or is
     /// invalid; the kernel can then run the call unchanged.
     pub fn deadline(&self, counter: &Counter) -> Option<Duration> {
         let &(number, at, format, _) = self.wait()?;
@@ -237,7 +238,7 @@ impl Call {
         }
     }
 
-    /// The registers that make the kernel neither start nor restart the call.
+    /// The registers that make the kernel skip the call and return `result`.
     pub fn returning(&self, result: i64) -> user_regs_struct {
         user_regs_struct {
             orig_rax: u64::MAX,
@@ -246,7 +247,7 @@ impl Call {
         }
     }
 
-    /// Stores the results of a wait that timed out, and returns its registers.
+    /// Writes the call's outputs as if it had timed out, and returns the matching registers.
     pub fn time_out(&self) -> user_regs_struct {
         /// Linux's default limit on descriptors per process.
         const DESCRIPTORS_MAX: u32 = 1 << 20;

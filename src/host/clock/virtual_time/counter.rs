@@ -1,4 +1,4 @@
-//! The virtual clock: a counter in shared memory, and the code that programs use to read it.
+//! The fast-forwarding clock: a counter in shared memory, and the code that reads it.
 //!
 //! Every read moves the counter forward, because programs expect successive timestamps to differ.
 
@@ -37,7 +37,7 @@ struct Layout {
     now: AtomicU64,
     /// See [`LEAD_NS_MAX`].
     limit: AtomicU64,
-    /// The readings of the host's clocks at virtual time zero.
+    /// The readings of the host's clocks when the counter was zero.
     wall: AtomicU64,
     monotonic: AtomicU64,
 }
@@ -109,7 +109,7 @@ impl Counter {
             monotonic.store(ns(ClockId::CLOCK_MONOTONIC.now()?.into()), SeqCst);
             Ok(counter)
         };
-        let meaning = "cannot create shared memory for the virtual clock";
+        let meaning = "cannot create shared memory for fast-forwarding";
         create().map_err(|error| Refused::io("memfd_create", &error, meaning))
     }
 
@@ -134,7 +134,7 @@ impl Counter {
             .fetch_max(ns(time) + LEAD_NS_MAX, SeqCst);
     }
 
-    /// A clock's reading at virtual time zero. `None` for a clock that measures CPU time.
+    /// A clock's reading when the counter was zero. `None` for a clock that measures CPU time.
     pub fn origin(&self, clock: libc::clockid_t) -> Option<Duration> {
         let origin = match 1_u32.checked_shl(clock as u32)? {
             bit if bit & WALL_CLOCKS != 0 => &self.layout().wall,

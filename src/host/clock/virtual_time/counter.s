@@ -1,4 +1,4 @@
-# The vDSO's clock functions on virtual time. The counter (counter.rs) is mapped at PAGE.
+# The vDSO's clock functions for fast-forwarding. The counter (counter.rs) is mapped at PAGE.
 
 .pushsection .text.faultbench_virtual_shim, "ax", @progbits
 .balign 64

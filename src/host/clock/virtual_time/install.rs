@@ -1,4 +1,4 @@
-//! Puts a newly executed program on the virtual clock, before the program's first instruction.
+//! Installs the fast-forwarding clock in a newly executed program, before its first instruction.
 
 use std::fs::OpenOptions;
 use std::io;

@@ -12,11 +12,11 @@ use super::counter::Counter;
 use crate::host::clock::tracee::Tracee;
 use crate::host::process::tree::parse_state;
 
-/// A sleep up to this length is spent in the ptrace stop. This saves a second stop, but delays the
-/// thread's signals until the sleep ends.
+/// Sleeps up to this length are emulated by keeping the thread in its ptrace stop. This avoids a
+/// second stop, but delays the thread's signals until the sleep ends.
 const HELD_SLEEP_MAX: Duration = Duration::from_millis(20);
 
-/// A sleep up to this length lets other threads run, rather than measuring time.
+/// Sleeps up to this length count as yields: their only purpose is to let other threads run.
 const YIELD_MAX: Duration = Duration::from_micros(25);
 
 /// The kernel's internal results for interrupted calls, which only a tracer sees.
@@ -40,7 +40,7 @@ pub struct Thread {
     pub deadline: Option<Duration>,
     /// Whether the current wait is a sleep of at most [`YIELD_MAX`].
     pub is_yielding: bool,
-    /// The original form and deadline of a call that runs without its timeout.
+    /// The call in progress, as it was before we removed its timeout, and its deadline.
     waiting: Option<(Call, Duration)>,
     /// The deadline of an interrupted call that the kernel is about to restart.
     restarting: Option<Duration>,
@@ -61,7 +61,7 @@ impl Thread {
         })
     }
 
-    /// Whether the thread sleeps in a ptrace stop.
+    /// Whether the thread is kept in a ptrace stop to emulate a sleep.
     fn is_held(&self) -> bool {
         self.deadline.is_some() && self.waiting.is_none()
     }
@@ -70,14 +70,14 @@ impl Thread {
         if self.is_held() {
             return State::Blocked;
         }
-        // `stat` alone would not do: it shows a thread as sleeping if the thread was preempted in a
-        // call such as wait4(2). A read of `syscall` waits until the thread has left the run queue.
+        // Check two /proc files. `stat` shows a thread as sleeping if it was preempted in a call
+        // such as wait4(2), whereas reading `syscall` waits until the thread leaves the run queue.
         let mut start = [0; 40];
         let length = self.syscall.read_at(&mut start, 0).unwrap_or(0);
         if start[..length].starts_with(b"running") {
             return State::Busy;
         }
-        // `syscall` alone would not do either: a woken thread looks blocked until a core queues it.
+        // Conversely, `syscall` shows a woken thread as blocked until it joins a run queue.
         let length = self.stat.read_at(&mut start, 0).unwrap_or(0);
         match parse_state(&start[..length]) {
             Some('S') => State::Blocked,
@@ -86,7 +86,7 @@ impl Thread {
         }
     }
 
-    /// Starts a call that the filter stopped.
+    /// Handles entry into an intercepted system call.
     pub fn enter(&mut self, call: Call, counter: &Counter) -> Result<(), Errno> {
         let Some(deadline) = self.restarting.take().or_else(|| call.deadline(counter)) else {
             if let Some(result) = call.read_clock(counter) {
@@ -111,7 +111,7 @@ impl Thread {
         self.deadline = None;
     }
 
-    /// Gives a returning wait the result that it would have had with its timeout.
+    /// Handles the return from a wait. Sets the result as if the call had kept its timeout.
     pub fn leave(&mut self, now: Duration) -> Result<(), Errno> {
         self.deadline = None;
         if let Some((call, deadline)) = self.waiting.take() {

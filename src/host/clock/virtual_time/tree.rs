@@ -15,23 +15,23 @@ use super::thread::{State, Thread};
 use crate::host::clock::image::Image;
 use crate::host::clock::tracee;
 
-/// A tree stays busy if it uses this much CPU time without becoming idle. CPU time, unlike real
-/// time, does not depend on the host's load.
+/// After this much CPU time, we stop waiting for a tree to become idle. CPU time, unlike real time,
+/// does not depend on the host's load.
 const BUSY_CPU_MAX: Duration = Duration::from_millis(100);
 /// The corresponding limit in real time, for a tree that is blocked on a disk or keeps forking.
 const BUSY_REAL_MAX: Duration = Duration::from_secs(5);
 
-/// Go's runtime sleeps for microseconds while it hands work to another thread. After each input or
-/// timer, this many such sleeps end at once instead of in the caller's next time step.
+/// Go's runtime yields by sleeping for microseconds while it hands work to another thread. After
+/// each input or timer, we end this many yields immediately instead of in the next time step.
 const PROMPT_YIELDS: u32 = 2;
-/// Later sleeps of this kind are only polling. Each may last this much longer than the previous.
+/// Further yields indicate polling, so we back off: each lasts this much longer than the last.
 const YIELD_DELAY_STEP: Duration = Duration::from_millis(3);
 const YIELD_DELAY_MAX: Duration = Duration::from_millis(10);
 
 /// How long killed threads may take to exit.
 const EXIT_WITHIN: Duration = Duration::from_secs(5);
 
-/// The signal of a stop at the end of a system call.
+/// The signal number that ptrace reports when a system call returns.
 const CALL_RETURNS: i32 = libc::SIGTRAP | 0x80;
 
 /// Dropping a tree kills its processes.
@@ -121,7 +121,7 @@ impl Tree {
         self.wake();
     }
 
-    /// Returns whether a sleep was ended; see [`PROMPT_YIELDS`].
+    /// Ends the earliest yield, subject to [`PROMPT_YIELDS`]. Returns whether a thread was woken.
     pub fn end_prompt_yield(&mut self, counter: &Counter) -> bool {
         if self.yields >= PROMPT_YIELDS || self.is_paused {
             return false;
@@ -153,7 +153,7 @@ impl Tree {
         is_ours
     }
 
-    /// Fails with the reason if the tree cannot run in virtual time.
+    /// Fails with the reason if the tree cannot be fast-forwarded.
     pub fn handle_stops(&mut self, counter: &Counter, image: &Image) -> Result<(), String> {
         while !self.is_paused
             && let Some((id, status)) = self.stops.pop()
@@ -164,9 +164,7 @@ impl Tree {
                 }
                 // An error does not matter if the thread has been killed in the meantime.
                 Err(error) if tracee::Tracee::among_others(id).registers().is_ok() => {
-                    return Err(format!(
-                        "cannot put the program on the virtual clock: {error}"
-                    ));
+                    return Err(format!("cannot fast-forward the program's clock: {error}"));
                 }
                 _ => {}
             }
@@ -236,7 +234,7 @@ impl Tree {
         self.woken.is_none()
     }
 
-    /// Whether the tree has been busy for so long that it may be waiting for time to pass.
+    /// Whether the tree has been busy for so long that it may be spinning on the clock.
     pub fn stays_busy(&self) -> bool {
         self.cpu_time() > self.cpu_time_when_idle + BUSY_CPU_MAX
             || self

@@ -47,7 +47,7 @@ struct Surviving {
     /// Data before this offset was written in place. Data past this offset was written after a
     /// truncation, and the power cut undoes that truncation.
     in_place: u64,
-    /// All overwrites survive.
+    /// Whether all overwrites survive.
     is_new: bool,
 }
 

@@ -20,7 +20,6 @@ const HOST_BITS: u8 = 32;
 
 const CREATE: libc::c_int = libc::NLM_F_CREATE | libc::NLM_F_EXCL;
 
-/// An `ifreq` naming an interface.
 pub(in super::super) struct IfReq(pub libc::ifreq);
 
 impl IfReq {
@@ -50,7 +49,6 @@ pub(in super::super) fn interface_index(socket: &OwnedFd, name: &str) -> Result<
     }
 }
 
-/// One end of a veth pair: its name and hardware address.
 pub(in super::super) struct VethEnd<'a> {
     pub name: &'a str,
     pub mac: [u8; 6],
