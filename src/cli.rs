@@ -134,13 +134,12 @@ enum Command {
     #[cfg(can_run)]
     #[command(hide = true)]
     Time,
-    /// Execute a plan inside the kernel for virtual time
+    /// Execute a plan inside the user-mode Linux guest that provides virtual time
     #[cfg(can_run)]
     #[command(hide = true)]
     Guest,
 }
 
-/// The clap definition of all commands and options.
 pub fn command() -> clap::Command {
     Cli::command()
 }
@@ -247,7 +246,7 @@ type CommandResult = Result<Exit, Failure>;
 /// Prints `data` as one line of JSON.
 #[cfg(can_run)]
 fn print_json(data: &impl Serialize) {
-    let text = serde_json::to_string(data).expect("it is plain data");
+    let text = serde_json::to_string(data).expect("plain data always serializes");
     print(format!("{text}\n").as_bytes());
 }
 

@@ -31,25 +31,23 @@ pub struct Row {
     pub kept: Vec<&'static str>,
     /// Models that could not be decided within the budget.
     pub undecided: Vec<&'static str>,
-    /// Register reads that missed previously acknowledged writes.
+    /// Statistics on stale reads: register reads that missed an already acknowledged write.
     pub stale: Option<Stale>,
     /// Statistics of the load phase, with one entry per [`Situation`], in declaration order.
     pub calls: [Calls; 3],
     /// Liveness, harness and coverage problems.
     pub problems: Vec<String>,
-    /// Where the run is stored.
     pub dir: String,
 }
 
-/// Calls made in one situation.
 #[derive(Debug, Serialize)]
 pub struct Calls {
     pub situation: Situation,
     pub functions: Vec<FunctionStatistics>,
 }
 
-/// The state of a node at the time of a call. If the only active faults had no observed effect, the
-/// call belongs to no situation and is ignored.
+/// How faults affected a node when a call to it was invoked. A call is left out of the statistics
+/// if faults were active but had no observed effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Situation {
@@ -65,17 +63,17 @@ impl Situation {
     const ALL: [Situation; 3] = [Situation::Calm, Situation::Majority, Situation::Minority];
 
     fn at(time: i64, node: &str, faults: &[FaultRecord]) -> Option<Situation> {
-        let is_in_place = |fault: &&FaultRecord| {
+        let is_active = |fault: &&FaultRecord| {
             let begun = fault.begin_ns.is_some_and(|begin| begin <= time);
             begun && fault.end_ns.is_none_or(|end| time < end)
         };
-        let mut in_place = faults.iter().filter(is_in_place).peekable();
-        if in_place.peek().is_none() {
+        let mut active = faults.iter().filter(is_active).peekable();
+        if active.peek().is_none() {
             return Some(Situation::Calm);
         }
-        let mut in_place = in_place.filter(|fault| fault.observed()).peekable();
-        in_place.peek()?;
-        let mut cut_off = in_place.flat_map(|fault| &fault.minority_side);
+        let mut active = active.filter(|fault| fault.observed()).peekable();
+        active.peek()?;
+        let mut cut_off = active.flat_map(|fault| &fault.minority_side);
         Some(if cut_off.any(|cut_off| cut_off.to_string() == node) {
             Situation::Minority
         } else {
@@ -132,7 +130,7 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
         .find(|phase| phase.name == Phase::Load.name());
     let is_load = |op: &Op| load.is_some_and(|load| load.begin <= op.time && op.time < load.end);
     let mut pairing = Pairing::default();
-    // For each process, the situation and start time of its pending call.
+    // Maps each process to its pending call's situation and the result of `Service::begin`.
     let mut open: BTreeMap<i64, (Option<Situation>, i64)> = BTreeMap::new();
     let mut counted = Situation::ALL.map(|_| Collector::new());
     let mut service = Service::new(&results.faults);
@@ -165,8 +163,8 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
             let Availability {
                 served, invoked, ..
             } = function.availability;
-            let (all, of_them) = service.time(situation, &function.f);
-            function.availability = Availability::new(served, invoked, all, of_them);
+            let (total_ns, served_ns) = service.time(situation, &function.f);
+            function.availability = Availability::new(served, invoked, total_ns, served_ns);
         }
         Calls {
             situation,
@@ -175,13 +173,14 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
     }))
 }
 
-/// The share of client time in which a store was available, by situation and function.
+/// Measures availability by situation and function. Each call is weighted by the time since its
+/// client's previous call completed; see [`ClientTime`].
 struct Service<'a> {
     faults: &'a [FaultRecord],
     /// The start and end times of all faults, sorted.
     changes: Vec<i64>,
     clients: ClientTime,
-    /// The total client time and the time during which clients were served, in nanoseconds.
+    /// Maps (situation, function) to the weights of (all calls, served calls), in nanoseconds.
     times: BTreeMap<(usize, String), (u64, u64)>,
 }
 
@@ -200,15 +199,15 @@ impl Service<'_> {
         }
     }
 
-    /// Records an invocation. Returns the point from which the client's time counts for this call.
+    /// Records an invocation. Returns the start of the interval by which the call is weighted.
     fn begin(&mut self, op: &Op, process: i64) -> i64 {
         let time = op.time.unwrap_or_default();
-        self.clients.begin(process, time, number(op))
+        self.clients.begin(process, time, node_index(op))
     }
 
     fn end(&mut self, op: &Op, process: i64, since: i64) {
         let end = op.time.unwrap_or_default();
-        self.clients.end(process, end, number(op), op.kind);
+        self.clients.end(process, end, node_index(op), op.kind);
         let node = op.node.as_deref().unwrap_or_default();
         let within = self.changes.iter().copied();
         let within = within.filter(|change| (since + 1..end).contains(change));
@@ -230,8 +229,7 @@ impl Service<'_> {
     }
 }
 
-/// The index of the operation's node.
-fn number(op: &Op) -> Option<u32> {
+fn node_index(op: &Op) -> Option<u32> {
     let node: NodeId = op.node.as_deref()?.parse().ok()?;
     u32::try_from(node.0).ok()
 }

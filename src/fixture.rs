@@ -127,7 +127,7 @@ pub fn make(
     })
 }
 
-/// Collects the events of each anomaly's first finding and of that finding's minimal example.
+/// Collects the events cited by the first finding of each anomaly, including its minimal example.
 fn named(report: &Report) -> BTreeSet<u64> {
     let mut seen = BTreeSet::new();
     let first = report

@@ -37,7 +37,8 @@ pub struct Run {
     seeds: Vec<u64>,
 }
 
-/// The result of one seed. Displays the finding, the page and the command that repeats the run.
+/// The result of one seed. Its `Display` output includes the finding, the path of the report page,
+/// and the command that repeats the run.
 #[derive(Debug, Clone, Deserialize)]
 #[non_exhaustive]
 pub struct RunResult {
@@ -86,7 +87,7 @@ impl Run {
         self.args([format!("--time-limit={}ms", limit.as_millis())])
     }
 
-    /// Runs once with each seed. The default is the seed 1.
+    /// Runs once with each seed. By default, only seed 1 is run.
     pub fn seeds(self, seeds: impl IntoIterator<Item = u64>) -> Run {
         Run {
             seeds: seeds.into_iter().collect(),

@@ -92,7 +92,7 @@ fn env_filter_or(default: &str) -> Targets {
 }
 
 fn targets(text: &str) -> Targets {
-    text.parse().expect("modules and levels")
+    text.parse().expect("the built-in filter is valid")
 }
 
 /// Whether standard error is a terminal and `NO_COLOR` is unset.

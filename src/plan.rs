@@ -183,7 +183,7 @@ impl Setting {
         calls.transpose().map_err(PlanError::Workload)
     }
 
-    /// A few calls that show each kind of operation.
+    /// Sample calls that cover each kind of operation.
     pub fn examples(&self) -> Result<Vec<Call>, PlanError> {
         const GENERATED_CALLS: u64 = 12;
         Ok(self

@@ -219,7 +219,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let origin = context.plan.setting.origin.as_ref();
     let calls = origin.map_or(facts.issued as u64, |origin| origin.calls);
     facts.final_reads_missing = final_reads(context, calls).await;
-    // A check that cannot reach a dead store would look like a violation.
+    // Skip the checks if the store is down, because their errors would look like violations.
     if facts.unsettled.is_none() && facts.recovery.iter().all(|(_, served)| served.is_ok()) {
         facts
             .checks_broken

@@ -19,11 +19,11 @@ pub fn quote(arg: &str) -> String {
     }
 }
 
-/// The most output that a check or a custom fault's command may print on a local node.
+/// The output limit for a check or custom fault command that runs on a local node.
 pub const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 const EXCERPT_CHARS_MAX: usize = 300;
 
-/// A command that has ended.
+/// The exit status and output of a finished command.
 #[derive(Debug, Clone, Default)]
 pub struct Output {
     pub status: i32,

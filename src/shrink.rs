@@ -48,7 +48,6 @@ impl<F: FnMut(&Plan) -> Option<bool>> Trial for F {
     }
 }
 
-/// The result of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Smallest {
     /// The smallest plan that failed when it was tried.

@@ -22,14 +22,14 @@ use crate::verdict::Exit;
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.35;
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
-/// Longer than the default, because every timeout restarts a client program.
+/// Longer than the default timeout, because a client program is restarted after each timeout.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
 const PAGE: &str = "report.html";
 
 /// Test a target's workloads, faults and settings, and write one report
 ///
-/// Runs the most promising combinations first, skips settings that are already known to be broken,
-/// and shrinks the first finding of each kind.
+/// Runs the most promising combinations first, and shrinks the first finding of each kind. Once a
+/// non-default setting causes a violation, its remaining combinations are skipped.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -52,12 +52,12 @@ pub struct CampaignArgs {
     #[arg(long, short, value_delimiter = ',')]
     workload: Vec<String>,
 
-    /// Faults, comma-separated [default: partition, pause and kill the leader; kill all nodes; the
-    /// target's own faults]
+    /// Faults, comma-separated [default: partitioning, pausing and killing the leader, killing all
+    /// nodes, and the target's custom faults]
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
 
-    /// Fix a target option instead of trying its choices
+    /// Pin a target option to one value instead of trying each of its values
     #[arg(long, value_name = "OPTION=VALUE")]
     with: Vec<String>,
 
@@ -167,7 +167,7 @@ impl CampaignArgs {
         }
         let mut notes = BTreeSet::new();
         for (one, failure) in rejected {
-            // A workload or fault that the user named must run in some combination.
+            // Fail if a workload or fault that the user requested has no valid combination.
             let has_workload = self.workload.is_empty()
                 || combinations
                     .iter()
@@ -221,7 +221,7 @@ impl CampaignArgs {
                 }
                 campaign.combinations[at].runs.push(ran.record);
                 fs::write(folder.path().join(PAGE), report::page(campaign))?;
-                // The first run doubles as the probe, which saves starting a cluster.
+                // The first run doubles as a smoke test, which avoids starting an extra cluster.
                 if campaign.runs().all(|run| run.ok_ops == 0) {
                     let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
                     campaign.notes.insert(note.to_owned());
@@ -232,7 +232,7 @@ impl CampaignArgs {
         Ok(true)
     }
 
-    /// Whether another run fits, assuming that it takes as long as the longest run so far.
+    /// Whether there is time for another run, assuming it takes as long as the longest so far.
     fn has_time(&self, campaign: &Campaign, started: Instant) -> bool {
         let shrinks = !self.no_shrink && !campaign.findings().is_empty();
         let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };

@@ -239,7 +239,7 @@ impl CheckArgs {
         let mut assume = Assume::default();
         for name in &self.assume {
             let known = assume.add(name);
-            debug_assert!(known, "clap knows the names");
+            debug_assert!(known, "clap validated the name");
         }
         let is_init_unknown = self.init.as_deref() == Some("unknown");
         let init = self.init.as_deref().filter(|_| !is_init_unknown);

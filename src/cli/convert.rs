@@ -95,7 +95,7 @@ pub fn main(args: &ConvertArgs) -> CommandResult {
 impl ConvertArgs {
     fn target(&self) -> Result<&'static Format, Failure> {
         if let Some(name) = &self.to {
-            return Ok(Format::from_name(name).expect("clap knows the names"));
+            return Ok(Format::from_name(name).expect("clap validated the name"));
         }
         let name = self.output.to_string_lossy();
         let name = name.strip_suffix(".gz").unwrap_or(&name);
@@ -164,7 +164,7 @@ fn copy(
     out: &mut impl Write,
 ) -> Result<(), Stopped> {
     let history = |error: &dyn ToString| Stopped::History(error.to_string());
-    let mut writer = format.writer().expect("only written formats are offered");
+    let mut writer = format.writer().expect("only writable formats are offered");
     let mut op = Op::default();
     let mut text = Vec::new();
     let needs_marker = reader.format().sessions_only && !format.sessions_only;

@@ -16,7 +16,7 @@ pub enum FabricArg {
     Loopback,
 }
 
-/// Allows all faults. This system cannot run plans, so they will run on a different machine.
+/// Excludes no faults. This build cannot run plans, so the host that runs them is unknown.
 #[cfg(not(can_run))]
 pub fn cannot(_: Option<FabricArg>) -> Vec<&'static str> {
     Vec::new()
@@ -32,8 +32,8 @@ mod linux {
     use crate::host::fabric::{Backend, FabricChoice};
     use crate::host::sandbox::{self, ProcessTracking};
 
-    /// Enters the sandbox and returns the chosen fabric. `None` stands for the host's default
-    /// fabric. Call this function while the process is still single-threaded.
+    /// Enters the sandbox and returns the chosen fabric, or `None` for the host's default fabric.
+    /// Call this function while the process is still single-threaded.
     pub fn enter_sandbox(wanted: Option<FabricArg>) -> Result<Option<FabricChoice>, Failure> {
         let (kept_by, fabric) = choose(wanted)?;
         let options = sandbox::Options {
@@ -104,7 +104,7 @@ mod tests {
     use crate::seed::Seed;
 
     #[test]
-    fn a_mix_has_no_fault_that_its_fabric_lacks() {
+    fn mixes_exclude_unsupported_faults() {
         let members = Members {
             nodes: 5,
             leaderless: false,

@@ -40,7 +40,7 @@ A gate file:
   workload = [\"bank\", \"register\"]    # a list creates one case per value
   nemesis = \"partition,kill\"
   seeds = \"1-5\"                      # \"1-\" is open-ended
-  minimum = { ok = 500, faults = 1 } # a run with less is not covered
+  minimum = { ok = 500, faults = 1 } # required activity per run
 
   [[case]]
   workload = \"bank\"

@@ -26,8 +26,8 @@ use crate::{duration, log, maelstrom, node};
 /// Test a node written for Maelstrom, such as a solution to Gossip Glomers
 ///
 /// Takes the options of `maelstrom test`. The nodes exchange JSON messages over stdin and stdout,
-/// through a simulated network. The clock skips ahead whenever all nodes are idle. A crash, a
-/// protocol error or an exceeded limit exits with 3.
+/// through a simulated network. The clock fast-forwards whenever all nodes are idle. The exit code
+/// is 3 if a node crashes, violates the protocol or exceeds a limit.
 #[derive(Args)]
 #[command(after_help = format!("\
 Examples:
@@ -66,7 +66,7 @@ pub struct MaelstromArgs {
     #[arg(long, default_value = "10", value_name = "TIME", value_parser = duration::parse)]
     nemesis_interval: Duration,
 
-    /// Conditions between nodes for the whole run, such as loss=5%,duplicate=1%,reorder=10%
+    /// Network conditions for the whole run, such as loss=5%,duplicate=1%,reorder=10%
     #[arg(long, value_name = "CONDITIONS", value_parser = conditions)]
     network: Option<Conditions>,
 
@@ -107,7 +107,7 @@ pub struct MaelstromArgs {
     verbose: bool,
 }
 
-/// Faults that alternate faster would fill the plan without having any effect.
+/// A shorter interval would fill the plan with faults that are too brief to have any effect.
 const INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 fn workloads() -> PossibleValuesParser {
@@ -211,7 +211,7 @@ impl MaelstromArgs {
             asked: Vec::new(),
             origin: None,
         };
-        // Shorten the interval if the first fault would otherwise miss a short run.
+        // Cap the interval so that even a short run includes a fault.
         let interval = self
             .nemesis_interval
             .min(self.time_limit / 2)

@@ -41,8 +41,8 @@ pub struct MatrixOptions {
     #[arg(long)]
     pub list: bool,
 
-    /// Stop starting runs after this time. If time remains, faultbench shrinks the plans that found
-    /// new unexpected violations, then runs more seeds of open-ended cases
+    /// Start no new runs after this time. Any spare time is spent shrinking new unexpected
+    /// violations, then running more seeds of open-ended cases
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     pub time_limit: Option<Duration>,
 
@@ -95,7 +95,6 @@ pub fn plan(case: &Case, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.plan(seed, cannot)
 }
 
-/// Runs a case with one seed.
 pub fn run(case: &Case, seed: u64, cannot: &[&str], options: &Options) -> Ran {
     let start = Instant::now();
     let results = plan(case, seed, cannot)

@@ -18,7 +18,7 @@ pub struct NewArgs {
 
 #[derive(Subcommand)]
 enum Starter {
-    /// Write a client program that needs only your store's calls
+    /// Write the skeleton of a client program; you add the calls to your store
     Client {
         /// The client's language
         #[arg(long, value_enum, default_value = "python")]
@@ -58,7 +58,7 @@ pub fn main(args: &NewArgs) -> CommandResult {
         outln!("wrote {}", path.display());
     }
     outln!(
-        "Put your store's calls in {}. Its header has the line for your target file.",
+        "Add the calls to your store in {}. Its header shows what to put in your target file.",
         files[0].0
     );
     Ok(Exit::Valid)

@@ -49,8 +49,8 @@ pub struct PlanOptions {
     #[command(flatten)]
     run: TargetOptions,
 
-    /// Check with this data model instead of the workload's: a name from `faultbench list
-    /// checkers`, or the path of your own model program
+    /// Override the workload's data model: a name from `faultbench list checkers`, or the path of
+    /// your own model program
     #[arg(long, value_parser = typed::model(), hide_possible_values = true)]
     model: Option<String>,
 

@@ -46,7 +46,7 @@ pub fn main(args: ReplayArgs) -> CommandResult {
     if is_maelstrom {
         if args.virtual_time.are_given() {
             return Err(Failure::usage(
-                "Maelstrom nodes have their own virtual time; omit --virtual and its options",
+                "Maelstrom nodes cannot run in virtual time; omit --virtual and its options",
             ));
         }
         return super::maelstrom::replay(&plan, args.times, &args.output);

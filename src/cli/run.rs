@@ -146,8 +146,8 @@ impl OutputOptions {
         args.chain([budget]).chain(fabric).collect()
     }
 
-    /// Prepares this process to execute the plans. For local clusters, enters the sandbox: see
-    /// [`enter_sandbox`]. Existing hosts need `ssh`, `sudo` or `nsenter`, which a sandbox breaks.
+    /// Prepares this process to execute the plans. For local clusters, calls [`enter_sandbox`].
+    /// Runs on existing hosts skip the sandbox, because it would break `ssh`, `sudo` and `nsenter`.
     pub fn enter(
         &self,
         plans: &[Plan],
@@ -171,7 +171,7 @@ impl OutputOptions {
         Ok(self.options(fabric, started, progress))
     }
 
-    /// Enters the sandbox if the plan needs one. A guest kernel already contains its processes.
+    /// Enters the sandbox, except in virtual time, where the guest kernel isolates the processes.
     fn enter_for(&self, plan: Option<&Plan>, started: Instant) -> Result<Options, Failure> {
         let is_virtual = plan.is_some_and(|plan| plan.setting.virtual_time.is_some());
         if self.twice && !is_virtual {

@@ -26,10 +26,10 @@ Examples:
   faultbench selftest --json | jq '.cases[] | select(.missing)'
 
 A bug is either caught or missed. A correct store either passes or raises a false alarm. A case is
-undecided if too little happened. `faultbench list bugs` shows the command for each bug.
+undecided if its coverage was too low. `faultbench list bugs` shows the command for each bug.
 
 Exit codes: 0 all bugs caught and no false alarms; 1 a false alarm, or a bug caused an unexpected
-anomaly; 4 a bug was missed, too little happened, or it was interrupted; otherwise as for `run`.")]
+anomaly; 4 a missed bug, low coverage, or an interruption; otherwise as for `run`.")]
 pub struct SelftestArgs {
     /// Test only this store
     #[arg(long, short, value_name = "NAME",

@@ -27,9 +27,9 @@ const RUNS_PER_CORE: usize = 2;
 /// Find the smallest plan that reproduces a run's violation or liveness failure
 ///
 /// Reruns the target with fewer operations, faults and nodes, and with shorter and milder faults.
-/// Timing varies between runs, so each candidate plan is repeated until it is clear whether it
-/// reproduces the anomaly reliably. The smallest plan's failure rate is then measured. Ctrl-C stops
-/// the search and keeps the smallest plan found so far.
+/// Timing varies between runs, so each candidate plan is repeated to test whether it fails
+/// reliably. The smallest plan's failure rate is then measured. Ctrl-C stops the search and keeps
+/// the smallest plan found so far.
 ///
 /// The plan is written to smallest.json in the run's directory.
 #[derive(Args)]
@@ -89,7 +89,6 @@ pub fn main(args: &ShrinkArgs) -> CommandResult {
     how.shrink(run.path())
 }
 
-/// Search and output options.
 pub struct ShrinkOptions {
     pub within: Duration,
     pub fabric: Option<FabricArg>,
@@ -98,8 +97,8 @@ pub struct ShrinkOptions {
 }
 
 impl ShrinkOptions {
-    /// Shrinks a run's plan and prints the result. For a run in real time, the calling
-    /// process must be a sandbox controller.
+    /// Shrinks a run's plan and prints the result. For a run in real time, the caller must already
+    /// have entered the sandbox.
     pub fn shrink(&self, run: &Path) -> CommandResult {
         let shrunk = self.find(run)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&report::text(shrunk)));

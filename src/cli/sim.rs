@@ -142,7 +142,6 @@ impl SimArgs {
     }
 }
 
-/// Results of the series so far.
 struct SeriesResults<'a> {
     args: &'a SimArgs,
     is_one: bool,

@@ -77,7 +77,7 @@ pub fn model() -> OpenList {
     }
 }
 
-/// The target decides later whether the workload exists.
+/// Accepts any workload name, because a target file can define its own workloads.
 #[cfg(feature = "run")]
 pub fn workload() -> OpenList {
     let names = faultbench_workloads::WORKLOADS

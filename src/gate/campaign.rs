@@ -22,7 +22,7 @@ const RATE_PER_S: u32 = 40;
 
 /// The combinations to test. Each list starts with its most promising entry.
 pub struct Matrix {
-    /// Each setting changes one option, as `NAME=VALUE`. `None` changes nothing.
+    /// Each entry overrides one target option, as `NAME=VALUE`. `None` keeps the defaults.
     pub settings: Vec<Option<String>>,
     pub workloads: Vec<String>,
     pub faults: Vec<String>,
@@ -115,7 +115,7 @@ impl Matrix {
                         case,
                         runs: Vec::new(),
                     };
-                    // Another fault is less promising than another workload or setting.
+                    // Weight the fault's rank double, to vary workloads and settings first.
                     ranked.push((2 * f + w + usize::from(setting.is_some()), combination));
                 }
             }
@@ -127,8 +127,8 @@ impl Matrix {
             .collect()
     }
 
-    /// A run has one fault that outlasts failure detection. The load continues afterwards, because
-    /// many bugs appear when a node rejoins.
+    /// Each run has one fault, which lasts long enough for the target to detect it. The load
+    /// continues afterwards, because many bugs appear when a node rejoins.
     fn args(&self, workload: &str, fault: &str) -> [String; 4] {
         let notices_s = self.notices.as_millis().div_ceil(1000);
         let (before_s, after_s) = (2, notices_s.clamp(2, 12));
@@ -153,8 +153,9 @@ impl Campaign {
             .flat_map(|combination| &combination.runs)
     }
 
-    /// Whether earlier results make more runs of `next` pointless. A violation ends a changed
-    /// setting. With the default settings, a violation ends only its workload.
+    /// Whether earlier results make more runs of `next` pointless. After a violation with a
+    /// non-default setting, all combinations with that setting are skipped. After a violation with
+    /// the defaults, only the affected workload is skipped.
     pub fn is_settled(&self, next: &Combination) -> bool {
         let mut same_setting = self
             .combinations

@@ -25,7 +25,6 @@ pub struct Ran {
     pub interrupted: bool,
 }
 
-/// A progress event.
 pub enum GateEvent<'a> {
     /// A run finished. If `again` is true, the run finished earlier and was read from a journal.
     Run { run: &'a RunOutcome, again: bool },
@@ -39,7 +38,6 @@ pub struct GateRun<'a> {
     pub run: &'a mut dyn FnMut(&Case, u64) -> Ran,
     /// Minimizes a run's plan within the given time.
     pub shrink: &'a mut dyn FnMut(&Path, Duration),
-    /// Receives progress events.
     pub watch: &'a mut dyn FnMut(GateEvent<'_>),
     pub journal: Journal,
     /// Records of the runs that have already finished.

@@ -62,7 +62,7 @@ fn ask(program: &str, args: &[&str], input: &str) -> Result<String, String> {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;
-        let mut stdin = child.stdin.take().expect("it is piped");
+        let mut stdin = child.stdin.take().expect("stdin is piped");
         let written = stdin.write_all(input.as_bytes());
         drop(stdin);
         let output = child.wait_with_output()?;

@@ -15,7 +15,7 @@ pub struct Expectation {
     /// How many runs must show an expected anomaly.
     pub shown_min: u64,
     pub minimum: Minimum,
-    /// From this version of the target on, runs must be valid.
+    /// The target version that fixed the anomalies. Runs of this or a later version must be valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fixed_in: Option<String>,
 }
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_known_anomaly_must_show_and_no_other() {
+    fn exactly_the_expected_anomaly_must_occur() {
         let expectation = expecting(&["lost", "stale"], 2);
         let (lost, other) = (
             record(Exit::Safety, &["lost"]),

@@ -61,7 +61,6 @@ impl Case {
     }
 }
 
-/// Why a gate file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum GateFileError {
     #[error("not a gate file: {0}")]
@@ -219,7 +218,6 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
 /// An option and its alternative values.
 type Axis = (String, Vec<Setting>);
 
-/// The value of an option.
 #[derive(Debug, Clone)]
 enum Setting {
     /// A switch that is on.

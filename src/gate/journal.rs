@@ -21,10 +21,10 @@ use super::shard::Shard;
 
 const CASES: &str = "cases.json";
 
-/// Holds the path of the gate file that owns the directory.
+/// This file records the path of the gate file that owns the directory.
 const OWNER: &str = "gate-file";
 
-/// The label that replaces the shard in a journal's name if the gate is not sharded.
+/// The shard label in the journal names of an unsharded gate.
 const ALL: &str = "all";
 
 /// The directory with a gate's journals.
@@ -36,15 +36,16 @@ impl Folder {
         Folder(store.join("gate").join(gate))
     }
 
-    /// The directory for a gate file. If other files with the same name use the store, the
-    /// directories are `NAME`, `NAME~2` and so on. Call [`Folder::claim`] before writing.
+    /// The directory for a gate file. If several gate files with the same name share a store, they
+    /// get `NAME`, `NAME~2` and so on. Call [`Folder::claim`] before writing.
     pub fn of_file(store: &Path, file: &Path) -> Folder {
         let (name, file) = (stem(file), file.canonicalize().ok());
         let mut free = None;
         let mut folder = Folder::of(store, &name);
         for next in 2_u64.. {
             let owner = fs::read_to_string(folder.0.join(OWNER)).map(PathBuf::from);
-            // Older directories have no owner. A missing owner may have moved with its checkout.
+            // A directory can be reused if it records no owner (older versions did not), or if the
+            // owner no longer exists, for example because the checkout was moved.
             match owner.ok().filter(|owner| owner.exists()) {
                 None if !folder.0.exists() => break,
                 None => free = free.or(Some(folder)),
@@ -59,12 +60,12 @@ impl Folder {
     /// Reserves the directory for a gate file.
     pub fn claim(&self, file: &Path) -> io::Result<()> {
         fs::create_dir_all(&self.0)?;
-        // A pipe has no path.
+        // The gate file may be a pipe, which has no canonical path.
         let file = file.canonicalize().unwrap_or_default();
         fs::write(self.0.join(OWNER), file.as_os_str().as_encoded_bytes())
     }
 
-    /// Keeps other runs of this gate out until the file is dropped. Shards may run together.
+    /// Locks the gate's directory until the returned file is dropped. Shards share the lock.
     pub fn hold(&self, is_sharded: bool) -> io::Result<File> {
         self.lock("running.lock", is_sharded)
     }
@@ -83,7 +84,7 @@ impl Folder {
             .open(self.0.join(name))?;
         match if is_shared { file.try_lock_shared() } else { file.try_lock() } {
             Err(TryLockError::WouldBlock) => Err(io::Error::other(
-                "another faultbench is using them; wait until it ends, or give another --store",
+                "locked by another faultbench process; wait for it, or use a different --store",
             )),
             // Some network file systems do not support locks.
             Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
@@ -238,10 +239,7 @@ impl Reader {
             let whole = whole.map_or(0, |end| end + 1);
             for line in text[..whole].split_inclusive(|&byte| byte == b'\n') {
                 records.push(serde_json::from_slice(line).map_err(|error| {
-                    invalid(
-                        &path,
-                        format!("not a record of a run at byte {read}: {error}"),
-                    )
+                    invalid(&path, format!("invalid run record at byte {read}: {error}"))
                 })?);
                 *read += line.len() as u64;
             }
@@ -392,6 +390,6 @@ mod tests {
         let (_store, folder) = folder();
         fs::write(folder.path().join("all-7.jsonl"), "{}\n").unwrap();
         let error = Reader::all(&folder).err().unwrap().to_string();
-        assert!(error.contains("all-7.jsonl: not a record"), "{error}");
+        assert!(error.contains("all-7.jsonl: invalid run record"), "{error}");
     }
 }

@@ -58,7 +58,11 @@ fn surprises(out: &mut String, case: &CaseOutcome) {
         let _ = writeln!(out, "- {}", cell(&missing.problem));
         let valid = |run: &&RunOutcome| run.record.exit() == Exit::Valid;
         for run in case.runs.iter().filter(valid) {
-            let _ = writeln!(out, "  - not found by: `{}`", run.record.command());
+            let _ = writeln!(
+                out,
+                "  - did not reproduce with: `{}`",
+                run.record.command()
+            );
         }
     }
 }
@@ -95,7 +99,7 @@ mod tests {
 ### raft bank
 
 - expected wrong-total in at least 1 of 1 runs, but found it in 0
-  - not found by: `faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1`
+  - did not reproduce with: `faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1`
 ";
         assert_eq!(text, expected);
     }

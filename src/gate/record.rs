@@ -87,7 +87,7 @@ impl Record {
         for finding in findings {
             debug_assert!(
                 glossary::anomaly(finding.anomaly).is_some(),
-                "{} is missing in docs/glossary.md: no gate could expect it",
+                "{} is missing from docs/glossary.md, so a gate cannot name it in `expect`",
                 finding.anomaly
             );
             if !anomalies.iter().any(|name| name == finding.anomaly) {
@@ -162,7 +162,7 @@ impl Record {
         Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
     }
 
-    /// Whether the store broke a guarantee, or served at first and then was not live.
+    /// Whether the run had a safety violation, or a liveness failure after some calls succeeded.
     pub fn is_finding(&self) -> bool {
         self.exit() == Exit::Safety || self.exit() == Exit::Liveness && self.ok_ops > 0
     }
@@ -189,7 +189,7 @@ pub mod tests {
             seed: 1,
             args: vec!["--workload=bank".into(), "--nemesis=partition:n1>n2".into()],
             exit_code: exit.code(),
-            sentence: "it went as it went".into(),
+            sentence: "example verdict".into(),
             anomalies: anomalies.iter().map(ToString::to_string).collect(),
             problems: Vec::new(),
             harness: Vec::new(),

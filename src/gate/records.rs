@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use super::file::Case;
 use super::record::Record;
 
-/// Holds one record per run. A record without a harness failure wins, and ties go to the newest.
+/// Holds one record per run. If a run was repeated, prefers records without a harness failure, and
+/// then the newest record.
 #[derive(Debug, Default)]
 pub struct Records(HashMap<String, BTreeMap<u64, Record>>);
 
@@ -43,7 +44,8 @@ impl Records {
     }
 }
 
-/// Identifies a case by name and options. The options are sorted, as their order varies by version.
+/// Identifies a case by name and options. Sorts the options, because faultbench versions order them
+/// differently.
 fn key(case: &str, args: &[String]) -> String {
     let mut args: Vec<&str> = args.iter().map(String::as_str).collect();
     args.sort_unstable();

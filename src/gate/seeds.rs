@@ -171,7 +171,7 @@ impl fmt::Display for Seeds {
         let list = match self {
             Seeds::These(list) => list,
             Seeds::Endless { first, step: 1 } => return write!(f, "{first}-"),
-            Seeds::Endless { first, step } => return write!(f, "{first}- (every {step}th)"),
+            Seeds::Endless { first, step } => return write!(f, "{first}- (step {step})"),
         };
         let ranges = list.chunk_by(|a, b| a.checked_add(1) == Some(*b));
         for (n, range) in ranges.enumerate() {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_endless_seeds_is_endless() {
+    fn shards_of_an_open_range_are_open_ended() {
         let all: Seeds = "5-".parse().unwrap();
         let mine = all.every(3, 1).unwrap();
         assert_eq!(mine.iter().take(3).collect::<Vec<_>>(), [6, 9, 12]);

@@ -42,7 +42,7 @@ fn is_of(case: &Case, target: &str, bug: &str) -> bool {
     case.option("target") == Some(target) && case.option("bug") == Some(bug)
 }
 
-/// Creates a case for each bug-free store and workload, if the store promises a consistency model.
+/// Creates a bug-free case for each store and each workload for which it promises consistency.
 pub fn right() -> Vec<Case> {
     let cases = STORES.iter().flat_map(|store| {
         let description = targets::describe(store.name).expect("embedded stores are built in");

@@ -26,7 +26,6 @@ pub struct CaseOutcome {
     /// The expected result, as text.
     pub expected: String,
     pub runs: Vec<RunOutcome>,
-    /// The number of planned runs.
     pub planned: usize,
     /// Set if an expected anomaly occurred too rarely.
     pub missing: Option<Surprise>,
@@ -37,7 +36,6 @@ pub struct CaseOutcome {
 #[derive(Debug, Serialize)]
 pub struct Summary {
     pub cases: Vec<CaseOutcome>,
-    /// The number of planned runs.
     pub planned: usize,
 }
 

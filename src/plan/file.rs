@@ -39,7 +39,6 @@ struct Versioned {
 /// The oldest supported version.
 const OLDEST: u32 = 1;
 
-/// Why a plan file could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PlanFileError {
     #[error("cannot read the file: {0}")]
@@ -52,8 +51,8 @@ pub enum PlanFileError {
     )]
     NoPlan(serde_json::Error),
     #[error(
-        "not a plan of version {version}: {error}; fix the file, or generate a new plan with \
-         `faultbench plan`"
+        "invalid plan (format version {version}): {error}; fix the file, or generate a new plan \
+         with `faultbench plan`"
     )]
     Json {
         version: u32,
@@ -104,7 +103,7 @@ impl Plan {
             return Err(PlanFileError::TooLong);
         }
         let text = String::from_utf8(bytes).map_err(|_| PlanFileError::NoText)?;
-        // Editors on Windows put a byte-order mark in front.
+        // Some Windows editors prepend a byte-order mark.
         let mut text = Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(&text));
         let head: Head = serde_json::from_str(&text).or_else(|error| {
             text = Cow::Owned(without_trailing_commas(&text));
@@ -161,7 +160,7 @@ fn without_trailing_commas(text: &str) -> String {
             _ => comma = None,
         }
     }
-    String::from_utf8(bytes).expect("a comma is one byte, and so is a blank")
+    String::from_utf8(bytes).expect("replacing ASCII bytes preserves UTF-8")
 }
 
 fn write_lines<T: Serialize>(out: &mut impl Write, name: &str, items: &[T]) -> io::Result<()> {

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leader_changes_places() {
+    fn old_and_new_leader_are_swapped() {
         let mut plan = draw(setting()).unwrap();
         assert_eq!(
             plan.clone().led_by(NodeId(3)),

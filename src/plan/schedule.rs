@@ -89,7 +89,7 @@ pub fn draw(
     };
     let overlap = if timelines.len() < requests.len() { ", or pass --overlap" } else { "" };
     Err(format!(
-        "a run of {load:?} has no time for {request}, with faults of {:?} and gaps of {:?}; raise \
+        "a run of {load:?} is too short for {request} with faults of {:?} and gaps of {:?}; raise \
          --time-limit or lower --fault-duration and --fault-gap{overlap}",
         rhythm.fault, rhythm.calm,
     ))
@@ -300,7 +300,7 @@ mod tests {
             (&["kill", "partition", "pause:one"], 9, "pause:one"),
         ] {
             let refused = drawn(requests, load_s, RHYTHM).unwrap_err();
-            let expected = format!("no time for {left_out}");
+            let expected = format!("too short for {left_out}");
             assert!(
                 refused.contains(&expected) && refused.contains("--time-limit"),
                 "{refused}"

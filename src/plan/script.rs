@@ -134,7 +134,7 @@ impl Entry {
         if words.next_if(|word| same(word, "on")).is_some() {
             let whom = words
                 .next()
-                .ok_or_else(|| format!("{text:?} ends after `on`"))?;
+                .ok_or_else(|| format!("{text:?} needs nodes after `on`"))?;
             request += &format!(":{whom}");
         }
         let (mut at, mut every, mut lasts) = (None, None, None);
@@ -146,7 +146,7 @@ impl Entry {
                 _ => (&mut lasts, Some(word)),
             };
             let mut time = time
-                .ok_or_else(|| format!("{text:?} ends after `{word}`"))?
+                .ok_or_else(|| format!("{text:?} needs a time after `{word}`"))?
                 .to_owned();
             // Allow a space before the unit.
             let with = |unit: &str| format!("{time}{unit}");
@@ -216,7 +216,7 @@ mod tests {
         for (text, expected) in [
             ("", "at least one"),
             ("earthquake at 3s", "earthquake"),
-            ("kill at", "ends after `at`"),
+            ("kill at", "needs a time after `at`"),
             ("kill soon", "\"soon\""),
             ("kill 3s 4s", "twice"),
             ("kill at 31s", "after the load"),

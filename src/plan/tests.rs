@@ -129,7 +129,10 @@ fn hostile_plan_files_are_refused() {
     assert!(refused(&version, "\"version\": 9,").contains("version 9"));
     assert!(refused(&version, "").contains("version"));
     let unknown = refused("\"fault\":\"partition\"", "\"fault\":\"delay=fast\"");
-    assert!(unknown.contains("not a plan of version 2"), "{unknown}");
+    assert!(
+        unknown.contains("invalid plan (format version 2)"),
+        "{unknown}"
+    );
     // Only the target knows the names of its custom faults.
     let misspelled = text.replacen("\"fault\":\"partition\"", "\"fault\":\"partitoin\"", 1);
     let plan = Plan::read(misspelled.as_bytes()).unwrap();

@@ -2,18 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The fault families that cannot work, because computing takes no virtual time.
+/// Fault families that have no effect in virtual time, where computation takes no time.
 pub const UNSUPPORTED: &[&str] = &["cpu"];
-/// The highest default rate. The real duration of a virtual run depends on its operations.
+/// Caps the default rate, because a virtual run's wall-clock time grows with its operation count.
 pub const DEFAULT_RATE_PER_S: u32 = 100;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VirtualTime {
-    /// Decides the scheduling and all random numbers in the guest. `None` uses the plan's seed.
+    /// Seeds the guest's scheduler and random numbers. `None` uses the plan's seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel_seed: Option<u64>,
-    /// The SHA-256 of the kernel that ran this plan. Another kernel may give another history.
+    /// The SHA-256 of the kernel that ran this plan. The history may differ on other kernels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,
 }

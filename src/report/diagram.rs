@@ -1,7 +1,7 @@
 //! SVG and DOT diagrams of dependency cycles and of the lattice of consistency models.
 //!
 //! Each SVG can be embedded in HTML or saved as a file. It inherits the text colour and is legible
-//! on light and dark backgrounds. Symbols repeat all information that colours convey.
+//! on light and dark backgrounds. No information is conveyed by colour alone.
 
 pub mod cycle;
 mod dot;

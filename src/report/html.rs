@@ -133,7 +133,7 @@ pub fn fill_section(path: &Path, id: &str, section: &str) -> io::Result<()> {
     let page = std::fs::read_to_string(path)?;
     let parts = page.split_once(&begin);
     let parts = parts.and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
-    let (before, after) = parts.ok_or_else(|| io::Error::other("an older faultbench wrote it"))?;
+    let (before, after) = parts.ok_or_else(|| io::Error::other("the page has an older format"))?;
     std::fs::write(path, [before, &begin, "\n", section, END, after].concat())
 }
 

@@ -22,8 +22,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How long a check may keep failing on a new cluster, whose replicas may still be catching up.
 const FIRST_PASS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Requires each check to pass on the new cluster. Many programs exit with 1 after any error, so a
-/// mistake in a check would otherwise look like a violation.
+/// Requires each check to pass before the load starts. Many programs exit with 1 after any error,
+/// so a mistake in a check would otherwise look like a violation.
 pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
     for check in context.system.checks() {
         // An empty store may have nothing to compare yet.
@@ -42,8 +42,8 @@ pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
     Ok(())
 }
 
-/// Starts the periodic checks. They stop when the returned set is dropped.
-/// A task ends early, with a problem, if its check is broken.
+/// Starts the periodic checks. They stop when the returned set is dropped. If a check is broken,
+/// its task returns an error message.
 pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> {
     let mut tasks = JoinSet::new();
     for check in context.system.checks() {
@@ -61,8 +61,8 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
     tasks
 }
 
-/// Runs each check on the healed cluster. Nodes get until the recovery deadline to agree. Returns
-/// the problems of broken checks.
+/// Runs each check on the healed cluster. If the nodes disagree, retries until the recovery
+/// deadline. Returns an error message for each broken check.
 pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let within = context.plan.setting.recovery_deadline();
     let checks = context.system.checks();

@@ -22,7 +22,8 @@ pub trait Client: Send {
         Box::pin(std::future::pending())
     }
 
-    /// Whether this client's session state can make a node reject it while serving new clients.
+    /// Whether this session may have seen newer data than a node has. Such a node can reject this
+    /// client while still serving new clients.
     fn has_seen_more(&self) -> bool {
         false
     }

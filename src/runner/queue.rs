@@ -87,7 +87,6 @@ impl OpQueue {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// The number of skipped calls.
     pub fn left_out(&self) -> usize {
         self.left_out.load(Ordering::Relaxed)
     }
@@ -108,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_that_is_named_makes_its_own_calls() {
+    fn assigned_calls_go_to_their_client() {
         let by = |client, node| {
             let node = NodeId(node);
             Some(AssignedClient { client, node })

@@ -22,7 +22,6 @@ use crate::node::NodeId;
 /// How long a recorded line may wait in the controller's memory.
 const FLUSH_EVERY: Duration = Duration::from_millis(5);
 
-/// Appends operations to a history.
 pub struct Recorder {
     shared: Arc<Shared>,
     start: Instant,

@@ -60,7 +60,6 @@ impl Unserved {
 }
 
 impl Worker {
-    /// Creates a worker whose client connects to `node`.
     pub fn new(node: NodeId, context: &Arc<RunContext>) -> Worker {
         Worker {
             caller: Caller {
@@ -208,7 +207,7 @@ impl Worker {
         })
     }
 
-    /// Ends the run, since the client is broken.
+    /// Aborts the run and reports the client as broken.
     fn blame_client(&self, how: &str) {
         let (node, said) = (self.caller.node, self.complaints());
         self.context
@@ -259,8 +258,8 @@ impl Worker {
         }
     }
 
-    /// Keeps the client's lock after its last call. Dropping the client would let the lease expire
-    /// while the history still shows a holder, and the next holder would look like a violation.
+    /// Keeps a client that holds a lock alive after its last call. Otherwise the lease would expire
+    /// without a release in the history, and the next acquire would look like a violation.
     pub async fn keep_lock(mut self) {
         while self.holds.is_some() && self.until(Instant::now() + RETRY_PAUSE).await {}
     }
@@ -291,8 +290,8 @@ impl Worker {
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long a client may keep exiting during setup before it counts as broken. Early exits are
-/// tolerated because a store may report that it is ready slightly too soon.
+/// A client that keeps exiting for this long during setup counts as broken. Earlier exits are
+/// tolerated because a store may report readiness shortly before it can serve.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Minimum timeout for draining a queue.

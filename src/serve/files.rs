@@ -31,7 +31,7 @@ pub enum Found {
     Archive(PathBuf),
 }
 
-/// Resolves `path` within `store`, which must be canonical. A path that escapes gives `NotFound`.
+/// Resolves `path` within `store`, which must be canonical. Paths outside it give `NotFound`.
 pub fn find(store: &Path, path: &str) -> io::Result<Found> {
     let nothing = || io::Error::from(io::ErrorKind::NotFound);
     let names = path.trim_start_matches('/').trim_end_matches('/');
@@ -67,7 +67,7 @@ pub fn find(store: &Path, path: &str) -> io::Result<Found> {
         kind if kind.is_dir() => Ok(Found::Folder(found)),
         kind if kind.is_file() && is_page(&run) => Ok(Found::Page(found)),
         kind if kind.is_file() => Ok(Found::File(found)),
-        // A pipe or a socket of a node.
+        // Never serve special files, such as a node's pipes and sockets.
         _ => Err(nothing()),
     }
 }

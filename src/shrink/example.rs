@@ -30,8 +30,8 @@ pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
         &Words::default(),
         planned,
     ));
-    // The finding's operations can appear twice. The stable sort puts the finding's copy first, so
-    // that copy is kept. Its steps may be collapsed, so take the steps from the duplicate.
+    // The finding's operations can appear twice. The sort is stable, so deduplication keeps the
+    // finding's row. That row may abbreviate a transaction's steps, so copy the full steps into it.
     rows.sort_by_key(|row| row.indices);
     rows.dedup_by(|copy, kept| {
         if copy.indices == kept.indices {

@@ -95,7 +95,7 @@ pub fn shrink(
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
     if plan.setting.is_deterministic() {
-        // Fall back to the original plan, which always fails again.
+        // Fall back to the original plan. The run is deterministic, so that plan must fail again.
         starts.push(plan.clone());
     }
     let until = started + within;
@@ -266,7 +266,9 @@ fn with_clients_from_one(mut plan: Plan) -> Plan {
     clients.sort_unstable();
     clients.dedup();
     for by in plan.ops.iter_mut().filter_map(|op| op.by.as_mut()) {
-        let place = clients.binary_search(by).expect("all are there");
+        let place = clients
+            .binary_search(by)
+            .expect("every client was collected");
         by.client = place as u64 + 1;
     }
     plan

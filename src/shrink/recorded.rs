@@ -71,7 +71,7 @@ impl Recorded {
                 .map(|(_, at)| *at)
         };
         let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
-        // The run adapted a derived plan to the actual leader. Repeat that adjustment here.
+        // If the run swapped leaders in its plan (see `Plan::led_by`), apply the same swap here.
         let plan = plan.clone();
         let plan = match leaders.first() {
             Some((_, leader)) => plan.led_by(*leader),
@@ -106,7 +106,7 @@ impl Recorded {
 
     /// Replaces the planned calls with the calls recorded in the load phase.
     fn take_calls(&mut self, history: &[Op]) -> Result<(), String> {
-        // Workers also send probes while a client keeps failing.
+        // Accept probes too: workers send these unplanned calls after repeated failures.
         let probe = self
             .plan
             .setting
@@ -122,7 +122,7 @@ impl Recorded {
         self.plan.ops.clear();
         let mut pairing = Pairing::default();
         let mut places: HashMap<usize, usize> = HashMap::new();
-        // In virtual time, a call can have the same time as the start of the next phase.
+        // Track phases by event order. In virtual time, timestamps can tie at a phase boundary.
         let mut timeline = Timeline::default();
         for op in history {
             timeline.push(op);
@@ -139,7 +139,7 @@ impl Recorded {
             } else if op.kind == OpType::Invoke && is_load {
                 let call_made =
                     known.get(&signature(op.f.clone(), op.key.clone(), op.value.clone()));
-                // The runner also records the loss of a lock as a release.
+                // A lost lock is recorded as a release, which the plan may not contain.
                 if call_made.is_none() && op.f == "release" {
                     pairing.take(op, paired);
                     continue;
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_is_what_happened() {
+    fn reconstructed_plan_matches_the_history() {
         let plan = recorded().plan;
         let calls = plan.ops.iter().map(|op| (op.at_us, op.by.unwrap()));
         let by = |client, node| AssignedClient {
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_met_a_fault_is_first_tried_after_it() {
+    fn racing_calls_are_first_moved_after_the_fault() {
         let lost = Finding {
             anomaly: "lost",
             summary: String::new(),

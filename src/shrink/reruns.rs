@@ -36,7 +36,7 @@ pub trait Watch {
     fn measuring(&self, seen: &Reproduction);
 }
 
-/// Why no more plans are tried.
+/// Why the search stopped early.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StopReason {
     TimeIsUp,
@@ -78,7 +78,6 @@ pub struct Reruns<'a> {
     runtime: Runtime,
     signals: [Signal; 3],
     pub until: Instant,
-    /// Runs so far.
     pub runs: usize,
     /// The failing plans from largest to smallest, each with an example run.
     pub failed: Vec<(Plan, Explanation)>,

@@ -65,7 +65,7 @@ proptest! {
 }
 
 #[test]
-fn a_right_guess_saves_the_search() {
+fn a_correct_guess_shortens_the_search() {
     let whole = generated(1, "set");
     let needed = BTreeSet::from([added(&whole).into_iter().nth(80).unwrap()]);
     let is_needed = |op: &&crate::plan::PlannedOp| match op.call {
@@ -93,7 +93,7 @@ fn a_right_guess_saves_the_search() {
 }
 
 #[test]
-fn steps_and_nodes_that_do_not_matter_go() {
+fn irrelevant_steps_and_nodes_are_removed() {
     let whole = generated(3, "list-append");
     let appended = |plan: &Plan| -> Vec<i64> {
         let steps = plan.ops.iter().flat_map(|op| match &op.call {
@@ -159,7 +159,7 @@ fn stopping_early_keeps_the_best_plan() {
 }
 
 #[test]
-fn nothing_is_found_where_nothing_fails() {
+fn returns_none_if_no_plan_fails() {
     let whole = generated(1, "set");
     assert_eq!(smallest(&[whole], &mut |_: &Plan| Some(false)), None);
 }

@@ -36,7 +36,7 @@ const PACKET_BYTES_MAX: usize = 1500;
 /// Payload size of a probe packet.
 const PROBE_BYTES: usize = 0;
 
-/// The maximum number of packets that get independent random values, per link and time step.
+/// On each link, at most this many packets per time step get independent random values.
 const PACKETS_PER_STEP: u64 = 1 << 12;
 
 pub struct Wires {

@@ -53,7 +53,6 @@ enum EngineKind {
     Kubernetes,
 }
 
-/// A submitted job.
 struct Running<'a> {
     engine: &'a dyn Engine,
     id: String,

@@ -94,8 +94,8 @@ fn judged(model: Option<&ModelKind>) -> Vec<String> {
     all.map(|kind| kind.name.to_owned()).collect()
 }
 
-/// Returns the consistency models that the target promises. If the target does not say, returns the
-/// workload's default models. If there are no defaults either, returns the strongest model.
+/// Returns the consistency models that the target promises. Falls back to the workload's default
+/// models, and then to the strongest model.
 fn promised(target: &Description, workload: &str, model: Option<&ModelKind>) -> Vec<String> {
     let promised = target.promised(workload).map(<[String]>::to_vec);
     promised.unwrap_or_else(|| match claimed(workload) {

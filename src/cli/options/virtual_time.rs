@@ -29,7 +29,7 @@ impl VirtualOptions {
         argument == "--virtual" || argument.starts_with("--kernel-seed=")
     }
 
-    /// Moves the plan to virtual time, if the options ask for that.
+    /// Switches the plan to virtual time if these options request it.
     pub fn apply(self, mut plan: Plan) -> Result<Plan, Failure> {
         if !self.are_given() {
             return Ok(plan);

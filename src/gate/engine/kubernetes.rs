@@ -15,7 +15,7 @@ use crate::gate::journal::Folder;
 use crate::gate::record::Record;
 use crate::shell::quote;
 
-/// The number of retries per shard, for pods that are lost.
+/// How many times a shard is retried after its pod is lost.
 const RETRIES: u32 = 3;
 
 /// How often to copy the journal of a running pod.
@@ -87,7 +87,7 @@ impl Engine for Kubernetes {
                 "completions": count,
                 "parallelism": count,
                 "backoffLimitPerIndex": RETRIES,
-                // Only Kubernetes before 1.29, which ignores the limit per index, reaches this.
+                // A fallback for Kubernetes before 1.29, which ignores the per-index limit.
                 "backoffLimit": (RETRIES as usize + 1) * count,
                 "template": {"spec": pod}
             }
@@ -97,7 +97,7 @@ impl Engine for Kubernetes {
     }
 
     fn submit(&self, described: &str) -> Result<String, String> {
-        // If the job were rejected later, its ConfigMap would stay behind.
+        // Do a dry run first, so that a rejected job does not leave its ConfigMap behind.
         ask(
             "kubectl",
             &["create", "--dry-run=server", "--filename=-"],
@@ -170,7 +170,7 @@ impl Engine for Kubernetes {
     }
 }
 
-/// Appends the log's new records to the journal. Keeps records that log rotation has removed.
+/// Appends the log's new records to the journal, so that earlier records survive log rotation.
 fn copy_records(log: &str, journal: &Path) -> io::Result<()> {
     let old = if journal.exists() { fs::read_to_string(journal)? } else { String::new() };
     let mut known: BTreeSet<&str> = old.lines().collect();

@@ -15,7 +15,7 @@ fn refusal(text: &str) -> String {
 }
 
 #[test]
-fn lists_multiply() {
+fn lists_expand_to_all_combinations() {
     let cases = cases(
         r#"
         [run]

@@ -78,8 +78,10 @@ impl OldFault {
             Family::Kill { nodes } => ("kill", nodes.whom()),
             Family::Pause { nodes } => ("pause", nodes.whom()),
         };
-        let request: Request = family.parse().expect("the family is still there");
-        let action = request.only_action().expect("it has one strength");
+        let request: Request = family.parse().expect("version 1 families still exist");
+        let action = request
+            .only_action()
+            .expect("the family has a single action");
         PlannedFault {
             id: self.id,
             start_ms: self.start_ms,

@@ -33,7 +33,7 @@ pub fn page(title: &str, rows: &[Row]) -> String {
     })
 }
 
-/// A line of the picture.
+/// A row of the chart.
 enum Drawn<'a> {
     Store(&'a Row),
     Calls(Situation, &'a FunctionStatistics),

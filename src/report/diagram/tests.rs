@@ -110,7 +110,7 @@ fn claims_mark_implied_models() {
 }
 
 #[test]
-fn files_are_written_for_both() {
+fn writes_cycle_and_lattice_files() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut report = Report::new("list-append", "transactions");
     report.findings.push(finding("x"));

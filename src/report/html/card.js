@@ -1,5 +1,5 @@
-// The details card. It floats beside a hovered call. For a selected call it stays below the
-// timeline, where it covers nothing.
+// The details card. It floats beside a hovered call. For a selected call, the card is docked below
+// the timeline so that it hides no bars.
 
 const card = document.getElementById("card");
 
@@ -45,7 +45,6 @@ function fields(row) {
   return list;
 }
 
-/** Fills the card with a title and fields. */
 function fillCard(title, fields) {
   const list = document.createElement("dl");
   for (const [name, value] of fields) {
@@ -98,7 +97,7 @@ function describeMoment(at) {
   fillCard(moment(at, span() / 500), list);
 }
 
-/** Puts the card beside the bar under the pointer, or below the picture. */
+/** Places the card beside the hovered bar, or below the timeline. */
 function placeCard(row) {
   const below = (view.hover === NONE && view.moment === null) || size.width < 600;
   card.classList.toggle("below", below);

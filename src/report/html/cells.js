@@ -6,7 +6,7 @@ const KINDS = ["ok", "declined", "failed", "unknown"];
 const PER_DOUBLING = 8;
 const BUCKETS = 64 * PER_DOUBLING;
 
-/** The bucket of a latency in nanoseconds, with its fraction. */
+/** Converts a latency in nanoseconds to a fractional bucket index. */
 function bucketOf(ns) {
   const power = Math.floor(Math.log2(Math.max(ns, PER_DOUBLING)));
   return (power + Math.max(ns, PER_DOUBLING) / 2 ** power - 1) * PER_DOUBLING;
@@ -22,7 +22,7 @@ const cells = (() => {
   const count = Math.floor(data.end / step) + 1;
   const placed = series.map((from) => {
     const bin = Uint32Array.from(summed(from.bin));
-    // Where the cells of each bin begin.
+    // The index of each bin's first cell.
     const start = new Uint32Array(count + 1);
     for (const at of bin) start[at + 1]++;
     for (let at = 0; at < count; at++) start[at + 1] += start[at];

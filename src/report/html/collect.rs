@@ -29,7 +29,7 @@ pub struct Collector {
 }
 
 impl Collector {
-    /// Creates a collector for a history that has already been surveyed.
+    /// Creates a collector from the [`Survey`] of an earlier pass over the history.
     pub(super) fn of_survey(survey: Survey) -> Collector {
         Collector {
             survey,

@@ -44,7 +44,7 @@ function label(row, withKey) {
   return withKey && ops.key[row] !== NONE ? `${text(ops.key[row])}: ${said}` : said;
 }
 
-/** Lanes with their rows in order, and the processes that were in each, in order. */
+/** Each lane lists its calls (as rows of `ops`) and its processes, in time order. */
 const lanes = data.lanes.map((node) => ({ node, all: [], rows: [], processes: [] }));
 for (let row = 0; row < ops.count; row++) {
   const lane = lanes[ops.lane[row]];
@@ -65,7 +65,7 @@ const failures = data.failures.map((failure, number) => {
   const [begin, end] = [Math.min(...begins), Math.max(...ends)];
   return { ...failure, number, begin, end };
 });
-/** Failures that can be shown, in the order of the page. */
+/** The failures that have calls in the timeline, in page order. */
 const shown = failures.filter((failure) => failure.ops.length > 0);
 /** Maps a call's row to the failures that include it. */
 const failuresOf = new Map();

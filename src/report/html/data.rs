@@ -25,7 +25,7 @@ struct Document<'a> {
     /// The time at the right edge of the timeline, relative to `origin`.
     end: i64,
     texts: Vec<&'a str>,
-    /// The node of each lane, as an index into `texts`. In every such index, -1 means none.
+    /// The node of each lane, as an index into `texts`. A text index of -1 always means "absent".
     lanes: Vec<i64>,
     ops: Columns,
     faults: Vec<FaultData<'a>>,
@@ -132,7 +132,8 @@ struct Encoder<'a> {
     window: &'a Window,
     origin: i64,
     end: i64,
-    /// Only the texts, lanes and rows in the window are encoded, so they get new numbers.
+    /// Maps old ids to new ids. Texts, lanes and rows are renumbered, because the page omits
+    /// everything outside the window.
     texts: FxHashMap<TextId, i64>,
     used: Vec<&'a str>,
     lanes: HashMap<u32, u32>,

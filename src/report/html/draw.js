@@ -4,11 +4,11 @@
 const canvas = document.getElementById("lanes");
 const pen = canvas.getContext("2d");
 
-/** Longest fade of a call without an end, in pixels. */
+/** The maximum width of the fade after a call with an unknown outcome, in pixels. */
 const FADE = 40;
 const FONT = '12px system-ui, -apple-system, "Segoe UI", "DejaVu Sans", sans-serif';
 const AXIS = 20, STRIP = 18;
-/** Points and the line between them are drawn up to this many. */
+/** Linearization points are hidden if more than this many are in view. */
 const POINTS_MAX = 2000;
 
 /** Layout in pixels, set by `fit`. `head` is the height above the lanes. */
@@ -66,7 +66,7 @@ function fit() {
   const strips = data.faults.length ? Math.max(...stripOf) + 1 : 0;
   size.strips = AXIS + STRIP * ((data.phases.length ? 1 : 0) + strips) + 4;
   size.head = placeTracks(size.strips, narrow);
-  // States of the last lane are written on its lower edge.
+  // Leave room for the state labels below the last lane.
   size.lanes = lanes.length * size.row + (data.points.length ? size.row / 2 : 0);
   const room = Math.max(innerHeight * 0.72 - size.head, size.row * 4);
   size.room = Math.min(size.lanes, room);
@@ -109,7 +109,7 @@ function drawMoment() {
   pen.fillRect(toX(view.moment), AXIS, 1, size.height);
 }
 
-/** Draws within the lanes only. */
+/** Runs `paint`, clipped to the lane area. */
 function inLanes(paint) {
   pen.save();
   pen.beginPath();
@@ -256,7 +256,7 @@ function drawRun(run, y) {
   pen.globalAlpha = 1;
 }
 
-/** A bar's [left, right] in pixels. A fade stops before `room`. */
+/** A bar's [left, right] in pixels. Its fade does not extend past the x coordinate `room`. */
 function extent(row, room) {
   const left = toX(ops.begin[row]);
   let right = Math.max(toX(ops.end[row]), left + 1.5);
@@ -370,7 +370,7 @@ function drawPoints() {
   });
 }
 
-/** A state, on the lower edge of its lane. */
+/** Draws a state label on the lower edge of a lane. */
 function state(said, x, y, room) {
   const shown = clip(`⇒ ${said}`, Math.min(room, 140));
   const width = pen.measureText(shown).width;
@@ -435,7 +435,7 @@ function drawStrip(band, strip, paint, filled) {
   pen.fillText(clip(said, at[0] + at[1] - left - 2), left, y + STRIP / 2);
 }
 
-/** Steps of 1, 2 or 5 times a power of ten, some hundred pixels apart. */
+/** Draws ticks about 100 pixels or more apart, at steps of 1, 2 or 5 times a power of ten. */
 function drawAxis() {
   const wanted = (span() * 110) / Math.max(size.width - size.gutter, 1);
   const power = 10 ** Math.floor(Math.log10(wanted));

@@ -1,4 +1,4 @@
-// Wheel, pointer, touch and keys.
+// Handles wheel, pointer, touch and keyboard input.
 
 /** Maximum pointer movement for a click, in pixels. */
 const CLICK = 5;
@@ -33,7 +33,7 @@ function faultAt(x, y) {
   });
 }
 
-/** The call nearest to a place in the cloud of latencies. */
+/** The call nearest to a point in the latency chart. */
 function callInCloud(x, y) {
   const track = tracks.find(({ paint }) => paint === paintLatency);
   if (!track || y < track.top || y > track.top + track.height) return NONE;

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_keeps_its_lane_through_retirements() {
+    fn a_worker_keeps_its_lane_across_process_ids() {
         let mut bars = vec![
             bar(0, 0, 0, Outcome::Info),
             bar(1, 1, 2, Outcome::Ok),

@@ -19,9 +19,8 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// The number of calls to show for a longer run. Calls cited by findings may exceed this limit.
-/// Each call takes a few microseconds to render. For a run with a million calls, rendering should
-/// then take about a tenth as long as the analysis.
+/// The number of calls to show for a longer run. Calls cited by findings may exceed this limit. The
+/// value keeps rendering to about a tenth of the analysis time for a million-call run.
 const CHOSEN_MAX: usize = 10_000;
 /// How many events to read past a range of invocations in search of their completions.
 const TAIL_OPS: u64 = 100;

@@ -1,15 +1,15 @@
-// The overview: the whole history in a narrow strip, with the faults, the errors and the view.
+// The overview: a narrow strip that shows the whole history, with faults, errors and the viewport.
 
 const overview = document.getElementById("overview");
 const overviewPen = overview.getContext("2d");
 const strip = { width: 0, height: 0, counts: [] };
 
-/** Counts the invocations of each pixel column; only the size and the filter change that. */
+/** Counts the invocations per pixel column. Needed only after a resize or a filter change. */
 function countOverview() {
   [strip.width, strip.height] = sharpen(overview, overviewPen, 0);
   strip.counts = new Array(Math.max(1, Math.ceil(strip.width))).fill(0);
   if (cells && view.key === NONE) {
-    // The cells also count calls that the page omits.
+    // Use the histogram, because it includes the calls that the timeline omits.
     for (let bin = 0; bin < cells.count; bin++) {
       const calls = countKinds(bin, bin + 1).reduce((sum, count) => sum + count, 0);
       const [left, right] = [bin, bin + 1].map((at) => Math.floor(toOverview(at * cells.step)));

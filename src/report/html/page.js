@@ -5,7 +5,7 @@ const byId = (id) => document.getElementById(id);
 const KEYS_MAX = 2000;
 /** The initial view zooms to a failure that spans more than this share of the history. */
 const WIDE = 0.25;
-/** With more calls and no findings, an untimed history opens at its start. */
+/** An untimed history without findings opens zoomed to its start if it exceeds this many calls. */
 const FIRST_LOOK = 2000;
 
 function go(failure) {
@@ -115,7 +115,7 @@ function measure() {
   showCard();
   changed();
 }
-// The overview is as wide as the picture, and its height does not change with what is shown.
+// Observe the overview: it is as wide as the timeline, but redrawing never changes its height.
 new ResizeObserver(measure).observe(overview);
 addEventListener("resize", measure);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", measure);

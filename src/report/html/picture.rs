@@ -52,7 +52,6 @@ pub struct Lane {
     pub node: Option<TextId>,
 }
 
-/// How a call ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     Ok,

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn two_may_lead_at_once() {
+    fn leader_intervals_can_overlap() {
         let mut sightings = HarnessEvents::default();
         for op in [
             leads(1, "n1", true),

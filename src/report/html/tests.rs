@@ -101,7 +101,7 @@ fn length(column: &Json) -> usize {
 }
 
 #[test]
-fn a_hostile_text_stays_text() {
+fn markup_in_values_is_escaped() {
     let report = report(&[1], HOSTILE);
     let picture = collected(2, HOSTILE).finish(Some(&report));
     let page = html(&report, &picture, 10, usize::MAX);
@@ -214,7 +214,7 @@ fn extreme_times_saturate() {
 }
 
 #[test]
-fn the_smallest_plan_has_one_place_in_a_page() {
+fn the_smallest_plan_appears_only_once() {
     let report = report(&[1], HOSTILE);
     let picture = collected(2, "<section id=\"smallest\">").finish(Some(&report));
     let dir = tempfile::tempdir().unwrap();
@@ -232,7 +232,7 @@ fn the_smallest_plan_has_one_place_in_a_page() {
 
 /// Two overlapping calls on one key take effect in reverse order. A third call uses another key.
 #[test]
-fn a_linearization_becomes_moments_within_its_calls() {
+fn linearization_points_lie_within_their_calls() {
     let mut picture = Picture {
         calls: 3,
         lanes: vec![Lane { node: None }],
@@ -274,7 +274,7 @@ fn a_linearization_becomes_moments_within_its_calls() {
 }
 
 #[test]
-fn a_witness_is_drawn_where_it_keeps_real_time() {
+fn a_witness_is_drawn_only_if_it_respects_real_time() {
     let history = [
         (0, OpType::Invoke),
         (1, OpType::Ok),

@@ -3,7 +3,7 @@
 
 /** With more visible calls than this, a heat map replaces the dots. */
 const DOTS_MAX = 20000;
-/** Minimum width and number of calls per point of a line. */
+/** The minimum pixel width and average call count of one point in a line chart. */
 const POINT_PIXELS = 6, POINT_CALLS = 20;
 const QUANTILES = [[0.5, "p50", []], [0.95, "p95", [5, 3]], [0.99, "p99", [2, 2]]];
 const LEADERS_MAX = 3;
@@ -31,7 +31,7 @@ if (clocks.length) tracks.push({ name: "clock", tall: 50, narrow: 44, paint: pai
 
 const sheet = { canvas: document.createElement("canvas"), key: "", cloud: null };
 
-/** Puts the tracks one below the other from `top` on; returns where they end. */
+/** Stacks the tracks downwards from `top`. Returns the y coordinate below the last track. */
 function placeTracks(top, narrow) {
   sheet.key = "";
   sheet.cloud = null;
@@ -97,7 +97,7 @@ function paintTrack(on, track) {
   }
 }
 
-/** Groups the visible bins to average at least `callsMin` calls per group. */
+/** Merges the visible bins into groups that hold, on average, at least `callsMin` calls. */
 function groupsInSight(callsMin) {
   const first = Math.max(0, Math.floor(view.begin / cells.step));
   const last = Math.min(cells.count, Math.ceil(view.end / cells.step));
@@ -139,7 +139,7 @@ function paintLatency(on, track) {
   return ticks;
 }
 
-/** The colour of a call by how it ended. */
+/** The colour of each outcome, in the order of `KINDS`. */
 const kindColours = () =>
   [colour["ok-edge"], colour["fail-edge"], colour.failed, colour["info-edge"]];
 
@@ -182,7 +182,7 @@ function paintQuantiles(on, track) {
     on.setLineDash(dashes);
     on.beginPath();
     groups.forEach(({ begin, end }, at) => {
-      // Without a call that succeeded there is no line.
+      // A group without successful calls has no latency to plot.
       if (!found[at]) return;
       const [x, y] = [toX((begin + end) / 2), latencyY(found[at][n], track)];
       if (found[at - 1]) on.lineTo(x, y); else on.moveTo(x, y);
@@ -268,7 +268,7 @@ function paintLeaders(on, { top }) {
   });
 }
 
-/** Clocks may be wrong by milliseconds or by days: the axis is logarithmic on both sides. */
+/** A symmetric log scale, because clock offsets range from milliseconds to days. */
 const magnitude = (ns) => Math.sign(ns) * Math.log10(1 + Math.abs(ns) / 1e6);
 
 function paintClocks(on, { top, height }) {

@@ -13,10 +13,8 @@ const BINS: usize = 1500;
 const BUCKETS_LOG2: u32 = 3;
 /// Enough buckets for any `u64` latency.
 const BUCKETS: usize = 64 << BUCKETS_LOG2;
-/// The number of distinct outcomes.
 const KINDS: usize = 4;
 
-/// The histogram of a history's calls.
 #[derive(Debug, Default, Serialize)]
 pub struct Tracks {
     /// The width of a bin in nanoseconds. The first bin starts at the first call.

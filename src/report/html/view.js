@@ -16,14 +16,14 @@ const view = {
   end: whole.end,
   /** Vertical scroll offset in pixels. */
   top: 0,
-  /** Row under the pointer or chosen by a key. */
+  /** The rows of the hovered call and the selected call. */
   hover: NONE,
   selected: NONE,
   failure: null,
   fault: null,
-  /** The time pointed at above the lanes. */
+  /** The time under the pointer while it hovers over the charts. */
   moment: null,
-  /** Where the pointer is. */
+  /** The pointer's x coordinate. */
   x: 0,
   /** Text ids of the key and function filters. */
   key: NONE,
@@ -95,7 +95,6 @@ function zoom(factor, at = (view.begin + view.end) / 2) {
   return Math.abs(span() - before) > before * 1e-6;
 }
 
-/** Scrolls the lanes. */
 function scroll(pixels) {
   view.top = Math.min(Math.max(view.top + pixels, 0), Math.max(0, size.lanes - size.room));
   changed();

@@ -61,7 +61,7 @@ function show(change = {}) {
   history.replaceState(null, "", `#${new URLSearchParams(kept)}`);
 }
 
-/** Adds a run to the comparison, replacing the older selection, or removes it. */
+/** Adds a run to the comparison or removes it. A third run replaces the oldest selection. */
 function take({ path }, isIn) {
   const others = [chosen.one, chosen.other].filter((kept) => kept && kept !== path);
   const [one = "", other = ""] = isIn ? [...others.slice(-1), path] : others;
@@ -111,7 +111,7 @@ function drawn(name, attributes, said) {
   return made;
 }
 
-/** A point for each run, oldest first; a line where the version of the system changes. */
+/** Plots one point per run, oldest first. A vertical line marks each version change. */
 function plot(shown) {
   const measured = shown.filter((run) => run.figures[chosen.figure] !== null).reverse();
   const [width, height, left, top] = [Math.max(byId("plot").clientWidth, 280), 150, 64, 16];
@@ -156,7 +156,7 @@ for (const run of runs) {
   run.row.querySelector("th").prepend(run.box, " ");
 }
 
-// Each number of the matrix becomes a button that shows its runs.
+// Turn each count in the matrix into a button that filters the list of runs.
 const nemeses = [...document.querySelectorAll("#matrix thead th")].map((name) => name.textContent);
 for (const chip of document.querySelectorAll("#matrix .chip")) {
   const cell = chip.closest("td");

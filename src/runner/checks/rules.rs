@@ -13,13 +13,13 @@ use crate::shell::{Output, excerpt};
 pub struct CheckRules {
     pub name: String,
     pub on: CheckNodes,
-    /// The pause between runs during the load. `None` runs the check only before and after it.
+    /// The pause between checks during the load. If `None`, checks only before and after the load.
     pub every: Option<Duration>,
     /// All nodes must print the same output.
     pub agree: bool,
     /// The exit codes that report a violation.
     pub violated: Vec<i32>,
-    /// The exit codes that mean "cannot tell". Any unlisted code means that the check is broken.
+    /// The exit codes that mean "inconclusive". Any other nonzero code means the check is broken.
     pub unknown: Vec<i32>,
 }
 
@@ -30,12 +30,13 @@ pub enum CheckNodes {
     Every,
     First,
     Leader,
-    /// The first node that can tell.
+    /// Tries each node in turn until a result is conclusive.
     Once,
 }
 
 impl CheckRules {
-    /// A node that fails to print its state says nothing about agreement.
+    /// Whether the output is inconclusive. With `agree`, a failed command is inconclusive too,
+    /// because it printed no state to compare.
     pub(super) fn cannot_tell(&self, output: &Output) -> bool {
         output.status == Output::KILLED
             || self.unknown.contains(&output.status)
