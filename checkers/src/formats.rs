@@ -74,7 +74,6 @@ use crate::history::Op;
 pub struct Format {
     /// The name that selects this format.
     pub name: &'static str,
-    /// A one-line description.
     pub about: &'static str,
     /// Whether the format records session order but no times.
     pub sessions_only: bool,
@@ -147,14 +146,14 @@ trait Grammar {
     /// Called when the reader skips an unreadable line.
     fn skipped_line(&mut self) {}
 
-    /// Whether it is safe to drop a truncated operation at the end of the file. This is false for
-    /// formats grouped by session, where the missing operations may be from any time in the run.
+    /// Whether it is safe to drop a truncated operation at the end of the file. Formats grouped by
+    /// session return false: truncating such a file can lose operations from any point in the run.
     fn tears(&self) -> bool {
         true
     }
 
     /// Whether the last value in the file may be truncated even though it parsed successfully.
-    fn may_go_on(&self, _text: &str) -> bool {
+    fn may_be_torn(&self, _text: &str) -> bool {
         false
     }
 }

@@ -57,7 +57,7 @@ pub enum Call {
     Inspect,
     /// Asks the node for its circuit breaker's recent states and cooldown.
     Breaker,
-    /// Asks the node to repeat a text that contains `number`.
+    /// Asks the node to echo a string that contains `number`.
     Echo { number: i64 },
     /// Appends a message to the log `key`, and returns the message's offset.
     Send { key: i64, message: i64 },
@@ -65,7 +65,7 @@ pub enum Call {
     Poll { key: i64 },
     /// Writes a watched register, and may return the write's revision.
     Put { key: i64, value: i64 },
-    /// Returns the changes of a register since the client's previous `Watch` of that register.
+    /// Returns the changes to a register since this client last watched it.
     Watch { key: i64 },
 }
 

@@ -11,7 +11,6 @@ use crate::workload::{Claim, Workload};
 #[derive(Debug, Clone)]
 pub struct Counter;
 
-/// The largest increment.
 const BY_MAX: i64 = 5;
 
 impl Workload for Counter {

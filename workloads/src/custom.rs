@@ -11,26 +11,26 @@ use crate::call::{Call, CustomCall};
 use crate::name::Name;
 use crate::workload::{Claim, Workload};
 
-/// The most keys that one entry of `setup` or `final-reads` may cover.
+/// The maximum number of keys that one entry of `setup` or `final-reads` may expand to.
 pub const KEYS_MAX: usize = 10_000;
 const DEFAULT_RATE_PER_S: u32 = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct CustomWorkload {
-    /// A built-in model, or the path of a model program. Without a model, only checks judge a run.
+    /// A built-in model, or the path of a model program. If `None`, only `[[check]]` entries apply.
     pub model: Option<String>,
     pub rate: Option<u32>,
     #[serde(default)]
     pub setup: Vec<Pattern>,
     #[serde(default)]
     pub ops: Vec<Pattern>,
-    /// A program that prints the calls of the load, as an alternative to `ops`.
+    /// A program that prints the calls for the load phase, as an alternative to `ops`.
     pub generator: Option<String>,
     pub final_reads: Vec<Pattern>,
 }
 
-/// A call whose key and value may contain rules.
+/// A template for calls. Its key and value may contain rules, such as `{ range = [0, 9] }`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pattern {
@@ -42,7 +42,7 @@ pub struct Pattern {
     pub weight: Option<u16>,
 }
 
-/// A table with exactly one of these fields is a rule. All other values stand for themselves.
+/// A rule for generating values, written as a table with one field. Any other value is a literal.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Rule {
@@ -77,7 +77,7 @@ impl Rule {
     }
 }
 
-/// The generator for a value. Each `unique` rule increments `last_unique` and takes the result.
+/// Builds the generator for a value. Each `unique` rule uses the next number after `last_unique`.
 fn values(value: &Json, last_unique: &mut i64) -> Result<BoxedStrategy<Json>, String> {
     let mut each = |items: Vec<&Json>| -> Result<Vec<_>, String> {
         items
@@ -115,7 +115,7 @@ impl Pattern {
             .boxed())
     }
 
-    /// One pattern for each key that this pattern can have.
+    /// Expands the key's rule into one pattern per possible key.
     fn for_each_key(&self) -> Result<Vec<Pattern>, String> {
         let keys: Vec<Json> = match Rule::of(self.key.as_ref().unwrap_or(&Json::Null))? {
             Some(Rule::Range([low, high])) => {
@@ -157,11 +157,11 @@ impl CustomWorkload {
             .cloned()
             .collect();
         if ops.is_empty() == self.generator.is_none() {
-            return Err("give either `ops` or a `generator`".to_owned());
+            return Err("set exactly one of `ops` and `generator`".to_owned());
         }
         if self.final_reads.is_empty() {
             return Err(
-                "`final-reads` needs a call, which also tests whether a node serves".to_owned(),
+                "`final-reads` must not be empty; its first call is the health check".to_owned(),
             );
         }
         let mut last_unique = 0;
@@ -199,7 +199,7 @@ impl Workload for Validated {
         self.setup.clone()
     }
 
-    /// A workload with a generator has no `ops`. The harness runs the generator instead.
+    /// Not used if the workload has a `generator`, because that program supplies the calls.
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let mut last_unique = self.uniques_before + n as i64 * self.uniques_per_call;
         let weighted = |op: &Pattern| {

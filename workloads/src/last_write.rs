@@ -14,7 +14,6 @@ use crate::workload::{Claim, Workload};
 /// Writes to randomly chosen registers.
 #[derive(Debug, Clone)]
 pub struct LastWrite {
-    /// The number of registers.
     pub keys: i64,
 }
 

@@ -10,14 +10,14 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// The lock workload. Most clients hold a lock at any time, so most faults affect a lock holder.
+/// Most clients hold a lock at any given time, so most faults affect a lock holder.
 #[derive(Debug, Clone)]
 pub struct Locks;
 
 const LOCKS: i64 = 4;
 
-/// Calls are infrequent and rarely release a lock. Clients therefore contend for locks and hold
-/// them longer than a lease.
+/// The rate is low and releases are rare, so that clients contend for locks and hold them for
+/// longer than one lease period.
 const RATE_PER_S: u32 = 24;
 const ACQUIRES_PER_RELEASE: u32 = 7;
 

@@ -1,6 +1,6 @@
-//! The workloads of Jepsen's Maelstrom, with its mix of operations.
+//! The workloads of Jepsen's Maelstrom, with the same mix of operations as the originals.
 //!
-//! The mix matters, because exercises set limits on the number of messages per operation.
+//! The mix matters, because Maelstrom exercises limit the number of messages per operation.
 
 use faultbench_checkers::check::Assume;
 use proptest::prelude::*;
@@ -10,7 +10,7 @@ use crate::call::Call;
 use crate::transactions::Transactions;
 use crate::workload::{Claim, Workload, WorkloadKind};
 
-/// The target in the plan of a run with Maelstrom nodes.
+/// The target name that a plan uses for Maelstrom nodes.
 pub const TARGET: &str = "maelstrom";
 
 macro_rules! kinds {
@@ -52,7 +52,7 @@ kinds! {
 }
 
 impl Kind {
-    /// Whether the nodes get time to converge, followed by final reads.
+    /// Whether the run ends by letting the nodes converge and then performing final reads.
     pub fn converges(self) -> bool {
         self.is_set() || matches!(self, Kind::GCounter | Kind::PnCounter | Kind::Kafka)
     }
@@ -66,7 +66,7 @@ impl Kind {
     }
 }
 
-/// Maelstrom's assumptions about every key.
+/// Maelstrom assumes that writes follow reads on every key.
 pub fn assumed() -> Assume {
     Assume {
         wfr_keys: true,

@@ -1,7 +1,7 @@
-//! Registers that only increase. No client may see a value decrease.
+//! Increment-only registers: a client's reads must never go backward.
 //!
-//! Based on Jepsen's `monotonic` tests. A read may be stale, for example after a failover. However,
-//! the value must be at least as recent as the value that the same client last read.
+//! Based on Jepsen's `monotonic` tests. A read may be stale, for example after a failover, but it
+//! must not return less than the same client's previous read.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -1,11 +1,11 @@
-//! Names that may come from the code or from a user's file.
+//! Interns names from user files, so that they have the same type as built-in names.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use serde::{Deserialize, Deserializer};
 
-/// A name from the code, or an interned name from a file.
+/// A string literal or an interned string.
 pub type Name = &'static str;
 
 /// Keeps one copy of each name for the life of the process.

@@ -9,12 +9,12 @@ use crate::{
 pub const WORKLOADS: &[WorkloadKind] = &[
     WorkloadKind {
         name: "bank",
-        about: "transfers between accounts and reads of all balances; the total never changes",
+        about: "transfers money between accounts and reads all balances; the total never changes",
         build: || Box::new(bank::Bank::default()),
     },
     WorkloadKind {
         name: "breaker",
-        about: "writes through circuit breakers; an open breaker fails fast, then retries",
+        about: "sends writes via circuit breakers; an open breaker fails fast, then retries",
         build: || Box::new(breaker::Breakers),
     },
     WorkloadKind {
@@ -54,7 +54,7 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
     WorkloadKind {
         name: "monotonic",
-        about: "increments and reads registers; no client sees a value decrease",
+        about: "increments registers and reads them; a client's reads never go backward",
         build: || Box::new(monotonic::Growing),
     },
     WorkloadKind {

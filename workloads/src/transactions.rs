@@ -2,7 +2,7 @@
 //!
 //! Based on Jepsen's `list-append` and `rw-register` (Kingsbury & Alvaro, *Elle*, VLDB 2020). A
 //! list records the order of its appends, so reads reveal the dependencies between transactions. A
-//! register reveals only its last value, but every store has registers.
+//! register reveals only its last value, but is useful for stores that have no lists.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -27,7 +27,6 @@ pub struct Transactions {
 }
 
 impl Transactions {
-    /// Transactions that append to lists.
     pub fn on_lists() -> Transactions {
         Transactions {
             active_keys: 6,
@@ -39,7 +38,6 @@ impl Transactions {
         }
     }
 
-    /// Transactions that write registers.
     pub fn on_registers() -> Transactions {
         Transactions {
             write: |key, value| Step::Write { key, value },

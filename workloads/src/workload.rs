@@ -47,7 +47,7 @@ pub trait Workload: Sync + Send {
     /// One call of each kind, ordered so that every call can succeed.
     fn examples(&self) -> Vec<Call>;
 
-    /// The calls to send to every node after healing. `issued` is the number of load phase calls.
+    /// The calls to send to every node after healing. `issued` counts the calls of the load phase.
     fn final_reads(&self, issued: u64) -> Vec<Call>;
 
     /// A cheap call that tests whether a node is serving. A declined call counts as served.

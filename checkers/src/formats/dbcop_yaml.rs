@@ -31,7 +31,7 @@ pub(super) static DBCOP_YAML: Format = Format {
     writer: None,
 };
 
-const BEGIN: &str = "`- - events:` or `- events:`, a transaction";
+const BEGIN: &str = "`- - events:` or `- events:` to start a transaction";
 const EVENT: &str = "`write:`, `variable:`, `value:` and `success:` of every event";
 const LINE: &str = "`write:`, `variable:`, `value:` or `success:` of an event, or of a transaction";
 
@@ -96,7 +96,6 @@ fn truth(text: &str) -> Option<bool> {
     text.parse().ok()
 }
 
-/// Parses an integer or null.
 fn number(text: &str) -> Option<Option<i64>> {
     match text {
         "~" | "null" => Some(None),
@@ -148,7 +147,6 @@ impl Text {
         }
     }
 
-    /// Adds a parsed event to the transaction.
     fn finish(&mut self, event: Option<Event>, at: usize) -> Parsed<()> {
         let Some(event) = event else {
             return Ok(());

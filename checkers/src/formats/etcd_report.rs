@@ -37,10 +37,10 @@ const WATCH: Process = Process::Named(Cow::Borrowed("watch"));
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
 fn detect(text: &str) -> bool {
-    /// Whitespace is not counted, because newer versions of etcd pretty-print their JSON.
+    /// How many characters to inspect. Excludes whitespace, since newer reports are pretty-printed.
     const BEGINNING_CHARS: usize = 100;
-    let inked = text.chars().filter(|c| !c.is_ascii_whitespace());
-    let beginning: String = inked.take(BEGINNING_CHARS).collect();
+    let non_blank = text.chars().filter(|c| !c.is_ascii_whitespace());
+    let beginning: String = non_blank.take(BEGINNING_CHARS).collect();
     let is_request =
         beginning.contains("\"Input\":{\"Type\":") && beginning.contains("\"LeaseGrant\":");
     beginning.starts_with("{\"ClientId\":") && is_request

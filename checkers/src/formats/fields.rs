@@ -143,7 +143,6 @@ pub const MISSING_PROCESS: Process = Process::Client(-1);
 /// A placeholder for a completion's missing function. No real function has this name.
 pub(super) const UNNAMED: &str = "\0unnamed";
 
-/// The context in which a format reads its next operation.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
     /// The number of earlier operations in the file.
@@ -162,7 +161,7 @@ pub(super) struct Fields<'o> {
     seen: FieldSet,
     /// Fields that were set through an alias.
     guessed: FieldSet,
-    /// The offset of the marker that declares `value` to be a key-value tuple.
+    /// If `value` is marked as a key-value tuple, the offset of the marker.
     tuple: Option<usize>,
     packs: bool,
     others: Option<Box<Guessed>>,
@@ -178,7 +177,7 @@ impl<'o> Fields<'o> {
         if let Some(key) = op.key.take() {
             key.discard();
         }
-        // These fields are rarely set, and testing is cheaper than assigning.
+        // These fields are usually already `None`, and checking is cheaper than assigning.
         if op.node.is_some() {
             op.node = None;
         }

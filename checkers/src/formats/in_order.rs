@@ -17,7 +17,6 @@ use super::fields::Context;
 /// The maximum number of calls per file. Sorting requires all calls to fit in memory.
 pub(super) const CALLS_MAX: usize = 1 << 24;
 
-/// The error for exceeding [`CALLS_MAX`].
 pub(super) fn too_many() -> Box<ParseError> {
     let found = format!("more than {CALLS_MAX} calls");
     const EXPECTED: &str = "fewer, because this format is sorted in memory";

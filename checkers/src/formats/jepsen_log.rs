@@ -126,8 +126,8 @@ impl Grammar for Lines {
         }
     }
 
-    fn may_go_on(&self, text: &str) -> bool {
-        // Numbers and names still parse when truncated. `nil` is assumed to be complete.
+    fn may_be_torn(&self, text: &str) -> bool {
+        // A truncated number or name still parses, so it may be incomplete. `nil` is exempt.
         text.ends_with(|c: char| c.is_alphanumeric()) && !text.ends_with("nil")
     }
 }

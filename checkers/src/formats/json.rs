@@ -1,4 +1,4 @@
-//! A pull parser for JSON (RFC 8259): from text straight to values and operations.
+//! A pull parser that converts JSON (RFC 8259) directly into values and operations.
 //!
 //! An integer is an [`Int`](Value::Int) if it fits 64 bits and a [`BigNumber`](Value::BigNumber)
 //! otherwise. Whole numbers such as 1.0 count as integers. Other numbers are
@@ -93,7 +93,7 @@ impl<'t> Json<'t> {
     /// Parses an object key and the following colon.
     pub fn key(&mut self) -> Parsed<Cow<'t, str>> {
         if self.cursor.peek() != Some(b'"') {
-            return Err(self.cursor.unexpected("a string for a key"));
+            return Err(self.cursor.unexpected("a string as the key"));
         }
         let key = self.string()?;
         self.colon()?;

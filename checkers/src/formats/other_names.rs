@@ -97,7 +97,7 @@ pub(crate) fn process(value: &Value) -> Option<i64> {
         Value::Int(id) => return Some(*id),
         value => value.as_name().filter(|name| !name.is_empty())?,
     };
-    // IDs only need to be distinct. 32-bit FNV-1a keeps them short.
+    // The ID only has to be unique, so hash the name. 32-bit FNV-1a keeps IDs short.
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
         (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
     });

@@ -12,7 +12,7 @@ use super::other_names::{self, plain};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct OutcomeClues {
     is_unknown: bool,
-    /// An "unknown" flag is present and false.
+    /// A flag such as `Unknown: false` says that the outcome is known.
     is_known: bool,
     has_failed: bool,
     /// A success flag is false.

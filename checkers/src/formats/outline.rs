@@ -22,7 +22,6 @@ pub(super) trait Maps<'t>: Sized {
     /// Sets a field to the number or name at the cursor, without building a [`Value`].
     fn scalar(&mut self, field: Field, fields: &mut Fields<'_>, at: usize) -> Parsed<()>;
 
-    /// Parses the value at the cursor.
     fn value(&mut self) -> Parsed<Value>;
 
     /// Advances to the next value in a well-formed map. Returns false at the end of the map.

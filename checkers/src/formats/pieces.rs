@@ -5,7 +5,6 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use super::window::OP_BYTES_MAX;
 
-/// A source of text.
 pub(super) trait Pieces {
     /// Appends the next piece to `text`. Appending nothing signals the end of the input.
     fn next_piece(&mut self, text: &mut Vec<u8>) -> io::Result<()>;

@@ -16,7 +16,6 @@ use super::{
     utf16, wrapped,
 };
 
-/// Options for reading a history.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ReadOptions {
     /// If `None`, the format is detected from the start of the input.
@@ -66,8 +65,8 @@ const IO_ADVICE: &str = "the file may be truncated or corrupted: copy it again";
 const UNPACK_ADVICE: &str =
     "if this really is a history, decompress it first: `zcat FILE | faultbench check -`";
 const MEMORY_ADVICE: &str = "check only part of the file, or use a machine with more memory";
-const FIX_ADVICE: &str = "correct it, or pass --skip-bad-lines to skip this line";
-const TORN_ADVICE: &str = "if the run that wrote it was killed, pass --drop-torn-line";
+const FIX_ADVICE: &str = "fix this line, or pass --skip-bad-lines to skip it";
+const TORN_ADVICE: &str = "if the writer was killed mid-line, pass --drop-torn-line";
 
 /// Opens a plain, gzip or zstd history. `source` is the file name to use in error messages.
 ///
@@ -283,7 +282,7 @@ impl OpReader {
                         self.skip_bad_line(*missing_function(0))?;
                         continue;
                     }
-                    if used == text.len() && self.grammar.may_go_on(text) && self.doubt_end() {
+                    if used == text.len() && self.grammar.may_be_torn(text) && self.doubt_end() {
                         return Ok(false);
                     }
                     self.window.consume(used);

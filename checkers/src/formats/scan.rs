@@ -198,12 +198,12 @@ impl<'t> Cursor<'t> {
 
     /// Parses the digits after `\u`. A UTF-16 surrogate pair takes two escapes.
     pub fn unicode_escape(&mut self) -> Parsed<char> {
-        const PAIR: &str = "a \\u escape of the second half of a UTF-16 pair";
+        const PAIR: &str = "a \\u escape to complete the UTF-16 surrogate pair";
         let escape_at = self.at;
         let first = self.hex4()?;
         if !(0xd800..0xdc00).contains(&first) {
             return char::from_u32(u32::from(first)).ok_or_else(|| {
-                ParseError::bad(escape_at, "a character: this is half a UTF-16 pair")
+                ParseError::bad(escape_at, "a character, not an unpaired UTF-16 surrogate")
             });
         }
         for expected in [b'\\', b'u'] {

@@ -63,7 +63,7 @@ impl Scratch {
     }
 
     fn recycle_list(&mut self, mut members: Vec<Value>) {
-        // Skip the drop code for integers. Running it would cost more than parsing did.
+        // Skip the destructor for integers, because calling it costs more than parsing them.
         while let Some(last) = members.last() {
             let is_number = matches!(last, Value::Int(_));
             match members.pop() {

@@ -102,7 +102,7 @@ impl Transaction {
             process: Process::Client(self.session),
             f: Cow::Borrowed("txn"),
             value: match context.packs {
-                // Consumers of packed values need only the `ok` completion, which comes next.
+                // Skip the value: callers that request packing read it from the `ok` that follows.
                 true if kind == OpType::Invoke && self.completion == Some(OpType::Ok) => Value::Nil,
                 true => self.packed(kind),
                 false => self.list(kind),

@@ -26,7 +26,7 @@ pub(super) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
 fn order(head: &[u8]) -> Option<Order> {
     let is_ascii = |byte: u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
     match *head {
-        // UTF-32.
+        // This is the byte-order mark of UTF-32, which is not supported.
         [0xff, 0xfe, 0, 0] => None,
         [0xff, 0xfe, _, _] => Some(u16::from_le_bytes),
         [0xfe, 0xff, _, _] => Some(u16::from_be_bytes),

@@ -47,7 +47,7 @@ impl<R: BufRead> Frames<R> {
         self.in_frame = false;
         let packed = self.decoder.get_checksum_from_data();
         if packed.is_some() && packed != self.decoder.get_calculated_checksum() {
-            return Err(io::Error::other("the checksum of a zstd frame is wrong"));
+            return Err(io::Error::other("checksum mismatch in a zstd frame"));
         }
         Ok(())
     }

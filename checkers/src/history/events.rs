@@ -16,10 +16,9 @@
 //! A third process, `history`, records metadata about the file. Its `sessions-only` event means
 //! that the order of operations is known only within each session.
 //!
-//! Jepsen's nemesis uses a different convention, which [`Timeline`] also supports. Each nemesis
-//! operation is recorded as two `info` events. A fault starts when `start`, `start-partition`,
-//! `kill` or `pause` completes. The fault ends when the matching `stop`, `stop-partition`, `start`
-//! or `resume` completes.
+//! [`Timeline`] also supports Jepsen's convention, in which each nemesis operation is recorded as
+//! two `info` events. A fault starts when `start`, `start-partition`, `kill` or `pause` completes.
+//! It ends when `stop`, `stop-partition`, `start` or `resume`, respectively, completes.
 
 mod timeline;
 

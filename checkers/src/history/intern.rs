@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_values_share_an_id_and_come_back() {
+    fn equal_values_share_an_id_and_round_trip() {
         let mut interner = Interner::default();
         let values = [
             Value::Int(3),

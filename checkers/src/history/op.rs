@@ -10,7 +10,6 @@ use std::fmt;
 
 use crate::history::Value;
 
-/// The four event types of a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum OpType {
     Invoke,
@@ -48,7 +47,6 @@ impl OpType {
     }
 }
 
-/// The process that performed an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
     /// A client's logical thread.

@@ -40,7 +40,6 @@ pub enum Paired {
 }
 
 impl Paired {
-    /// The call that the event belongs to, if any.
     pub fn call(self) -> Option<CallId> {
         match self {
             Paired::Invoked(call) | Paired::Completed(call) | Paired::Alone(call) => Some(call),
@@ -98,7 +97,6 @@ impl Warnings {
     }
 }
 
-/// Pairs the events of a history.
 #[derive(Debug, Default)]
 pub struct Pairing {
     calls: usize,

@@ -1,7 +1,7 @@
 //! Sorts by integer keys, sharing the compiled sort code between element types.
 //!
 //! Instantiating a sort for every element type would account for an eighth of the compiled code.
-//! Packing two numbers into one integer also makes comparisons branch-free, and so faster.
+//! Instead, each key is packed with its index into one integer, which is also faster to compare.
 
 /// A stable sort by an integer key.
 pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
@@ -48,7 +48,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn all_sort_as_the_standard_library(numbers in prop::collection::vec(0u32..20, 0..40)) {
+        fn sorts_match_the_standard_library(numbers in prop::collection::vec(0u32..20, 0..40)) {
             let ids: Vec<u32> = (0..numbers.len() as u32).rev().collect();
             let number = |id: &u32| numbers[*id as usize];
             let (mut stable, mut expected) = (ids.clone(), ids.clone());

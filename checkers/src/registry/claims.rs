@@ -30,7 +30,7 @@ pub enum Judged {
     GrowingSets,
     /// Like `Sets`, but reads also reveal the order of the elements.
     Logs,
-    /// Single-object models. Session guarantees are checked only partly, since reads return sums.
+    /// Single-object models. Reads return only sums, so session guarantees are only partly checked.
     Counters,
     /// Transactional models, and models that apply to a single list.
     Lists,

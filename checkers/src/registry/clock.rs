@@ -1,6 +1,6 @@
 //! Infers the unit and epoch of a history's times.
 //!
-//! The default is nanoseconds since the start of the run. The size of a timestamp does not identify
+//! The default is nanoseconds since the start of the run. A timestamp's magnitude does not identify
 //! its unit. For example, 25 minutes in nanoseconds looks like a Unix time in milliseconds. This
 //! module therefore also checks that the unit gives plausible operation latencies.
 
@@ -9,7 +9,6 @@ use rustc_hash::FxHashMap;
 use super::words::Clock;
 use crate::{Op, OpType};
 
-/// A unit of time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimeUnit {
     /// The name that `--time-unit` accepts.
@@ -80,7 +79,7 @@ pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Opt
         return (unit.clock(*first), None);
     }
     let fast = fast_call(ops).unwrap_or_else(|| mean_gap(&times));
-    /// The first operations of a history never span this long: 30 days.
+    /// A unit is implausible if it makes the sampled operations span more than 30 days.
     const SPAN_NS_MAX: i64 = 30 * 24 * 3600 * 1_000_000_000;
     let span = times[times.len() - 1].saturating_sub(*first);
     let dated = TIME_UNITS.iter().find(|unit| {

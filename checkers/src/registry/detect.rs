@@ -94,14 +94,14 @@ fn no_model_error(seen: &Sample<'_>) -> String {
     let is_less = !unknown.is_empty() && !rest.ops.is_empty();
     match is_less.then(|| detect(&rest)) {
         Some(Ok(Detected { model, .. })) => format!(
-            "no model has the functions {}; the other operations fit {model}: pass --model \
-             {model} --skip-bad-lines to check only those, or --model with the path of your own \
-             model",
+            "no model supports the functions {}; the other operations fit {model}. To check only \
+             those operations, pass --model {model} --skip-bad-lines. To use your own model, pass \
+             its path to --model",
             unknown.join(", ")
         ),
         _ => format!(
-            "no model has the functions {} together: choose one with --model (see `faultbench \
-             list`), and pass --skip-bad-lines to skip operations it does not support",
+            "no single model supports all of the functions {}: choose a model with --model (see \
+             `faultbench list`), and pass --skip-bad-lines to skip operations it does not support",
             seen.functions.join(", ")
         ),
     }
@@ -240,8 +240,8 @@ fn by_function(seen: &Sample<'_>) -> Option<Detected> {
         .map(|(_, model)| match *model {
             "monotonic" => Detected::noted(
                 "monotonic",
-                "a monotonic register, checking only that no process sees the value decrease; use \
-             --model counter to check the totals",
+                "a monotonic register, checking only that each process's reads never go backward; \
+                 use --model counter to check the totals",
             ),
             model => Detected::of(model),
         })
@@ -298,7 +298,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
     })
 }
 
-/// Detects a counter when no read results are available. Set tests never add the same value twice.
+/// Detects a counter without read results: it adds some value twice, which set tests never do.
 fn adds_repeat(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
@@ -317,7 +317,7 @@ fn which_lock(seen: &Sample<'_>) -> Detected {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
     };
-    // If every acquire has a numeric argument, a numeric result may be an echo rather than a token.
+    // If every acquire has a numeric argument, a numeric result may just echo that argument.
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {

@@ -19,16 +19,17 @@ pub(super) struct Locks {
     are_maps: bool,
 }
 
-/// Models in which the value may be the lock's name. In other lock models, the value is the owner
-/// or a number of permits.
+/// Models in which an operation's value may be the lock's name. In other lock models, the value is
+/// the owner or a number of permits.
 const NAMED: [&str; 3] = ["mutex", "fenced-lock", "lock-safety"];
 
 /// Models that a reentrant lock would violate.
 const NOT_REENTRANT: [&str; 2] = ["mutex", "owner-mutex"];
 
-const RETAKEN: &str = "a non-reentrant lock, but a client acquires a lock it already holds; use \
-                       --model reentrant-mutex to allow that";
-const NAMES: &str = "one lock per distinct value; use --independent false for a single lock";
+const RETAKEN: &str = "a non-reentrant lock; a client acquires it twice without releasing it, so \
+                       you may want --model reentrant-mutex";
+const NAMES: &str = "named locks (each operation's value is the lock's name); use --independent \
+                     false if all operations share one lock";
 
 /// The fencing token in the result of an acquire.
 pub(super) fn token(value: &Value) -> Option<i64> {
@@ -44,13 +45,13 @@ pub(super) fn token(value: &Value) -> Option<i64> {
 }
 
 impl Locks {
-    /// Detects the conventions, with notes for the user. `independent` is the command-line flag.
+    /// Detects how `ops` records locks. Also returns notes that explain the guesses to the user.
     pub fn of(ops: &[Op], model: &ModelKind, independent: Option<bool>) -> (Locks, Vec<String>) {
         let answered = || ops.iter().filter(|op| op.kind == OpType::Ok);
         let are_maps = answered().any(|op| matches!(op.value, Value::Map(_)));
         let are_named = independent.unwrap_or_else(|| NAMED.contains(&model.name))
             && ops.iter().all(|op| op.key.is_none())
-            && (independent == Some(true) || !name_owners(ops));
+            && (independent == Some(true) || !values_name_owners(ops));
         let is_name =
             |value: &Value| matches!(value, Value::Str(_) | Value::Keyword(_) | Value::Int(_));
         let mut invoked = ops.iter().filter(|op| op.kind == OpType::Invoke).peekable();
@@ -70,7 +71,8 @@ impl Locks {
             are_echoed,
             are_maps,
         };
-        let is_retaken = NOT_REENTRANT.contains(&model.name) && !are_named && are_retaken(ops);
+        let is_retaken =
+            NOT_REENTRANT.contains(&model.name) && !are_named && has_double_acquire(ops);
         let notes = [(are_named, NAMES), (is_retaken, RETAKEN)];
         let notes = notes.iter().filter(|(is_so, _)| *is_so);
         (locks, notes.map(|(_, note)| (*note).to_owned()).collect())
@@ -92,7 +94,7 @@ impl Locks {
 }
 
 /// Whether some process acquires twice without a release in between.
-fn are_retaken(ops: &[Op]) -> bool {
+fn has_double_acquire(ops: &[Op]) -> bool {
     let mut holders = HashSet::new();
     let mut succeeded = ops.iter().filter(|op| op.kind == OpType::Ok);
     succeeded.any(|op| match op.f.as_ref() {
@@ -104,8 +106,8 @@ fn are_retaken(ops: &[Op]) -> bool {
     })
 }
 
-/// Whether the values name lock owners. Each invocation's value must contain its process ID.
-fn name_owners(ops: &[Op]) -> bool {
+/// Whether the values name owners rather than locks, as when process 3 always passes `client-3`.
+fn values_name_owners(ops: &[Op]) -> bool {
     ops.iter().filter(|op| op.kind == OpType::Invoke).all(|op| {
         let client = op.process.client().map(|process| process.to_string());
         let name = op.value.to_string();

@@ -26,7 +26,6 @@ pub struct ModelKind {
     /// The name `--model` takes.
     pub name: &'static str,
     pub aliases: &'static [&'static str],
-    /// A one-line description.
     pub about: &'static str,
     /// The functions that the model supports.
     pub functions: &'static [&'static str],
@@ -102,8 +101,8 @@ impl ModelKind {
     }
 }
 
-/// Stands for a user-defined model, which accepts any function. Its own checker checks nothing; see
-/// [`custom`](crate::linearizable::custom).
+/// A placeholder for a user-defined model. It accepts any function and checks nothing. The real
+/// check is in [`custom`](crate::linearizable::custom).
 pub static CUSTOM: ModelKind = ModelKind {
     name: "custom",
     aliases: &[],
@@ -161,7 +160,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "counter",
         aliases: &[],
-        about: "a counter with adds and reads; linearizable",
+        about: "a counter with add and read; linearizable",
         functions: &["add", "increment", "decrement", "add-and-get", "read"],
         judged: Judged::Counters,
         build: |params| linearizable(Counters::new(params), params),
@@ -329,7 +328,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "long-fork",
         aliases: &[],
-        about: "groups of registers written once: reads agree on the order of writes",
+        about: "groups of write-once registers: reads agree on the order of writes",
         functions: long_fork::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<long_fork::LongFork>::default(),
@@ -337,7 +336,7 @@ pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "monotonic",
         aliases: &[],
-        about: "increasing registers: no process sees a value decrease",
+        about: "increment-only registers: a process's reads never go backward",
         functions: monotonic::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<monotonic::Monotonic>::default(),

@@ -111,7 +111,7 @@ fn read_only_histories_are_detected_from_values() {
 }
 
 #[test]
-fn a_mixed_vocabulary_is_an_error_that_helps() {
+fn mixed_functions_give_a_helpful_error() {
     let mut recording = Recording::default();
     recording.invoke(0, "transfer", Value::Nil);
     recording.invoke(1, "write", Value::Nil);

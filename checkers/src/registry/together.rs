@@ -9,7 +9,7 @@ pub(super) fn fits(ops: &[&Op], functions: &[&str]) -> bool {
 }
 
 /// Returns -1 as the initial value if any counter reads as -1. Some tools use -1 for "missing".
-pub(super) fn nothing_there(ops: &[&Op]) -> Option<Value> {
+pub(super) fn initial_value(ops: &[&Op]) -> Option<Value> {
     let absent = Value::Int(-1);
     let shows = |op: &&Op| match &op.value {
         Value::Map(entries) => entries.iter().any(|(_, value)| *value == absent),

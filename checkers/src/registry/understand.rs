@@ -144,7 +144,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     })
 }
 
-/// Guesses nothing but the time unit, because only a user-defined model knows what the values mean.
+/// Infers only the time unit. Values are left for the user-defined model to interpret.
 fn as_written(model: &'static ModelKind, ops: &[Op], asked: Asked) -> Understood {
     let (clock, guessed) = clock::clock(&Sample::of(ops).ops, asked.time_unit);
     Understood {
@@ -264,7 +264,7 @@ fn infer_initial(
     theirs: &[&Op],
     together: bool,
 ) -> Option<(Value, String)> {
-    if let Some(absent) = together::nothing_there(theirs).filter(|_| together) {
+    if let Some(absent) = together::initial_value(theirs).filter(|_| together) {
         let note =
             "counters that start at -1, because some reads return -1; use --init to override";
         return Some((absent, note.to_owned()));

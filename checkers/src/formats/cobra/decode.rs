@@ -16,8 +16,8 @@ const INT_BYTES: usize = 8;
 
 /// Decodes the input if it is a Cobra log, and returns it unchanged otherwise.
 ///
-/// A log starts with `S` and a transaction ID, whose high byte is zero in practice. The second byte
-/// of a text file is never zero.
+/// A log starts with `S` and a transaction ID, whose high byte is zero in practice. This
+/// distinguishes a log from a text file, whose second byte is never zero.
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, 2)?;
     let is_log = <[u8; 2]>::try_from(head).is_ok_and(begins);

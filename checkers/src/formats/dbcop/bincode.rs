@@ -198,7 +198,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_become_some_text(
+        fn arbitrary_bytes_decode_to_text(
             edits in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..8),
         ) {
             let mut bytes = sample();

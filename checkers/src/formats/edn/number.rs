@@ -27,7 +27,7 @@ pub(super) fn number(token: &str) -> Result<Value, &'static str> {
         return if is_integer(numerator) && is_integer(denominator) && !zero {
             Ok(Value::BigNumber(token.into()))
         } else {
-            Err("a ratio of two integers, the second not zero")
+            Err("a ratio of integers with a nonzero denominator")
         };
     }
     if let Some(digits) = magnitude.strip_suffix('N') {
@@ -81,7 +81,7 @@ fn float(signed: &str, magnitude: &str) -> Result<Value, &'static str> {
     }
     match signed.parse::<f64>() {
         Ok(float) if float.is_finite() => Ok(Value::Float(float)),
-        _ => Err("a number within the range of a 64-bit float (write M after it for a decimal)"),
+        _ => Err("a number within the range of a 64-bit float (add the suffix M for a decimal)"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! A pull parser for EDN: from text straight to values and operations.
+//! A pull parser that converts EDN text directly into values and operations.
 
 use crate::formats::error::{ParseError, Parsed};
 use crate::formats::fields::{Context, Field, Fields};
@@ -101,7 +101,7 @@ impl<'t> Edn<'t> {
     fn value_of_key(&mut self) -> Parsed<()> {
         self.space()?;
         match self.cursor.peek() {
-            Some(b'}') => Err(self.cursor.unexpected("a value for the key before it")),
+            Some(b'}') => Err(self.cursor.unexpected("a value for the preceding key")),
             _ => Ok(()),
         }
     }
@@ -343,7 +343,7 @@ impl<'t> Edn<'t> {
         let namespace = self.keyword()?;
         self.space()?;
         if self.cursor.peek() != Some(b'{') {
-            return Err(self.cursor.unexpected("the map of the namespace"));
+            return Err(self.cursor.unexpected("a map after the namespace"));
         }
         if namespace.contains('/') {
             return Err(ParseError::bad(at, "a namespace without `/`"));

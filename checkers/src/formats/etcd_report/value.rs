@@ -272,8 +272,8 @@ fn result(json: &mut Json<'_>) -> Parsed<Value> {
     Ok(list(shown))
 }
 
-/// Returns the new events of a watch, along with their hashes. Events in `known` are skipped to
-/// save parsing time, because most clients see the same events.
+/// Returns the new events of a watch, along with their hashes. Most clients see the same events, so
+/// events whose hash is in `known` are skipped to save parsing time.
 pub(super) fn watched(json: &mut Json<'_>, known: &HashSet<u64>) -> Parsed<(Vec<Value>, Vec<u64>)> {
     let (mut seen, mut hashes) = (Vec::new(), Vec::new());
     json.items(|json| {

@@ -100,9 +100,8 @@ fn is_envelope(name: &str, value: &Value) -> bool {
 }
 
 impl Fields<'_> {
-    /// Treats a non-standard member name as a possible field alias. The member is ignored if the
-    /// field is already set or the value has the wrong type. Other tools may use the same name for
-    /// unrelated data.
+    /// Treats a non-standard member name as a possible field alias. If the field is already set or
+    /// the value has the wrong type, ignores the member, since it may hold unrelated data.
     #[cold]
     pub fn guess(&mut self, name: &str, value: Value, at: usize) {
         let name = other_names::plain(name);
@@ -185,8 +184,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Sets the event type from `word`. An invocation marker takes precedence over an outcome,
-    /// because some tools record the outcome on invocations too.
+    /// Sets the event type from `word`. An event that is marked both as an invocation and with an
+    /// outcome is an invocation, because some tools record the outcome on both events.
     fn guess_kind(&mut self, word: &str) {
         let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
             return;

@@ -7,8 +7,8 @@ fn check(text: impl Into<Vec<u8>>, expected: &str) {
     assert_eq!(read(text).expect_err("a bad input").to_string(), expected);
 }
 
-const FIX: &str = "correct it, or pass --skip-bad-lines to skip this line";
-const TORN: &str = "if the run that wrote it was killed, pass --drop-torn-line";
+const FIX: &str = "fix this line, or pass --skip-bad-lines to skip it";
+const TORN: &str = "if the writer was killed mid-line, pass --drop-torn-line";
 
 /// Builds an EDN operation that ends with `rest`, puts it on line 2, and checks the error.
 #[track_caller]
@@ -98,7 +98,7 @@ fn wrong_edn() {
         ),
         (
             ":value ",
-            "history:2:39: `}`, expected a value for the key before it",
+            "history:2:39: `}`, expected a value for the preceding key",
         ),
         (
             ":value 1x",
@@ -110,12 +110,12 @@ fn wrong_edn() {
         ),
         (
             ":value 1/0",
-            "history:2:39: `1/0}`, expected a ratio of two integers, the second not zero",
+            "history:2:39: `1/0}`, expected a ratio of integers with a nonzero denominator",
         ),
         (
             ":value 1e999",
-            "history:2:39: `1e999}`, expected a number within the range of a 64-bit float (write \
-             M after it for a decimal)",
+            "history:2:39: `1e999}`, expected a number within the range of a 64-bit float (add the \
+             suffix M for a decimal)",
         ),
         (
             r#":value "a\qb""#,
@@ -123,7 +123,7 @@ fn wrong_edn() {
         ),
         (
             r#":value "\ud800""#,
-            r#"history:2:46: `"}`, expected a \u escape of the second half of a UTF-16 pair"#,
+            r#"history:2:46: `"}`, expected a \u escape to complete the UTF-16 surrogate pair"#,
         ),
         (
             r#":value "\u12x4""#,
@@ -200,7 +200,7 @@ fn wrong_json() {
         ",\"value\":1e999}",
         "42: `1e999}`, expected a number within the range of a 64-bit float",
     );
-    check_json(",}", "34: `}`, expected a string for a key");
+    check_json(",}", "34: `}`, expected a string as the key");
     check_json(",\"value\" 1}", "42: `1}`, expected `:` after a key");
     check_json("} x", "35: `x`, expected the end of the line");
     check_json(
@@ -213,7 +213,7 @@ fn wrong_json() {
     );
     check_json(
         ",\"value\":\"\\udc00\"}",
-        "45: `dc00\"}`, expected a character: this is half a UTF-16 pair",
+        "45: `dc00\"}`, expected a character, not an unpaired UTF-16 surrogate",
     );
     check_json(
         ",\"value\":[1,",
@@ -235,8 +235,8 @@ fn wrong_json() {
 fn torn_lines_suggest_the_flag() {
     check(
         "{\"type\":\"ok\",\"process\":0,\"f\":\"r\"}\n{\"type\":\"o",
-        "history:2:11: the file ends too early, expected the closing quote of a string; if the run \
-         that wrote it was killed, pass --drop-torn-line",
+        "history:2:11: the file ends too early, expected the closing quote of a string; if the \
+         writer was killed mid-line, pass --drop-torn-line",
     );
 }
 

@@ -139,7 +139,7 @@ fn edn_operation_fields() {
 }
 
 #[test]
-fn a_missing_function_is_a_transaction_if_the_value_is_one() {
+fn micro_operations_without_a_function_imply_txn() {
     assert_eq!(
         read_one("{:type :ok :process 0 :value [[:r 1 nil]]}").f,
         "txn"
@@ -152,7 +152,7 @@ fn a_missing_function_is_a_transaction_if_the_value_is_one() {
 }
 
 #[test]
-fn a_missing_process_is_taken_if_lenient() {
+fn lenient_mode_accepts_a_missing_process() {
     let text = "{:type :ok :f :read}";
     let options = ReadOptions {
         lenient: true,
@@ -242,7 +242,7 @@ fn history_txt_has_the_fields_of_the_log() {
 }
 
 #[test]
-fn errors_may_go_on_for_several_lines() {
+fn errors_may_span_several_lines() {
     let text = "1\t:invoke\t:read\tnil\n1\t:info\t:read\tnil\tjava.io.IOException: no\n\tat x.y(Z)\n\
                 Caused by: nothing\n2\t:invoke\t:read\tnil\n";
     assert_eq!(read(text).unwrap().len(), 3);
@@ -452,7 +452,7 @@ fn operations_may_take_several_lines_or_share_one() {
 }
 
 #[test]
-fn answers_need_not_name_their_functions() {
+fn completions_may_omit_the_function() {
     let named = r#"{"type":"invoke","process":0,"f":"write","value":4,"key":"x"}
 {"type":"invoke","process":1,"f":"read","key":"x"}
 {"type":"ok","process":1,"f":"read","value":4,"key":"x"}

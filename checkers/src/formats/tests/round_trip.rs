@@ -145,7 +145,7 @@ fn json_key(key: Value) -> Value {
 
 proptest! {
     #[test]
-    fn through_edn_exactly(ops in prop::collection::vec(op(), 0..5)) {
+    fn edn_round_trip_is_exact(ops in prop::collection::vec(op(), 0..5)) {
         let bytes = written(&ops, edn::write);
         let lines = bytes.iter().filter(|byte| **byte == b'\n').count();
         prop_assert_eq!(lines, ops.len());
@@ -153,7 +153,7 @@ proptest! {
     }
 
     #[test]
-    fn through_json_lines_up_to_types(ops in prop::collection::vec(op(), 0..5)) {
+    fn json_round_trip_changes_only_types(ops in prop::collection::vec(op(), 0..5)) {
         let bytes = written(&ops, json_lines::write);
         let lines = bytes.iter().filter(|byte| **byte == b'\n').count();
         prop_assert_eq!(lines, ops.len());
@@ -174,7 +174,7 @@ proptest! {
 }
 
 #[test]
-fn names_that_edn_cannot_say_become_strings() {
+fn invalid_edn_names_become_strings() {
     let bad = |text: &str| Value::Keyword(text.into()).to_string();
     assert_eq!(bad("a b"), "\"a b\"");
     assert_eq!(bad(""), "\"\"");
@@ -192,7 +192,7 @@ fn names_that_edn_cannot_say_become_strings() {
 }
 
 #[test]
-fn decimals_that_json_cannot_say_become_strings() {
+fn unrepresentable_json_decimals_become_strings() {
     for (edn, json) in [
         ("1e400M", "\"1e400\""),
         ("1.0000000000000000M", "1.0000000000000000"),
@@ -204,7 +204,7 @@ fn decimals_that_json_cannot_say_become_strings() {
 }
 
 #[test]
-fn the_written_lines() {
+fn writers_produce_the_expected_lines() {
     let op = Op {
         index: 7,
         time: Some(-1),

@@ -164,7 +164,7 @@ fn cobra_logs_that_are_cut_or_damaged() {
 
 #[test]
 fn errors_have_a_position_and_advice() {
-    const FIX: &str = "correct it, or pass --skip-bad-lines to skip this line";
+    const FIX: &str = "fix this line, or pass --skip-bad-lines to skip it";
     const PLUME: &str = "a line such as `w(key,value,session,transaction)`, with four integers";
     for (text, expected) in [
         (
@@ -290,7 +290,7 @@ fn plume_writer_rejects_unsupported_operations() {
 proptest! {
     /// Sessions take turns to run one transaction, with one micro-operation per line.
     #[test]
-    fn through_plume_exactly(
+    fn plume_round_trip_is_exact(
         turns in prop::collection::vec(
             (0..4i64, prop::collection::vec((any::<bool>(), any::<i64>(), any::<i64>()), 1..6)),
             0..20,

@@ -6,7 +6,6 @@
 
 use crate::history::Value;
 
-/// The function of a micro-operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MicroF {
     Read,

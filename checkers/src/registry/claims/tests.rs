@@ -71,7 +71,7 @@ fn a_backwards_read_violates_the_expected_guarantees() {
 }
 
 #[test]
-fn a_claim_alone_needs_no_panel() {
+fn a_single_claim_uses_its_checker_directly() {
     let report = check(&stale_read(), "register", &[Model::Linearizable]);
     assert_eq!(report.checker, "linearizable");
     assert_eq!(report.validity, Validity::Invalid);
@@ -118,7 +118,7 @@ fn levels_of_registers_are_decided_by_their_axioms() {
 
 /// An axiom violation is reported with its anomaly name, even if invocations are missing.
 #[test]
-fn cyclic_information_breaks_read_committed_by_its_name() {
+fn cyclic_information_flow_is_reported_by_name() {
     let mut recording = Recording::default();
     let first = Value::List(vec![micro("w", 1, 1), micro("r", 2, 2)]);
     let second = Value::List(vec![micro("w", 2, 2), micro("r", 1, 1)]);
@@ -146,7 +146,7 @@ fn cyclic_information_breaks_read_committed_by_its_name() {
 }
 
 #[test]
-fn each_claim_of_transactions_has_its_answer() {
+fn each_transactional_claim_gets_a_verdict() {
     // Write skew: each transaction reads a key that the other overwrites.
     let mut recording = Recording::default();
     let skew = |read: i64, write: i64| {

@@ -154,7 +154,7 @@ fn the_value_of_a_lock_may_be_its_name() {
 }
 
 #[test]
-fn a_fencing_token_may_stand_in_a_map() {
+fn a_fencing_token_may_be_wrapped_in_a_map() {
     let answers = |tokens: [&str; 2]| -> Validity {
         let mut events = Vec::new();
         for (token, process) in tokens.into_iter().zip(0..) {
@@ -210,7 +210,7 @@ fn a_reentrant_lock_is_released_as_often_as_it_was_taken() {
 }
 
 #[test]
-fn functions_are_understood_where_the_model_is_named() {
+fn function_aliases_work_with_an_explicit_model() {
     for (model, write, read) in [
         ("register", "set", "get"),
         ("cas-register", "put", "get"),
@@ -231,7 +231,7 @@ fn functions_are_understood_where_the_model_is_named() {
 
 /// If a model takes only numbers, a pair must be a key and a number.
 #[test]
-fn pairs_for_numbers_hold_keys() {
+fn numeric_models_treat_pairs_as_keyed_values() {
     let events: &[Event] = &[
         (0, "invoke", "acquire", "[3 1]"),
         (0, "ok", "acquire", "[3 1]"),
@@ -306,7 +306,7 @@ fn a_bank_may_be_checked_by_its_order() {
 
 /// Each model claimed for a bank gets its own verdict.
 #[test]
-fn several_claims_on_a_bank_are_answered_apart() {
+fn each_bank_claim_gets_a_verdict() {
     let events: &[Event] = &[
         (0, "invoke", "read", "nil"),
         (0, "ok", "read", "{0 10, 1 10}"),
@@ -325,7 +325,7 @@ fn several_claims_on_a_bank_are_answered_apart() {
 }
 
 #[test]
-fn without_a_first_read_no_order_of_a_bank_is_checked() {
+fn checking_bank_order_requires_an_initial_read() {
     let mut recording = Recording::default();
     recording.call(0, "transfer", transfer());
     let balances = [(0, 10), (1, 10)].map(|(account, held)| (account.into(), held.into()));

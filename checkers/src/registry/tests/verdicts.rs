@@ -65,7 +65,7 @@ fn answer(text: &str, model: &str, claims: &[Model]) -> Validity {
 
 /// The members of a JSON object have no order (RFC 8259), and 1.0 is the number 1.
 #[test]
-fn equal_values_are_those_of_the_format() {
+fn value_equality_follows_the_format() {
     let register = |written: &str, read: &str| {
         vec![
             (0, "invoke", "write", written.to_owned()),
@@ -191,7 +191,7 @@ fn a_compare_and_set_that_answered_false_did_not_swap() {
 
 /// In this history, `add` returns its argument and `increment` returns the new total.
 #[test]
-fn each_function_of_a_counter_answers_in_its_own_way() {
+fn counter_results_are_interpreted_per_function() {
     let mixed = json(&[
         (0, "invoke", "add", "1"),
         (0, "ok", "add", "1"),
@@ -221,7 +221,7 @@ fn an_element_may_be_a_list() {
 /// Process 0 writes x=1 and then y=2. Later, process 1 writes y=3 and then reads x. If writes are
 /// linearizable, the read must return 1.
 #[test]
-fn a_sequential_order_has_the_writes_in_time_where_these_are_linearizable() {
+fn linearizable_writes_constrain_the_sequential_order() {
     let events = json(&[
         (0, "invoke", "write@x", "1"),
         (0, "ok", "write@x", "1"),
@@ -366,7 +366,7 @@ fn a_retried_value_belongs_to_the_successful_transaction() {
     }
 }
 
-/// A history without reads is valid. If every attempted read failed, the verdict is unknown.
+/// A history that attempts no reads is valid. One whose reads all fail has an unknown verdict.
 #[test]
 fn a_history_without_reads_is_valid_and_says_so() {
     let mut recording = Recording::default();
