@@ -195,8 +195,8 @@ impl Cluster {
         }
     }
 
-    /// Records unexpected process exits as crashes. An exit is only logged if a disk or memory
-    /// fault is active on the process's node, or if the node was removed from the cluster.
+    /// Records unexpected process exits as crashes. If the node has an active disk or memory fault,
+    /// or was removed from the cluster, the exit is logged but does not count as a crash.
     pub fn watch(&self) {
         for (node, crash) in self.ended() {
             if self.disks.is_sick(node)

@@ -47,7 +47,6 @@ pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;
 use whom::{NodeSelector, SelectedNodes};
 
-/// Every family of faults.
 pub const FAMILIES: &[&Family] = &[
     &partition::FAMILY,
     &kill::FAMILY,
@@ -87,8 +86,8 @@ pub struct Family {
     pub strikes: Scope,
     /// The variants, selected with `family:mode`. A family without variants has one unnamed mode.
     pub modes: &'static [Mode],
-    /// Whether `--nemesis all` includes this family. It includes only the faults that stores are
-    /// expected to tolerate. Other faults must be requested by name.
+    /// Whether `--nemesis all` includes this family. True only for faults that stores are expected
+    /// to tolerate. Other faults must be requested by name.
     pub bearable: bool,
     /// The node choices that the planner cycles through by default. See [`choice::CHOICES`].
     pub usual: &'static [&'static str],

@@ -104,7 +104,6 @@ pub trait Driver: Send + Sync {
     }
 }
 
-/// A program to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeCommand {
     pub program: PathBuf,
@@ -120,7 +119,7 @@ pub struct Target {
     pub description: Description,
     /// The value of `{run}`. It does not come from the seed, because a replay needs new keys too.
     pub run: String,
-    /// Only built-in targets, and files that borrow their clients, have a driver.
+    /// Set only for built-in targets, and for target files that use a built-in target's client.
     driver: Option<Box<dyn Driver>>,
     /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
@@ -227,24 +226,26 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         .clone()
         .any(|workload| workload == setting.workload)
     {
-        let what = format!("workload of target {name}");
-        return Err(names::missing(&what, &setting.workload, workloads));
+        let missing = names::missing("workload", &setting.workload, workloads);
+        return Err(format!("target {name}: {missing}"));
     }
     #[cfg(feature = "run")]
     if let Some(bug) = setting.bug.as_deref() {
         let bugs = kind.map_or(&[][..], TargetKind::bugs);
         let known = bugs.iter().map(|kind| kind.name);
         if !known.clone().any(|known| known == bug) {
-            return Err(names::missing(&format!("bug of target {name}"), bug, known));
+            let missing = names::missing("bug", bug, known);
+            return Err(format!("target {name}: {missing}"));
         }
     }
     let (min, max) = (description.nodes.min, description.nodes.max);
     if !(min..=max).contains(&setting.nodes) {
         let nodes = setting.nodes;
         return Err(if min == max {
-            format!("target {name} has {min} nodes, not {nodes}")
+            let noun = if min == 1 { "node" } else { "nodes" };
+            format!("target {name} needs {min} {noun}, not {nodes}")
         } else {
-            format!("target {name} has {min} to {max} nodes, not {nodes}")
+            format!("target {name} needs {min} to {max} nodes, not {nodes}")
         });
     }
     description.check_setting(setting)?;
@@ -256,7 +257,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         Some(make) => Some(make(setting, &options)?),
         None => None,
     };
-    // A run in virtual time must repeat exactly, and starts with empty disks.
+    // A run in virtual time must repeat exactly. A fixed id is safe, since its disks start empty.
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
         description,
@@ -278,23 +279,16 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
 fn choose(description: &Description, asked: &Options) -> Result<Options, String> {
     let known = &description.options;
     if let Some(name) = asked.keys().find(|name| !known.contains_key(*name)) {
-        let what = format!("option of target {}", description.name);
-        return Err(names::missing(
-            &what,
-            name,
-            known.keys().map(String::as_str),
-        ));
+        let missing = names::missing("option", name, known.keys().map(String::as_str));
+        return Err(format!("target {}: {missing}", description.name));
     }
     let mut options = Options::new();
     for (name, option) in known {
         let value = asked.get(name).unwrap_or(&option.default);
         if !option.choices.is_empty() && !option.choices.contains(value) {
             let choices = option.choices.iter().map(String::as_str);
-            return Err(names::missing(
-                &format!("choice of option {name}"),
-                value,
-                choices,
-            ));
+            let missing = names::missing("value", value, choices);
+            return Err(format!("option {name}: {missing}"));
         }
         options.insert(name.clone(), value.clone());
     }
@@ -402,7 +396,7 @@ impl Target {
     ) -> Result<String, String> {
         match &self.driver {
             Some(driver) => driver.remove(seat, node, add_back).await,
-            None => Err("the target file has no `replace`".to_owned()),
+            None => Err("the target file has no `replace` command".to_owned()),
         }
     }
 

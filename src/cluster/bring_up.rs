@@ -37,7 +37,7 @@ impl Deadline {
                 "{what} within {within:.1?} (--recovery-deadline): {why}"
             ));
         }
-        // A probe may start a program, which takes CPU time from a node that is slow to start.
+        // Back off, because a probe may start a program that competes with the node for CPU.
         tokio::time::sleep((self.start.elapsed() / 10).clamp(READY_POLL, READY_POLL_MAX)).await;
         Ok(())
     }
@@ -146,7 +146,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Fails if a process has exited.
     fn check_no_exits(&self) -> Result<(), String> {
         match self.ended().into_iter().next() {
             Some((_, crash)) => Err(crash),

@@ -117,7 +117,7 @@ impl NodeTask {
             .open(&self.log)?
             .write_all(&bytes)?;
         fs::remove_file(file)?;
-        // Escaping keeps different binary outputs different.
+        // Escape binary output. A lossy conversion could make different outputs compare equal.
         Ok(String::from_utf8(bytes)
             .unwrap_or_else(|binary| binary.as_bytes().escape_ascii().to_string()))
     }

@@ -112,8 +112,8 @@ impl Cluster {
                 bytes,
                 names,
             } => format!(
-                "{killed}, losing {names} directory changes and {bytes} unsynced bytes in {files} \
-                 files"
+                "{killed}, losing unsynced data (bytes: {bytes}, files: {files}, \
+                 directory changes: {names})"
             ),
         };
         Ok(Some(PowerCut {

@@ -1,7 +1,8 @@
 //! A cluster that is already running. Each node is a host on which a root shell can be opened.
 //!
-//! Every fault is sent together with its end, so a host heals itself if the controller dies or
-//! loses its connection. Nothing is installed on the hosts. `docs/hosts.md` is the user's guide.
+//! Every fault is sent together with a timer that undoes it, so a host heals itself if the
+//! controller dies or loses its connection. Nothing is installed on the hosts. `docs/hosts.md` is
+//! the user's guide.
 
 mod clients;
 mod commands;
@@ -45,7 +46,7 @@ use links::Table;
 use processes::Store;
 use survey::Survey;
 
-/// A host ends a fault by itself after the duration of the plan's longest fault plus this margin.
+/// The margin added to the duration of the plan's longest fault to get `Hosts::lifetime`.
 const LIFETIME_MARGIN: Duration = Duration::from_secs(15);
 
 /// The hosts of one run. All vectors are indexed by node.
@@ -65,7 +66,7 @@ pub struct Hosts {
     pending_ends: Mutex<Vec<(String, NodeId, PendingEnd)>>,
     tables: Vec<Mutex<Table>>,
     stores: Vec<Mutex<Store>>,
-    /// The reason to distrust the evidence of the next fault that ends.
+    /// If set, the next fault to end is reported as indeterminate, with this reason.
     doubt: Mutex<Option<String>>,
 }
 

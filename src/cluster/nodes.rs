@@ -145,7 +145,7 @@ pub(super) trait Nodes: System {
 
     async fn one_leads(&self) -> Result<(), String> {
         let mut statuses = self.statuses().await;
-        // Removed nodes have no opinion, so count them as agreeing with a member.
+        // Ignore removed nodes by giving them the status of the first remaining member.
         let (members, removed): (Vec<_>, Vec<_>) =
             NodeId::all(self.nodes()).partition(|node| self.is_member(*node));
         for node in removed {

@@ -20,14 +20,14 @@ impl Cluster {
         let Some(probe) = &self.target.description.process[process].ready else {
             return Ok(());
         };
-        let look = self.look(node, process, probe);
-        match tokio::time::timeout(PROBE_TIMEOUT, look).await {
+        let attempt = self.run_probe(node, process, probe);
+        match tokio::time::timeout(PROBE_TIMEOUT, attempt).await {
             Ok(answer) => answer,
             Err(_) => Err(format!("no answer within {PROBE_TIMEOUT:?}").into()),
         }
     }
 
-    async fn look(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
+    async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
         let data = self.members[node.0].data();
         let place = self.target.place(node, &self.addresses, &data);
         match probe {

@@ -88,7 +88,7 @@ pub const CHOICES: &[NodeChoice] = &[
     },
     NodeChoice {
         name: "bridge",
-        about: "links between two sides; one bridge node still reaches both",
+        about: "links between two groups of nodes; one bridge node still reaches both groups",
         nodes_min: 3,
         victims: Victims::Shape(|nodes, rng| {
             let mut left = shuffled(nodes, rng);
@@ -100,7 +100,7 @@ pub const CHOICES: &[NodeChoice] = &[
     },
     NodeChoice {
         name: "one-way",
-        about: "links between two sides, in one direction only",
+        about: "links from one group of nodes to the rest; the reverse direction is unaffected",
         nodes_min: 2,
         victims: Victims::Shape(|nodes, rng| {
             let mut from = shuffled(nodes, rng);

@@ -211,7 +211,7 @@ impl SkewedClocks {
                 }
                 Ok(seen) => {
                     let offset = format!("{node} {}", duration::signed_ms(seen.offset_ns));
-                    if is_nearer(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
+                    if is_skewed(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
                         read.push(offset)
                     } else {
                         // Healing an overlapping clock fault may have reset this clock.
@@ -242,8 +242,8 @@ impl SkewedClocks {
 }
 
 /// Whether the measured offset is closer to the injected offset than to zero.
-fn is_nearer(read_ns: i64, wrong_ns: i64) -> bool {
-    read_ns.abs_diff(wrong_ns) < read_ns.unsigned_abs()
+fn is_skewed(read_ns: i64, injected_ns: i64) -> bool {
+    read_ns.abs_diff(injected_ns) < read_ns.unsigned_abs()
 }
 
 /// Toggles the clocks between skewed and correct. Leaves them skewed when the fault ends.
@@ -274,15 +274,15 @@ mod tests {
     fn distinguishes_a_reset_clock_from_a_skewed_clock() {
         let wrong = |wrong: ClockFault| wrong.offset_ns(Duration::from_secs(2));
         let (hour, late) = (3600 * SECOND, -5 * MS);
-        assert!(is_nearer(hour + late, wrong(ClockFault::Jump(hour))));
-        assert!(is_nearer(late - hour, wrong(ClockFault::Strobe(-hour))));
-        assert!(is_nearer(SECOND + late, wrong(ClockFault::Drift(1.5))));
-        for wrong_ns in [
+        assert!(is_skewed(hour + late, wrong(ClockFault::Jump(hour))));
+        assert!(is_skewed(late - hour, wrong(ClockFault::Strobe(-hour))));
+        assert!(is_skewed(SECOND + late, wrong(ClockFault::Drift(1.5))));
+        for injected_ns in [
             wrong(ClockFault::Jump(hour)),
             wrong(ClockFault::Drift(1.5)),
             -hour,
         ] {
-            assert!(!is_nearer(late, wrong_ns));
+            assert!(!is_skewed(late, injected_ns));
         }
     }
 }

@@ -136,7 +136,7 @@ impl Throttled {
             let before = testbed.cpu_time(node)?;
             let mut used = Duration::ZERO;
             while lasts && used < quota && Instant::now() < end {
-                // A single busy thread needs at least this long to use up the quota.
+                // Sleep for half of the time that one busy thread needs to use up the quota.
                 lasts = fault.sleep(((quota - used) / 2).max(POLL_MIN)).await;
                 // CPU time resets to zero if the node restarts.
                 used = testbed.cpu_time(node)?.saturating_sub(before);

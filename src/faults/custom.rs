@@ -85,7 +85,7 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
         return Evidence::Skipped { reason };
     }
     if let Err(why) = step(FaultStep::Begin).await {
-        // The command may have done part of its work. If it did nothing, `end` may fail too.
+        // Undo any partial work. Ignore errors, because there may be nothing to undo.
         let _ = step(FaultStep::End).await;
         return Evidence::indeterminate(format!("`begin` {why}"));
     }

@@ -136,6 +136,7 @@ impl Injected for ActiveFault {
             }
             match hit {
                 0 => Evidence::indeterminate("no file operation hit the fault"),
+                1 => Evidence::installed("1 file operation hit the fault".to_owned()),
                 hit => Evidence::installed(format!("{hit} file operations hit the fault")),
             }
         })

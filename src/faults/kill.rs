@@ -19,7 +19,6 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// Kills the selected nodes. Fails if all are already down.
 fn inject(
     testbed: &Arc<dyn Testbed>,
     selected: &SelectedNodes,

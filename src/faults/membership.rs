@@ -110,7 +110,8 @@ async fn grow(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, end: FaultEnd) -> C
     Ok([joined?, left?].concat())
 }
 
-/// The nodes that `grow` faults add. They leave before the load, and join for the final reads.
+/// The nodes that `grow` faults add. They are removed before the workload starts, and rejoin before
+/// the final reads.
 pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
     let growing = faults.filter(|fault| fault.family() == GROW.name);
     Vec::from_iter(growing.flat_map(Fault::nodes).collect::<BTreeSet<_>>())

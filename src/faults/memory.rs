@@ -64,13 +64,13 @@ impl MemoryLimited {
     fn allow(self) -> Evidence {
         let mut observed = Vec::new();
         for (node, limit) in self.limits {
-            let had = match self.testbed.refuse_memory(node, false) {
+            let result = match self.testbed.refuse_memory(node, false) {
                 Ok(0) => "exited".to_owned(),
-                Ok(had) => format!("used {:.1} MiB at the end", had as f64 / MIB),
+                Ok(used) => format!("used {:.1} MiB at the end", used as f64 / MIB),
                 Err(reason) => return Evidence::Indeterminate { reason },
             };
             observed.push(format!(
-                "{node} was limited to {:.1} MiB and {had}",
+                "{node} was limited to {:.1} MiB and {result}",
                 limit as f64 / MIB
             ));
             if let Err(error) = self.testbed.start(node) {

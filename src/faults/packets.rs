@@ -196,7 +196,6 @@ fn late(links: &LinkCounters) -> String {
     format!("delayed by {ms:.1} ms on average")
 }
 
-/// A log-uniform random number.
 fn log_uniform(rng: &mut ChaCha8Rng, range: Range<u32>) -> u32 {
     let [least, most] = [range.start, range.end].map(|end| f64::from(end).ln());
     rng.random_range(least..most).exp() as u32

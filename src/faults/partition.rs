@@ -31,7 +31,7 @@ const CUT: Effect = Effect {
         0 => "dropped".to_owned(),
         _ => "dropped or held back".to_owned(),
     },
-    // A fabric that carries streams cannot drop data, so it holds the data instead.
+    // The loopback fabric proxies TCP streams and cannot drop data, so it holds the data instead.
     affected: |counters| counters.cut_packets + counters.held_packets,
     spares_none: true,
 };

@@ -37,7 +37,7 @@ pub struct Request {
     action: Option<Arc<dyn Action>>,
     /// The nodes or links to target. `None` uses the family's defaults.
     on: Option<Asked>,
-    /// The mean duration, if the fault has its own.
+    /// The mean duration, if the fault overrides the run's default.
     pub duration: Option<Duration>,
 }
 
@@ -163,7 +163,11 @@ impl Request {
                 )]))]);
             }
             None | Some(Asked::Choice(_)) if self.is_of(&GROW) => {
-                return Err("grow needs a spare node; use several nodes, and either `grow` or node names such as `grow:n4+n5`".to_owned());
+                return Err(
+                    "grow needs a spare node; use at least two nodes, and write plain `grow` \
+                    or name the spares, as in `grow:n4+n5`"
+                        .to_owned(),
+                );
             }
             Some(Asked::Choice(choice)) => vec![choice],
             Some(Asked::Named(selector)) => {
@@ -211,7 +215,6 @@ impl Mode {
         }
     }
 
-    /// Parses a strength into an action.
     fn read(
         &'static self,
         family: &'static Family,
@@ -273,7 +276,8 @@ impl FromStr for Request {
 }
 
 impl Request {
-    /// Parses a request in a stored file. The names of custom faults are checked before a run.
+    /// Parses a request from a stored file. Treats an unknown name as a custom fault, which is
+    /// validated before the run starts.
     fn stored(text: &str) -> Result<Request, String> {
         let name = text.split([':', '=', ' ']).next().unwrap_or_default();
         text.parse().or_else(|problem| {
@@ -320,7 +324,6 @@ impl Request {
     }
 }
 
-/// Splits `name=strength`.
 fn with_strength(word: &str) -> (&str, Option<&str>) {
     match word.split_once('=') {
         Some((name, strength)) => (name.trim_end(), Some(strength.trim_start())),

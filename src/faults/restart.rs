@@ -17,7 +17,6 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// Stops the selected nodes. Fails if all are already down.
 fn inject(
     testbed: &Arc<dyn Testbed>,
     selected: &SelectedNodes,

@@ -67,7 +67,7 @@ impl Rolling {
     }
 }
 
-/// Restarts the nodes in order. Skips nodes that another fault has stopped and will restart.
+/// Restarts the nodes in order. Skips nodes that are down because of another fault.
 async fn roll(
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,

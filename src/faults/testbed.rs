@@ -84,7 +84,7 @@ pub trait Testbed: Send + Sync {
         Box::pin(async { Err("this cluster cannot remove members".to_owned()) })
     }
 
-    /// Makes membership faults take turns, because a change can take longer than planned.
+    /// A lock that keeps membership faults from overlapping when one takes longer than planned.
     fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
         None
     }
@@ -161,7 +161,7 @@ pub enum StartMode {
     Drifted,
     /// As a new member of an existing cluster.
     Joining,
-    /// Not at all, because the node is no longer a member.
+    /// The node stays down, because it is no longer a member.
     Removed,
 }
 
@@ -197,7 +197,8 @@ impl AddAssign for Contents {
 
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} files ({} bytes)", self.files, self.bytes)
+        let noun = if self.files == 1 { "file" } else { "files" };
+        write!(f, "{} {noun} ({} bytes)", self.files, self.bytes)
     }
 }
 

@@ -9,7 +9,7 @@ use super::testbed::Testbed;
 use crate::link::{Link, between, largest_side, one_way};
 use crate::node::{NodeId, names};
 
-/// Selects nodes or links. Given nodes, a link fault targets their links to all other nodes.
+/// Selects nodes or links. If a link fault selects nodes, it targets their links to the rest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeSelector {
@@ -27,12 +27,11 @@ pub enum NodeSelector {
         bridge: NodeId,
         sides: [Vec<NodeId>; 2],
     },
-    /// Links in one direction only.
+    /// Links from the nodes in `from` to the nodes in `to`. The reverse direction is unaffected.
     OneWay {
         from: Vec<NodeId>,
         to: Vec<NodeId>,
     },
-    /// Just these links.
     Links(Vec<Link>),
 }
 

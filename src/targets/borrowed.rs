@@ -3,7 +3,7 @@
 use super::description::{ClientKind, ClientPlacement, Description};
 use crate::names;
 
-/// The targets that lend their clients, each with the options that configure its client.
+/// The built-in targets whose clients a target file may use, with each client's options.
 const LENDERS: [(&str, &[&str]); 7] = [
     ("etcd", &["reads", "fencing", "lease"]),
     ("nats", &[]),
@@ -15,7 +15,7 @@ const LENDERS: [(&str, &[&str]); 7] = [
 ];
 const WITHOUT_LOGIN: [&str; 2] = ["tarantool", "zookeeper"];
 
-/// Completes a target file with the client's options and the known properties of the store.
+/// Fills in a target file's defaults, such as options and port, from the built-in target.
 pub fn complete(file: &mut Description) -> Result<(), String> {
     let ClientKind::BuiltIn(name) = &file.client else {
         return Ok(());
@@ -31,11 +31,8 @@ pub fn complete(file: &mut Description) -> Result<(), String> {
         .find(|w| !lender.workloads.contains(w))
     {
         let known = lender.workloads.iter().map(String::as_str);
-        return Err(names::missing(
-            &format!("workload of the {name} client"),
-            workload,
-            known,
-        ));
+        let missing = names::missing("workload", workload, known);
+        return Err(format!("{name} client: {missing}"));
     }
     if file.login.is_some() && WITHOUT_LOGIN.contains(name) {
         return Err(format!(

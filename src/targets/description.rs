@@ -36,7 +36,6 @@ pub use nodes::Nodes;
 pub use process::{On, Probe, ProcessKind, Start};
 pub use security::{LoginSettings, TlsSettings};
 
-/// The maximum size of a target file.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// A system under test.
@@ -62,7 +61,7 @@ pub struct Description {
     /// The template for each node in `{peers}`.
     #[serde(default = "one_peer")]
     pub peers: Template,
-    /// More placeholders that list all nodes, by name.
+    /// Custom placeholders that, like `{peers}`, expand to a list of all nodes.
     #[serde(default)]
     pub lists: BTreeMap<String, NodeList>,
     /// The command that installs the target. faultbench prints the command, but never runs it.
@@ -76,7 +75,7 @@ pub struct Description {
     pub client: ClientKind,
     pub tls: Option<TlsSettings>,
     pub login: Option<LoginSettings>,
-    /// True if a borrowed built-in client connects to the primary instead of its own node.
+    /// True if the `built-in` client connects to the primary instead of its own node.
     #[serde(skip)]
     pub client_finds_primary: bool,
     #[serde(default)]
@@ -182,7 +181,9 @@ impl Description {
             .map_err(|e| named(&format!("cannot open it: {e}")))?
             .len();
         if length > FILE_BYTES_MAX {
-            return Err(named(&format!("it is longer than {FILE_BYTES_MAX} bytes")));
+            return Err(named(&format!(
+                "the file is longer than {FILE_BYTES_MAX} bytes"
+            )));
         }
         let text = fs::read_to_string(path).map_err(|error| named(&error))?;
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -218,7 +219,8 @@ impl Description {
         if !self.name.chars().all(plain) || self.name.starts_with('.') {
             let problem = format!("the name {:?}", self.name);
             return Err(format!(
-                "{problem} may only have letters, digits, - _ and ."
+                "{problem} may contain only letters, digits, `-`, `_` and `.`, \
+                 and cannot start with `.`"
             ));
         }
         let Nodes {

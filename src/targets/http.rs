@@ -24,7 +24,7 @@ pub struct Http {
     server: SocketAddr,
     /// The `Authorization` header. Defaults to the target's login.
     pub authorization: Option<String>,
-    /// More headers, which replace the default headers of the same name.
+    /// Extra headers. They override default headers of the same name.
     pub headers: HeaderMap,
     open: Option<SendRequest<Full<Bytes>>>,
 }

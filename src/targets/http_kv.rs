@@ -22,7 +22,7 @@ pub struct HttpClient {
     routes: BTreeMap<String, Route>,
 }
 
-/// The request for one function. Only the call's own placeholders are still open.
+/// The request for one operation. Only per-call placeholders such as `{key}` remain unexpanded.
 struct Route {
     method: Method,
     path: Template,
@@ -41,7 +41,7 @@ impl HttpClient {
         let (server, path) = rest.split_once('/').unwrap_or((rest, ""));
         let server = server
             .parse()
-            .map_err(|_| format!("{url} is not http://ip:port/path"))?;
+            .map_err(|_| format!("{url} must have the form http://IP:PORT/PATH"))?;
         let path = if api.url.names(&["key"]) {
             format!("/{path}")
         } else {

@@ -13,7 +13,6 @@ pub trait Renew: Send {
     fn renew(&mut self) -> BoxFuture<'_, Renewal>;
 }
 
-/// The result of a renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewal {
     /// The lease is valid until this time.
@@ -47,11 +46,11 @@ impl Drop for Lease {
 
 impl Lease {
     /// Starts renewing a lease. `until` is the lease's current expiry time.
-    pub fn keep(until: Instant, habits: LeaseTiming, renew: impl Renew + 'static) -> Lease {
+    pub fn keep(until: Instant, timing: LeaseTiming, renew: impl Renew + 'static) -> Lease {
         let lost = Arc::new(SetOnce::new());
         let lost_flag = Arc::clone(&lost);
         let keeper = async move {
-            keep(until, habits, renew).await;
+            keep(until, timing, renew).await;
             let _ = lost_flag.set(());
         };
         Lease {
@@ -71,16 +70,16 @@ impl Lease {
 }
 
 /// Renews until the lease is lost.
-async fn keep(mut until: Instant, habits: LeaseTiming, mut renew: impl Renew) {
+async fn keep(mut until: Instant, timing: LeaseTiming, mut renew: impl Renew) {
     let begun = Instant::now();
     loop {
         let renewed = async {
-            sleep(habits.renews_every).await;
-            timeout(habits.renews_every, renew.renew()).await
+            sleep(timing.renews_every).await;
+            timeout(timing.renews_every, renew.renew()).await
         };
         tokio::select! {
             biased;
-            () = sleep_until(next_check(begun, until, habits.looks_every)) => return,
+            () = sleep_until(next_check(begun, until, timing.looks_every)) => return,
             renewed = renewed => match renewed {
                 Ok(Renewal::Until(later)) => until = later,
                 Ok(Renewal::Gone) => return,
@@ -126,7 +125,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_holder_learns_that_its_lease_is_lost() {
-        let habits = |looks_every| LeaseTiming {
+        let timing = |looks_every| LeaseTiming {
             renews_every: SECOND,
             looks_every,
         };
@@ -139,7 +138,7 @@ mod tests {
         ] {
             let begun = Instant::now();
             let script = Script(renewals, then);
-            let lease = Lease::keep(begun + 2 * SECOND, habits(looks_every), script);
+            let lease = Lease::keep(begun + 2 * SECOND, timing(looks_every), script);
             assert!(!lease.is_lost());
             lease.until_lost().await;
             assert_eq!(begun.elapsed().as_millis(), expected_ms, "{then:?}");

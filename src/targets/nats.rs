@@ -54,7 +54,7 @@ impl Driver for Nats {
         })
     }
 
-    /// Creates the stream up front. If clients created it on demand, a lost stream would be hidden.
+    /// Creates the stream up front. Creating it on demand would mask the loss of the stream.
     fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut wire = Wire::open(seat, seat.server()).await?;
@@ -164,10 +164,10 @@ async fn request(wire: &mut Wire, what: &str, body: &Json) -> Result<Json, Strin
 /// Parses a JSON response. Fails if the response reports an error.
 fn document(what: &str, answer: &Message) -> Result<Json, String> {
     if let Some(status) = answer.status {
-        return Err(format!("{what} was answered with {status}"));
+        return Err(format!("{what} failed with status {status}"));
     }
     let document: Json = serde_json::from_slice(&answer.body)
-        .map_err(|error| format!("{what} was answered with invalid JSON: {error}"))?;
+        .map_err(|error| format!("{what} returned invalid JSON: {error}"))?;
     match document["error"]["description"].as_str() {
         Some(error) => Err(format!("{what}: {error}")),
         None => Ok(document),
@@ -213,10 +213,10 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
             if answer.status == Some(NO_RESPONDERS) {
                 return Ok(unavailable("no node accepts messages for the stream"));
             }
-            let stored = document("the message", &answer)?;
+            let stored = document("the publish request", &answer)?;
             match stored["seq"].as_u64() {
                 Some(_) => Ok(Outcome::Ok(None)),
-                None => Err(format!("the message was answered with {stored}")),
+                None => Err(format!("the publish request returned {stored}")),
             }
         }
         Call::ReadSet => Ok(Outcome::Ok(Some(ints(&read_all(wire).await?)))),
@@ -267,7 +267,7 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
     loop {
         let message = wire.next().await?;
         if message.reply.is_empty() {
-            let consumer = document("the consumer", &message)?;
+            let consumer = document("the request to create a consumer", &message)?;
             expected = consumer["num_pending"].as_u64();
         } else {
             received += 1;
@@ -301,7 +301,7 @@ async fn take(wire: &mut Wire, count: usize) -> Result<Vec<Taken>, String> {
             Some(NO_MESSAGES | NO_MORE_MESSAGES) => break,
             // The batch ended early.
             Some(_) if !taken.is_empty() => break,
-            Some(status) => return Err(format!("the queue answered with {status}")),
+            Some(status) => return Err(format!("the fetch failed with status {status}")),
             None => {}
         }
         // The reply subject ends with the number of pending messages.
@@ -356,11 +356,11 @@ mod tests {
     use super::*;
     use crate::targets::recorded::{Answer, said, seat};
 
-    /// Builds a reply to a request. `verb` starts the header line, and `between` ends that line.
-    fn reply(verb: &'static str, between: &'static str, bytes: &'static str) -> Answer {
+    /// Builds a reply whose header line is `{verb} SUBJECT 1 {lengths}`.
+    fn reply(verb: &'static str, lengths: &'static str, bytes: &'static str) -> Answer {
         Box::new(move |request| {
             let address = request.split(' ').nth(2).unwrap_or_default();
-            format!("{verb} {address} 1 {between}\r\n{bytes}\r\n").into_bytes()
+            format!("{verb} {address} 1 {lengths}\r\n{bytes}\r\n").into_bytes()
         })
     }
 

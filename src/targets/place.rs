@@ -57,7 +57,7 @@ impl Place<'_> {
             "quorum" => (nodes / 2 + 1).to_string(),
             "data" => self.data.display().to_string(),
             "dir" => self.description.dir.display().to_string(),
-            // A target file may define options with the following names.
+            // An option named `run` or `host` takes precedence over the built-in placeholder.
             _ if self.options.contains_key(name) => return None,
             "run" => self.run.to_owned(),
             "host" => match self.description.nodes.hosts.get(self.node.0) {

@@ -76,7 +76,7 @@ pub fn find(
         let path_shown = path.display();
         let problem = format!(
             "cannot find the target's program {path_shown}: correct the target file, or \
-             give --binary {program}=PATH"
+             pass --binary {program}=PATH"
         );
         return Some(path).filter(is_file).ok_or(problem);
     }
@@ -88,7 +88,7 @@ pub fn find(
                 Some(command) => format!("install it (`{command}`)"),
                 None => "install it".to_owned(),
             };
-            format!("{program} is not on this machine: {install}, or give --binary {program}=PATH")
+            format!("cannot find {program}: {install}, or pass --binary {program}=PATH")
         })
 }
 

@@ -76,7 +76,6 @@ impl ClientLocation {
         if is_plain { limit } else { limit + HANDSHAKE_WITHIN }
     }
 
-    /// The node with this address.
     pub fn node_at(&self, address: &str) -> Option<NodeId> {
         let at = self.addresses.iter().position(|a| a.to_string() == address);
         at.map(NodeId)

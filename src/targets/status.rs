@@ -25,7 +25,7 @@ pub fn one_leads(statuses: &[Option<NodeStatus>]) -> Result<NodeId, String> {
     match leaders.first().copied().flatten() {
         Some(leader) if leaders.iter().all(|other| *other == Some(leader)) => Ok(leader),
         _ if silent.is_empty() => Err("nodes disagreed on the leader".to_owned()),
-        _ => Err(format!("{} knew no leader", names(&silent))),
+        _ => Err(format!("{} reported no leader", names(&silent))),
     }
 }
 

@@ -162,7 +162,7 @@ impl Running {
             request["key"] = json::of(&key);
         }
         if let Err(error) = self.send(&request).await {
-            return Outcome::ClientEnded(format!("the client does not read its input: {error}"));
+            return Outcome::ClientEnded(format!("cannot write to the client's stdin: {error}"));
         }
         let mut line = Vec::new();
         let mut read = self.output.read_until(b'\n', &mut line).await;
@@ -223,7 +223,7 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
         Kind::Ok => {
             let value = answer.value.as_ref().map(json::value);
             let returned = match value {
-                Some(None) => Err("a number of 64 bits"),
+                Some(None) => Err("a number that fits in 64 bits"),
                 value => call.returned(value.flatten().as_ref()),
             };
             Outcome::Ok(returned.map_err(|needed| format!("its value must be {needed}"))?)

@@ -153,7 +153,7 @@ fn parse_outcome(call: &Call, answer: &str) -> Outcome {
     };
     let number = || answer.as_i64();
     let value = match call {
-        Call::Cas { .. } if answer == false => return declined("it held another value"),
+        Call::Cas { .. } if answer == false => return declined("the register holds another value"),
         Call::Read { .. } => Some(number().map_or(Value::Nil, Value::Int)),
         Call::ReadCounter => Some(Value::Int(number().unwrap_or(0))),
         Call::ReadSet => Some(ints(&numbers(&answer))),

@@ -12,8 +12,8 @@ use super::Target;
 use crate::node::NodeId;
 
 const VERSION_CHARS_MAX: usize = 200;
-/// Long enough for a program to start a virtual machine. A limit is needed because a program that
-/// ignores the version flag may start serving and never exit.
+/// Long enough to start a JVM or an Erlang VM. A limit is needed because a program that ignores the
+/// version flag may start serving and never exit.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The first non-empty line that the version command prints. `None` if the target has no such

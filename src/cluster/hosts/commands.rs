@@ -22,14 +22,14 @@ pub struct PendingEnd {
 }
 
 impl Host {
-    /// Runs a shell command as root. After `within`, the host kills the command, whose status is
-    /// then 137. Fails only if the host does not answer.
+    /// Runs a shell command as root. If the command exceeds the timeout `within`, the host kills it
+    /// and reports status 137. Fails only if the host does not answer.
     pub fn run_limited(&self, command: &str, within: Duration) -> Result<Output, String> {
         self.run(&limited(command, within), within + ANSWER_WITHIN)
     }
 
-    /// Schedules `end` for after `lifetime`, then runs `begin`. The host runs `end` even if `begin`
-    /// fails or the controller dies.
+    /// Schedules `end` to run after `lifetime`, then runs `begin`. The host runs `end` even if
+    /// `begin` fails or the controller dies.
     pub fn begin(
         &self,
         begin: &str,
@@ -94,7 +94,7 @@ impl Hosts {
         &self.hosts[node.0]
     }
 
-    /// Runs a command of a custom fault. The host gets `end` together with `begin`.
+    /// Runs one command of a custom fault. Running `begin` also schedules `end` on the host.
     pub(super) async fn guarded_fault_step(
         &self,
         name: &str,

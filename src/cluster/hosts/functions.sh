@@ -20,7 +20,7 @@ fb_wait() {
 
 # Timers
 
-# fb_timers PATTERN: the PIDs of the timers whose RUN-NAME matches.
+# fb_timers PATTERN: prints the PIDs of the timers whose label (RUN-NAME) matches PATTERN.
 fb_timers() {
     grep -las "[f]aultbench-timer-$fb_net-$1:" /proc/[0-9]*/cmdline | cut -d/ -f3
 }
@@ -54,7 +54,7 @@ fb_stat() {
         awk '{ pid = $1; sub(/.*\) /, ""); if ($1 != "Z" && $1 != "X") print pid, $1, $2, $20 }'
 }
 
-# The store: the listeners and their descendants.
+# Prints the store's processes: the listeners and their descendants.
 fb_store() {
     fb_stat /proc/[0-9]*/stat | awk -v roots=" $(echo $(fb_listeners)) " '
         { parent[$1] = $3; start[$1] = $4 }

@@ -17,7 +17,7 @@ const FUNCTIONS: &str = include_str!("functions.sh");
 
 /// The time limit for opening a shell, and for a command that does not wait for anything.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(15);
-/// After a host fails to answer, commands fail at once for this long instead of timing out in turn.
+/// After a host fails to answer, commands fail fast for this long rather than each timing out.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 pub struct Host {

@@ -13,10 +13,10 @@ use crate::link::impositions::{ActiveConditions, Imposed};
 use crate::node::NodeId;
 use crate::shell::quote;
 
-/// Faults read their links one by one. A listing is reused for this long.
+/// How long the output of `nft list` is cached. Faults read the counters one link at a time.
 const LISTING_FRESH_FOR: Duration = Duration::from_millis(50);
 
-/// The state of one host's table.
+/// The state of one host's nftables table.
 #[derive(Default)]
 pub struct Table {
     /// The conditions on each sender's packets, as last confirmed by the host.
@@ -102,7 +102,7 @@ impl Hosts {
 
     /// The script that installs rules, which expire after `lifetime`.
     pub(super) fn set_rules(&self, lifetime: Duration, senders: &[Sender<'_>]) -> String {
-        // Spare the SSH ports of all hosts, because one host may be the jump host for another.
+        // Exempt the SSH ports of all hosts, because one host may be the jump host for another.
         let ports = self.surveys.iter().flat_map(|survey| &survey.ssh_ports);
         let rules = rules::table(
             &self.target.run,

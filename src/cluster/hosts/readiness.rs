@@ -51,7 +51,7 @@ impl Hosts {
         Ok(())
     }
 
-    /// Fails if the workload's first keys hold data, which a checker would blame on the store.
+    /// Fails if the workload's first keys hold old data. A checker would report it as an anomaly.
     pub(super) async fn check_keys_unused(&self) -> Result<(), String> {
         let mut client = self.connect(NodeId(0));
         let reads = [self.workload.probe()]
@@ -100,7 +100,8 @@ async fn call(client: &mut dyn Client, call: &Call) -> Result<Value, String> {
     }
 }
 
-/// Accounts are exempt, because an earlier run leaves their total unchanged.
+/// Whether the call could reveal data from an earlier run. Old bank accounts are harmless, because
+/// their total never changes.
 fn shows_old_data(call: &Call) -> bool {
     matches!(
         call,

@@ -1,7 +1,7 @@
 //! The nftables table that drops packets on a host, and the counters in its listing.
 //!
-//! The rules apply only while the packet's IP version is in a set whose elements time out. The
-//! kernel therefore ends the fault even if every process of the run is gone.
+//! The rules match only packets whose IP version is in an nftables set. The set's elements have a
+//! timeout, so the kernel ends the fault even if every process of the run is gone.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -87,7 +87,7 @@ impl Hosts {
         }
     }
 
-    /// Fails with the commands that repair the host, unless the host is as the run found it.
+    /// Checks that the host is back in its original state. The error lists the repair commands.
     pub(super) fn check_restored(&self, host: &Host) -> Result<(), String> {
         let survey = self.until_listens(host).and_then(|()| Survey::of(host));
         let survey = survey.map_err(|problem| {

@@ -15,7 +15,7 @@ use crate::targets::NodeCommand;
 /// A command that prints more than this on one stream fails.
 const OUTPUT_BYTES_MAX: usize = 16 << 20;
 /// How long to wait for the error output of a shell that has failed.
-const LAST_WORDS_WITHIN: Duration = Duration::from_millis(300);
+const STDERR_WITHIN: Duration = Duration::from_millis(300);
 
 pub struct Shell {
     child: Child,
@@ -112,12 +112,10 @@ impl Shell {
                 stderr,
             })
         });
-        output.map_err(
-            |problem| match self.stderr.recv_timeout(LAST_WORDS_WITHIN) {
-                Ok(frame) => problem + &crate::cluster::log::excerpt(&[frame.text]),
-                Err(_) => problem,
-            },
-        )
+        output.map_err(|problem| match self.stderr.recv_timeout(STDERR_WITHIN) {
+            Ok(frame) => problem + &crate::cluster::log::excerpt(&[frame.text]),
+            Err(_) => problem,
+        })
     }
 }
 

@@ -16,7 +16,7 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub struct Survey {
     facts: String,
-    /// The host's addresses. [`separate`] removes those that other hosts also have.
+    /// The host's addresses. [`separate`] removes any that are shared with another host.
     pub addresses: Vec<IpAddr>,
     pub ssh_ports: Vec<u16>,
     pub unit: Option<String>,
@@ -156,8 +156,8 @@ impl Survey {
     }
 }
 
-/// Removes addresses that several hosts have, such as that of `docker0`. Fails if a host has no
-/// address left.
+/// Removes addresses that several hosts share, such as the address of `docker0`. Fails if a host
+/// has no address left.
 pub fn separate(hosts: &[Host], surveys: &mut [Survey]) -> Result<(), String> {
     let all = surveys.to_vec();
     for (host, survey) in hosts.iter().zip(surveys) {
@@ -209,7 +209,7 @@ fn ssh_address(host: &str) -> Option<Ipv4Addr> {
     let found = (values(&settings, "hostname").next()?, 0)
         .to_socket_addrs()
         .ok()?;
-    // A loopback address is a forwarded SSH port. A store at that address would be a different one.
+    // Skip loopback addresses. They indicate an SSH tunnel, and would lead clients to this machine.
     found
         .filter_map(|found| ipv4(found.ip()))
         .find(|address| !address.is_loopback())

@@ -20,7 +20,7 @@ use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::trouble::DiskFault;
 
-/// A plan with such faults is rejected before the run starts.
+/// A fallback only: plans with unsupported faults are rejected before the run starts.
 fn unsupported<T>(faults: &str) -> Result<T, String> {
     Err(format!("existing hosts do not support {faults}"))
 }
@@ -42,8 +42,8 @@ impl Testbed for Hosts {
         Box::pin(self.is_leader(node))
     }
 
-    /// Also fails at the end of a fault if a host was silent or ended the fault early. The runner
-    /// then reports the fault as indeterminate.
+    /// At the end of a fault, also fails if a host did not answer or ended the fault early. The
+    /// runner then reports the fault as indeterminate.
     fn hooks<'a>(
         &'a self,
         moment: Moment,
@@ -91,7 +91,7 @@ impl Testbed for Hosts {
         }
     }
 
-    /// The start command never changes. It is not read, because it could put a password in the log.
+    /// Returns nothing. The start command never changes, and logging it could leak a password.
     fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
         Ok(Vec::new())
     }

@@ -86,7 +86,6 @@ impl Tls {
             .unwrap_or_else(|| server.to_string())
     }
 
-    /// Performs the handshake.
     pub async fn secure(&self, stream: Stream, server: IpAddr) -> io::Result<Stream> {
         let name = ServerName::try_from(self.name(server)).map_err(io::Error::other)?;
         match self.connector.connect(name, stream).await {

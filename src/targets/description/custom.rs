@@ -20,7 +20,7 @@ pub struct CustomFault {
     pub begin: Argv,
     #[serde(default)]
     pub end: Argv,
-    /// Prints something that the fault changes.
+    /// A command whose output changes when the fault takes effect.
     pub evidence: Argv,
     /// The default nodes, in `--nemesis` syntax.
     pub on: Option<String>,
@@ -83,7 +83,15 @@ impl CustomCheck {
         }
     }
 
-    fn problem(&self, target: &Description) -> Option<&'static str> {
+    fn problem(&self, target: &Description) -> Option<String> {
+        let known = &target.workloads;
+        if let Some(name) = self.workloads.iter().find(|name| !known.contains(name)) {
+            return Some(names::missing(
+                "workload",
+                name,
+                known.iter().map(String::as_str),
+            ));
+        }
         let rules = self.rules();
         let twins = target.check.iter().filter(|other| other.name == self.name);
         let is_everywhere = self.on == CheckNodes::Every;
@@ -96,7 +104,7 @@ impl CustomCheck {
             ),
             (
                 self.agree && self.every.is_some(),
-                "nodes may differ while clients write; remove `agree` or `every`",
+                "`agree` cannot be used with `every`, because nodes may differ while clients write",
             ),
             (
                 self.every == Some(Duration::ZERO),
@@ -110,16 +118,10 @@ impl CustomCheck {
                         .any(|code| *code == 0 || rules.unknown.contains(code)),
                 "`violated` and `unknown` need different exit codes, and neither can be 0",
             ),
-            (
-                self.workloads
-                    .iter()
-                    .any(|name| !target.workloads.contains(name)),
-                "`workloads` names a workload that the target does not have",
-            ),
         ];
         problems
             .into_iter()
-            .find_map(|(is_wrong, problem)| is_wrong.then_some(problem))
+            .find_map(|(is_wrong, problem)| is_wrong.then(|| problem.to_owned()))
     }
 }
 
@@ -215,7 +217,7 @@ impl Description {
             workload.build().map_err(|problem| wrong(&problem))?;
             if workload.model.is_none() && self.checks(name).is_empty() {
                 return Err(wrong(
-                    "nothing judges this workload; add a `model` or a [[check]]",
+                    "nothing checks this workload; add a `model` or a [[check]]",
                 ));
             }
             if !matches!(self.client, ClientKind::Command(_) | ClientKind::Http(_)) {
@@ -272,8 +274,8 @@ mod tests {
                 "while clients write",
             ),
             ("agree = true", "violated = [0]", "exit codes"),
-            ("agree = true", "workloads = 'bank'", "does not have"),
-            ("check = ", "# ", "nothing judges"),
+            ("agree = true", "workloads = 'bank'", "no workload \"bank\""),
+            ("check = ", "# ", "nothing checks"),
             ("workload.mine", "workload.'../up'", "lowercase"),
             ("ops =", "model = 'regster', ops =", "register"),
             ("ops =", "model = './none.py', ops =", "cannot find"),

@@ -15,7 +15,7 @@ const SUPPORTED: [&str; 6] = [
     "restart",
     "rolling-restart",
 ];
-/// The families after which the store has to be started again.
+/// The fault families that stop the store, and so need a way to restart it.
 const STOPPING: [&str; 3] = ["kill", "restart", "rolling-restart"];
 
 /// The default `shell`. It never prompts, and it notices a dead connection within seconds.
@@ -75,7 +75,8 @@ impl Description {
         }
         if self.has_hosts() && setting.mixed && setting.nemesis.is_empty() {
             return Err(
-                "`--nemesis all` picks from `allow` in the target file, which is empty".into(),
+                "`--nemesis all` has no faults to pick; add some to `allow` in the target file"
+                    .into(),
             );
         }
         let mut requested = FAMILIES
@@ -123,7 +124,8 @@ impl Description {
             require(
                 host.starts_with(|c: char| c.is_ascii_alphanumeric()) && host.chars().all(plain),
                 &format!(
-                    "the host {host:?} must start with a letter or digit, and may also have - _ . @ : /"
+                    "the host {host:?} must start with a letter or digit, and may contain only \
+                     letters, digits and any of `-_.@:/`"
                 ),
             )?;
             require(

@@ -16,7 +16,7 @@ pub struct HttpApi {
     pub url: Template,
     #[serde(default)]
     pub headers: BTreeMap<String, Template>,
-    /// The request for each function. `read` and `write` need no entry.
+    /// The request for each operation, by name. `read` and `write` have defaults.
     #[serde(default)]
     pub ops: BTreeMap<String, HttpOp>,
 }
@@ -34,7 +34,7 @@ pub struct HttpOp {
     pub missing: Option<Vec<u16>>,
     /// The status codes that mean "a precondition was false".
     pub declined: Vec<u16>,
-    /// The other status codes that guarantee that the call had no effect.
+    /// Other status codes that mean "the call had no effect".
     pub unavailable: Option<Vec<u16>>,
 }
 

@@ -53,7 +53,6 @@ pub enum Start {
     InOrder,
 }
 
-/// A readiness probe.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {

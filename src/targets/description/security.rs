@@ -7,11 +7,11 @@ use serde::Deserialize;
 use super::{ClientKind, Description};
 use crate::targets::template::Template;
 
-/// Paths name PEM files, relative to the target file.
+/// All paths refer to PEM files and are relative to the target file.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsSettings {
-    /// The trusted authorities. Defaults to the public authorities.
+    /// The trusted CA certificates. Defaults to the public root CAs.
     pub ca: Option<PathBuf>,
     /// The client's certificate chain and private key.
     pub cert: Option<PathBuf>,

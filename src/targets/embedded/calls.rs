@@ -76,7 +76,7 @@ fn status_outcome(call: &Call, status: &protocol::Status) -> Outcome {
     }
     match status.leader {
         Some(leader) => Outcome::Ok(Some(ints(&[leader as i64, status.term as i64]))),
-        None => unavailable("it knows of no leader"),
+        None => unavailable("the node reports no leader"),
     }
 }
 

@@ -23,7 +23,6 @@ pub struct Gateway {
     access: Arc<Access>,
 }
 
-/// Why a request failed.
 #[derive(Debug)]
 pub enum GatewayError {
     /// The request was never sent.
@@ -85,7 +84,7 @@ impl Gateway {
         answer
     }
 
-    /// Opens a stream of responses, with the login of the previous request.
+    /// Opens a stream of responses. Reuses the previous request's auth token.
     pub async fn stream(&mut self, path: &str, request: &Json) -> Result<Incoming, HttpError> {
         self.http
             .stream(path, request.to_string().into_bytes())

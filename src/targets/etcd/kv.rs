@@ -44,7 +44,7 @@ impl Kv {
                 let write = gateway::put(&key, &new.to_string());
                 match self.commit(vec![holds], vec![write]).await {
                     Ok(true) => Outcome::Ok(None),
-                    Ok(false) => declined("it held another value"),
+                    Ok(false) => declined("the register holds another value"),
                     Err(refusal) => refusal.outcome(call),
                 }
             }

@@ -84,7 +84,7 @@ pub async fn inspect(gateway: &mut Gateway) -> Outcome {
             Value::str(&leader),
             Value::Int(term),
         ]))),
-        Ok(_) => unavailable("it knows of no leader"),
+        Ok(_) => unavailable("the node reports no leader"),
         Err(why) => unavailable(format!("cannot confirm the leader: {why}")),
     }
 }

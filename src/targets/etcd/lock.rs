@@ -69,7 +69,7 @@ impl Lock {
         let request = json!({ "name": self.name(lock), "lease": session.id });
         let locked = self.gateway.ask("/v3/lock/lock", &request);
         match tokio::time::timeout(QUEUE_FOR, locked).await {
-            Ok(Ok(_)) if session.lease.is_lost() => declined("its lease ended meanwhile"),
+            Ok(Ok(_)) if session.lease.is_lost() => declined("the lease expired during the wait"),
             Ok(Ok(answer)) => self.locked(lock, session, &answer),
             Ok(Err(GatewayError::NotSent(reason))) => unavailable(reason),
             Ok(Err(GatewayError::InDoubt(reason))) => Outcome::Info(reason),
@@ -138,7 +138,7 @@ impl Lock {
             // Report a lost lock immediately.
             () = lost => unavailable("the client has since lost the lock"),
             asked = asked => match asked {
-                Ok(Ok(_)) => declined("this client does not hold it"),
+                Ok(Ok(_)) => declined("this client does not hold the lock"),
                 Ok(Err(refusal)) => unavailable(refusal.reason()),
                 Err(_) => unavailable(format!("no answer within {QUEUE_FOR:?}")),
             }
@@ -162,7 +162,7 @@ impl Lock {
             .ask("/v3/lease/grant", &json!({ "TTL": seconds }))
             .await?;
         let id = granted["ID"].as_str().unwrap_or_default().to_owned();
-        let habits = LeaseTiming {
+        let timing = LeaseTiming {
             renews_every: self.choices.lease / RENEWALS_PER_LEASE,
             looks_every: EXPIRY_CHECK_INTERVAL,
         };
@@ -172,7 +172,7 @@ impl Lock {
         };
         Ok(Session {
             id,
-            lease: Lease::keep(Instant::now() + self.choices.lease, habits, keeper),
+            lease: Lease::keep(Instant::now() + self.choices.lease, timing, keeper),
         })
     }
 }

@@ -1,5 +1,5 @@
-//! Watches a key. The stream stays open between calls, and resumes after its last event if it
-//! breaks. Events are reported exactly as they arrive.
+//! Watches a key. The stream stays open between calls. After a disconnect, the watch resumes from
+//! the last event received. Events are reported exactly as they arrive.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,8 @@ struct Stream {
 }
 
 impl Watcher {
-    /// Returns the new events up to the key's current revision. A stalled stream thus times out.
+    /// Waits for all new events up to the key's current revision, and returns them. A stalled
+    /// stream therefore causes a timeout instead of an empty result.
     pub async fn watch(&mut self, kv: &mut Kv, key: i64) -> Outcome {
         let mut events = Vec::new();
         match self.catch_up(kv, key, &mut events).await {

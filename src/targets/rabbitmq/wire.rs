@@ -61,7 +61,6 @@ struct Received {
     content: Vec<u8>,
 }
 
-/// The result of a publish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Published {
     /// The server took responsibility for the message.

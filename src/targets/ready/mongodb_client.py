@@ -42,7 +42,7 @@ class Mongo:
                 if error.code == WRITE_CONFLICT:
                     raise Declined("write conflict") from error
                 raise
-            # The driver always retries a commit, so no error from a commit is definite.
+            # The driver always retries a commit, so after any commit error the outcome is unknown.
             session.commit_transaction()
 
 

@@ -71,7 +71,7 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
             let key = register(redis, *key);
             let is_set = redis.ask(&[&"EVAL", &CAS, &1, &key, old, new]).await?;
             if is_set.int()? != Some(1) {
-                return Ok(declined("it held another value"));
+                return Ok(declined("the register holds another value"));
             }
             None
         }

@@ -101,9 +101,9 @@ impl Locks {
         let asked = Instant::now();
         let set = [&"SET" as Word, &key, &self.token, &"NX", &"PX", &lease];
         if redis.ask(&set).await? == Reply::Nil {
-            return Ok(declined("somebody else holds it"));
+            return Ok(declined("the lock is already held"));
         }
-        let habits = LeaseTiming {
+        let timing = LeaseTiming {
             renews_every: self.lease / RENEWALS_PER_LEASE,
             looks_every: Duration::ZERO,
         };
@@ -116,7 +116,7 @@ impl Locks {
         };
         self.held = Some(Held {
             lock,
-            lease: Lease::keep(asked + self.lease, habits, keeper),
+            lease: Lease::keep(asked + self.lease, timing, keeper),
         });
         Ok(Outcome::Ok(None))
     }
@@ -128,7 +128,7 @@ impl Locks {
             .await?;
         Ok(match released.int()? {
             Some(1) => Outcome::Ok(None),
-            _ => declined("this client does not hold it"),
+            _ => declined("this client does not hold the lock"),
         })
     }
 }

@@ -196,7 +196,7 @@ impl SentinelClient {
                 Err(_) => last = format!("no answer within {SENTINEL_WITHIN:?}"),
             }
         }
-        Err(format!("no sentinel answers: {last}"))
+        Err(format!("no sentinel reported a primary: {last}"))
     }
 
     async fn ask_sentinel(&self, address: Ipv4Addr) -> Result<Ipv4Addr, String> {
@@ -211,7 +211,7 @@ impl SentinelClient {
                 let address = address.text().and_then(|address| address.parse().ok());
                 address.ok_or_else(|| "the sentinel returned an invalid address".to_owned())
             }
-            Ok(_) => Err("the sentinel knows no primary".to_owned()),
+            Ok(_) => Err("the sentinel does not know the primary".to_owned()),
             Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why.clone()),
         }
     }

@@ -46,7 +46,6 @@ pub struct Wire {
     pub prefix: String,
 }
 
-/// Why a command failed.
 #[derive(Debug, PartialEq, Eq)]
 pub enum WireError {
     /// The command definitely had no effect.
@@ -195,7 +194,7 @@ impl Wire {
 
     async fn text(&mut self, length: usize) -> Result<String, WireError> {
         if length > TEXT_BYTES_MAX {
-            return Err(unclear(format!("the server answered {length} bytes")));
+            return Err(unclear(format!("the reply is too long ({length} bytes)")));
         }
         let mut bytes = vec![0; length + b"\r\n".len()];
         self.stream.read_exact(&mut bytes).await.map_err(unclear)?;
@@ -329,7 +328,7 @@ mod tests {
             ("*2\r\n:1\r\n-OOM now\r\n", unclear("OOM now")),
             (
                 "$99999999999\r\n",
-                unclear("the server answered 99999999999 bytes"),
+                unclear("the reply is too long (99999999999 bytes)"),
             ),
             ("", closed()),
             ("*2\r\n:1\r\n", closed()),

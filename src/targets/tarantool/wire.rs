@@ -29,7 +29,6 @@ const EVALUATE: u8 = 0x08;
 /// This bit marks an error response. The lower bits hold the error code.
 const IS_ERROR: u64 = 0x8000;
 
-/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
     /// The server's error code and message.

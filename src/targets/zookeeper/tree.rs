@@ -92,7 +92,7 @@ impl Tree {
     ) -> Result<Outcome, Problem> {
         let held = self.session.get(path).await?;
         let Some(held) = held.filter(|held| number(held) == Ok(old)) else {
-            return Ok(declined("it held another value"));
+            return Ok(declined("the register holds another value"));
         };
         let data = new.to_string();
         let version = held.version;

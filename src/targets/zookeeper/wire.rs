@@ -35,7 +35,6 @@ pub const NODE_EXISTS: i32 = -110;
 const SESSION_EXPIRED: i32 = -112;
 const SESSION_MOVED: i32 = -118;
 
-/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
     /// The server returned an error code.
@@ -160,7 +159,6 @@ impl Request<'_> {
     }
 }
 
-/// The contents of a znode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Znode {
     pub data: String,

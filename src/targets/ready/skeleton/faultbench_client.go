@@ -48,13 +48,13 @@ type Declined string
 func (reason Declined) Error() string { return string(reason) }
 
 // Unavailable means that the store could not process the request. The request has no effect, now
-// or later, as when a transaction breaks off before its commit.
+// or later, as when a transaction is interrupted before its commit.
 type Unavailable string
 
 func (reason Unavailable) Error() string { return string(reason) }
 
 // Serve answers requests until stdin is closed. After any error except Declined, Serve closes the
-// client and connects again, so that a late response cannot answer a later request.
+// client and connects again, so that a delayed response is not matched to the next request.
 func Serve(connect func() (Client, error)) {
 	requests, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	// A stray fmt.Println must not be mistaken for an answer.

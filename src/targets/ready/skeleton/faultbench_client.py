@@ -30,7 +30,7 @@ class Unavailable(Exception):
 
 
 class StoreError(Exception):
-    """An error that does not tell whether the request took effect."""
+    """The request failed, but may still have taken effect."""
 
 
 @contextmanager
@@ -51,7 +51,8 @@ def serve(connect, errors=()):
     """Answers requests until stdin is closed.
 
     `connect()` returns the client. After any error except Declined, `serve` calls the client's
-    optional `close()` and connects again, so that a late response cannot answer a later request.
+    optional `close()` and connects again, so that a delayed response is not matched to the next
+    request.
     Store errors are OSError, StoreError and the driver's exception classes listed in `errors`.
     """
     errors = (OSError, StoreError, Unavailable, *errors)
