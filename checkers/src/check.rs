@@ -180,10 +180,11 @@ impl Check {
         }
         self.commands.conclude(&mut report);
         if self.left_out > 0 {
-            report.withdraw(format!(
-                "{} unusable lines or operations were left out, and they could change the verdict",
-                self.left_out
-            ));
+            let skipped = match self.left_out {
+                1 => "1 unusable line or operation was left out, and it".to_owned(),
+                count => format!("{count} unusable lines or operations were left out, and they"),
+            };
+            report.withdraw(format!("{skipped} could change the verdict"));
         }
         report
     }

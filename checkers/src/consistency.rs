@@ -97,7 +97,7 @@ impl ModelSet {
             .filter(move |model| self.contains(*model))
     }
 
-    /// The maximal models of this set, by strength.
+    /// The members that are not implied by any other member.
     pub fn strongest(self) -> Vec<Model> {
         let dominated = |model: Model| {
             self.iter()
@@ -106,7 +106,7 @@ impl ModelSet {
         self.iter().filter(|model| !dominated(*model)).collect()
     }
 
-    /// The minimal models of this set, by strength.
+    /// The members that do not imply any other member.
     pub fn weakest(self) -> Vec<Model> {
         let dominates = |model: Model| !self.and(weaker_or_equal(model)).eq(&ModelSet::from(model));
         self.iter().filter(|model| !dominates(*model)).collect()

@@ -2,9 +2,9 @@
 //! objects*, TOPLAS 1990): every operation seems to take effect at one instant between its
 //! invocation and its completion.
 //!
-//! Linearizability is local (theorem 1 of the paper), so each key is checked separately. The
-//! checker prefers a [direct method](vocabulary::Vocabulary::decide) and falls back to the
-//! [`search`]. Keys are spread over the budget's threads.
+//! A history is linearizable if each key is (theorem 1 of the paper), so keys are checked
+//! separately and in parallel. The checker uses a polynomial-time algorithm, called a
+//! [direct method](vocabulary::Vocabulary::decide), if one applies. Otherwise it uses [`search`].
 //!
 //! [Sequential consistency](sequential) instead requires a single order of all operations that
 //! respects each process's order.

@@ -39,7 +39,6 @@ pub struct Scope {
     pub availability: Availability,
 }
 
-/// Statistics of a run.
 #[derive(Debug, Clone, Serialize)]
 pub struct Statistics {
     pub overall: Scope,

@@ -50,7 +50,6 @@ impl Assume {
         self.linearizable_keys || self.linearizable_writes
     }
 
-    /// The names of the enabled assumptions.
     pub fn names(mut self) -> Vec<&'static str> {
         let flags = self.flags().map(|flag| *flag);
         let named = Assume::NAMES.into_iter().zip(flags);

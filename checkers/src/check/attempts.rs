@@ -85,7 +85,7 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         }
     }
 
-    /// The source of a value observed by the event at index `shown`.
+    /// Classifies the source of `value`. `shown` is the index of the event that observed the value.
     pub fn origin(&self, value: K, shown: u64) -> Origin<'_> {
         match self.of.get(&value) {
             Some(Writes {

@@ -25,12 +25,11 @@ pub struct Budget<'a> {
     pub workers: &'a dyn Workers,
 }
 
-/// A pool of worker threads.
 pub trait Workers: Sync {
     /// The number of threads, at least 1.
     fn count(&self) -> usize;
 
-    /// Runs `job` on every thread and waits for all threads. `job` must divide up the work.
+    /// Runs `job` once on every thread and waits for all of them. `job` splits the work itself.
     fn run(&self, job: &(dyn Fn() + Sync));
 
     /// Whether there is time left to shrink counterexamples. Once a checker has found a violation,

@@ -33,7 +33,6 @@ pub trait Checker: Send {
     fn finish(self: Box<Self>, budget: &Budget) -> Report;
 }
 
-/// Options for a check.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Params {
     /// The initial value of every register. Defaults to nil.
@@ -60,7 +59,7 @@ pub struct Params {
     /// Whether to accept a completion without an invocation. Its start time is treated as unknown.
     pub lenient: bool,
     /// Whether the history records session order but no times. If true, every transactional model
-    /// also requires session order. The tools that write such histories define the models that way.
+    /// also requires session order, to match the tools that write such histories.
     pub sessions_only: bool,
     /// Whether a valid verdict includes an order of the operations that satisfies the model.
     pub witness: bool,

@@ -14,7 +14,7 @@ use crate::history::{CallId, json};
 /// The function name of these events.
 pub const EVENT: &str = "check";
 
-/// The value of an event.
+/// The result of one check command, stored as the value of a `check` event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommandCheck {
     pub name: String,
@@ -34,7 +34,7 @@ pub enum CommandResult {
     Unknown,
 }
 
-/// For each check, its first failure or else its last result, with the time.
+/// Maps each check's name to a result and its time. The first failure is never overwritten.
 #[derive(Default)]
 pub(super) struct CommandChecks(BTreeMap<String, (CommandCheck, Option<i64>)>);
 
@@ -60,7 +60,7 @@ impl CommandChecks {
             let summary = format!("the check {name:?} {}", check.text);
             match check.anomaly() {
                 Some((anomaly, title)) => {
-                    // The model's claims and "still holds" would contradict this verdict.
+                    // Drop the list of models that still hold: it would contradict this failure.
                     if report.findings.is_empty() {
                         report.promise = format!("passing the check {name:?}");
                         report.claims.clear();
@@ -110,7 +110,7 @@ impl Report {
 
 const NO_MODEL: &str = "checks";
 
-/// The checker for a workload that only commands can judge.
+/// A no-op checker for workloads whose verdict comes only from `[[check]]` commands.
 pub(crate) struct NoModel;
 
 impl Checker for NoModel {

@@ -27,9 +27,8 @@ impl InitialValue {
     /// Returns every value that a read of an unwritten register may return, starting with the
     /// actual initial value.
     ///
-    /// Nil is included because clients return it for missing keys. Zero is included if the user
-    /// gave no initial value. Either extra value is omitted if `is_written` says that the history
-    /// writes it.
+    /// The list also contains nil, which clients return for missing keys, and zero if the user gave
+    /// no initial value. Nil and zero are left out if the history writes them.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {
@@ -44,8 +43,8 @@ impl InitialValue {
     }
 }
 
-/// Infers each register's initial value by finding the first observed value that no client had
-/// started to write. Returns `(key, value)` pairs. The key is nil if there is only one register.
+/// Infers each register's initial value: the first value that was read before any client tried to
+/// write it. Returns `(key, value)` pairs. The key is nil if there is only one register.
 pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
     let mut written: HashSet<String> = HashSet::new();
     let mut known: HashSet<String> = HashSet::new();

@@ -15,7 +15,7 @@ pub(crate) fn of(op: &Op) -> &Value {
     op.key.as_ref().unwrap_or(&Value::Nil)
 }
 
-/// Pairs `value` with the operation's key, if any, to distinguish equal values in different keys.
+/// Pairs `value` with the operation's key, if any, so that values of different keys stay distinct.
 pub(crate) fn with<'o>(op: &'o Op, value: &'o Value) -> std::borrow::Cow<'o, Value> {
     match &op.key {
         None => std::borrow::Cow::Borrowed(value),
@@ -80,7 +80,6 @@ pub(crate) struct Separator {
 }
 
 impl Separator {
-    /// Returns the operation with its key split from its value.
     pub fn separated(&mut self, op: &Op) -> Result<Op, OpError> {
         let Some(process) = op.process.client() else {
             return Ok(op.clone());

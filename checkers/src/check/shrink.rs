@@ -4,13 +4,13 @@
 //! A unit is an operation or a transaction. Two kinds of removal keep a valid history valid:
 //! removing a whole key, and removing a unit together with all reads of the values it wrote.
 //!
-//! Shrinking starts with a finding's units and the units they read from. It removes units as long
-//! as the anomaly remains. If the starting set lacks the anomaly, shrinking tries all units on the
-//! same keys, and then the whole history. If shrinking reaches one of its limits, the
-//! counterexample may not be minimal.
+//! Shrinking starts with the units that a finding names, plus the writers of the values they read.
+//! If this set does not reproduce the anomaly, shrinking starts with all units on the same keys,
+//! and failing that, with the whole history. Units are then removed as long as the anomaly remains.
+//! If shrinking reaches one of its limits, the counterexample may not be minimal.
 //!
-//! Linearizability has [its own method](crate::linearizable), which removes deadlines instead of
-//! operations. Removing an operation could leave the result of another operation unexplained.
+//! Linearizability has [its own method](crate::linearizable), which makes operations optional
+//! instead of removing them. Removing an operation could make a correct result look wrong.
 
 use std::collections::BTreeSet;
 
@@ -182,7 +182,7 @@ fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: b
     json
 }
 
-/// Returns the sorted keys that at least two units access. A single unit keeps all its keys.
+/// Returns the sorted keys accessed by two or more units, or all keys if there is only one unit.
 fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
     let enough = units.len().min(2);
     let mut touches: Vec<u32> = Vec::new();
@@ -234,7 +234,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_can_be_left_out(
+        fn the_shrunk_set_is_minimal(
             needed in prop::collection::vec(0u8..40, 0..6),
             count in 0u8..40,
         ) {

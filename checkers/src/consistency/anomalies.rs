@@ -195,7 +195,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     row(Internal, "internal", &[]),
     // A case of `internal` that every isolation level forbids. See Plume (OOPSLA 2024) and AWDIT.
     row(UnseenOwnWrite, "unseen-own-write", &[Internal]),
-    // The later of the two versions was written while the transaction was running.
+    // Implies G-single-item, because the key was overwritten between the transaction's two reads.
     row(
         NonRepeatableRead,
         "non-repeatable-read",

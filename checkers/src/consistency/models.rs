@@ -67,8 +67,8 @@ pub struct ModelKind {
     pub weaker: &'static [Model],
     /// The anomalies that this model forbids. The model also inherits the lists of weaker models.
     pub forbids: &'static [Anomaly],
-    /// True if every history that is free of the forbidden anomalies satisfies the model.
-    /// Otherwise, proving the model requires checking its axioms or proving a stronger model.
+    /// True if the absence of the forbidden anomalies proves that a history satisfies the model. If
+    /// false, a checker must verify the model's axioms or prove a stronger model.
     pub complete: bool,
 }
 

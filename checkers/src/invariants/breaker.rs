@@ -34,7 +34,8 @@ const STUCK: &str = "stuck-breaker";
 /// How long a breaker may keep rejecting calls after its cool-down ends. The margin allows for
 /// breakers that only read the clock periodically.
 const MARGIN_NS: i64 = 200_000_000;
-/// How long a write through an open breaker may stay pending after the node answers a later query.
+/// An open breaker must reject writes immediately. A write counts as hung if it is still pending
+/// this long after the node has answered a later query.
 const AT_ONCE_NS: i64 = 500_000_000;
 
 /// A successful `breaker` query returns `{:rest_ms n :states [[state since] …]}`, with the current
@@ -44,7 +45,7 @@ pub struct Breaker {
     names: Names,
     /// Indexed by interned name.
     nodes: Vec<Node>,
-    /// The start of each pending call, by number.
+    /// The start of each pending call, keyed by call number.
     begun: FxHashMap<usize, Moment>,
     answers: u64,
     opened: u64,
@@ -54,7 +55,7 @@ pub struct Breaker {
 #[derive(Default)]
 struct Node {
     seen: Option<KnownState>,
-    /// For each pending write, the time of the node's first answer to a query sent after the write.
+    /// Maps each pending write to the time at which the node first answered a later query.
     waiting: BTreeMap<usize, Option<Moment>>,
     /// For each anomaly, the first write that contradicts the state in `seen`.
     suspects: BTreeMap<&'static str, Suspect>,

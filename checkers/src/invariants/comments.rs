@@ -5,9 +5,9 @@
 //! acknowledged before insert B began, every read that sees B must also see A. Plain
 //! serializability does not guarantee this. To detect stale reads, use the `set` model.
 //!
-//! For each read, the checker finds the last insert to start among the returned rows. The read must
-//! contain every row that was acknowledged before that insert started. The check takes O(n log n)
-//! time, where n is the number of rows read.
+//! Of the rows that a read returned, the checker picks the row whose insert started last. The read
+//! must contain every row that was acknowledged before that insert started. The check takes
+//! O(n log n) time, where n is the number of rows read.
 
 use serde_json::json;
 

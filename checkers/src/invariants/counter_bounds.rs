@@ -1,10 +1,10 @@
-//! A counter whose reads stay within bounds.
+//! Checks that each read of a counter lies between a lower and an upper bound.
 //!
-//! Based on Jepsen's `counter` checker. The lower bound is the sum of the adds acknowledged before
-//! the read began. The upper bound is the sum of the adds attempted before the read ended. The
-//! bounds are swapped for decrements, and failed adds are ignored. The check is O(n). It is weaker
-//! than linearizability because each read is checked separately. If some reads are marked final,
-//! only those reads are checked, so the counter only has to converge.
+//! Based on Jepsen's `counter` checker. The lower bound is the sum of the increments acknowledged
+//! before the read began. The upper bound is the sum of the increments attempted before the read
+//! ended. For decrements, it is the other way around. Failed operations are ignored. The check is
+//! O(n). It is weaker than linearizability because each read is checked separately. If some reads
+//! are marked final, only those reads are checked, so the counter only has to converge.
 
 use serde_json::{Value as Json, json};
 
@@ -51,7 +51,7 @@ struct Call {
 impl CounterBounds {
     fn value(op: &Op) -> Result<i64, OpError> {
         op.value.as_int().ok_or_else(|| {
-            let problem = format!("`{}` of the counter carries {}", op.f, op.value);
+            let problem = format!("the value of `{}` is {}", op.f, op.value);
             OpError::new(op, problem, "an integer")
         })
     }
@@ -146,7 +146,7 @@ fn out_of_bounds(call: &Call, lower: i128, upper: i128, key: &Value) -> Finding 
         ("Counter too high", format!("at most {upper}"))
     };
     let summary = format!(
-        "a read{} returned {}, though the adds so far make the counter {bound}",
+        "a read{} returned {}, but the counter must have been {bound}",
         of_key(key),
         call.value
     );

@@ -18,7 +18,7 @@ const ALTERED: &str = "altered-echo";
 /// A successful `echo` returns the sent value, either bare or in the `echo` field of a message.
 #[derive(Default)]
 pub struct Echo {
-    /// The value and start of each pending call, by number.
+    /// The value and start of each pending call, keyed by call number.
     sent: FxHashMap<usize, (Value, Moment)>,
     answered: u64,
     altered: Kept<&'static str, Finding>,

@@ -6,7 +6,7 @@
 //!
 //! - every answer matches the answer of a single server at that revision;
 //! - every watched change comes from a request with that revision, or from an unanswered request;
-//! - every answer has at least the newest revision that was known when the request began.
+//! - no answer has an older revision than one that a client saw before the request began.
 //!
 //! The check takes O(n log n) for n requests and changes. For a read of a past revision, only the
 //! content is checked, because any server may answer such a read locally.

@@ -36,7 +36,7 @@ impl GuardedInserts {
             (None, Some([key, _])) => key,
             (None, None) => &op.value,
             _ => {
-                let problem = format!("an insert carries {}", op.value);
+                let problem = format!("the value of `insert` is {}", op.value);
                 return Err(OpError::new(op, problem, "a key, or [key ids]"));
             }
         };
@@ -89,7 +89,7 @@ impl Checker for GuardedInserts {
             });
         report.add_violations(found);
         if self.attempts.values().all(|attempts| *attempts < 2) {
-            report.doubt("no key was tried twice, so no inserts could conflict");
+            report.doubt("no key had two insert attempts, so no inserts could conflict");
         }
         report
     }

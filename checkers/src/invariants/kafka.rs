@@ -6,9 +6,9 @@
 //!
 //! The anomalies are:
 //! - an offset with two values (`inconsistent-offsets`), or a value at two offsets (`duplicate`);
-//! - an acknowledged message that no poll returned, though a later one was polled (`lost-write`);
-//! - a poll of a message that was never sent (`thin-air-read`), whose send failed (`G1a`), or that
-//!   its own transaction has not committed (`precommitted-read`);
+//! - an acknowledged message that was never polled, though a later message was (`lost-write`);
+//! - a polled message that was never sent (`thin-air-read`), whose send failed (`G1a`), or that the
+//!   polling transaction itself had sent but not yet committed (`precommitted-read`);
 //! - a consumer that goes back (`nonmonotonic-poll`) or skips a message (`poll-skip`), with the
 //!   prefix `int-` if that happens within one operation;
 //! - a producer whose messages are reordered (`nonmonotonic-send`);

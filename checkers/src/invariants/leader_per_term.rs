@@ -50,7 +50,7 @@ impl LeaderPerTerm {
             Some((Value::Nil, _)) => return Ok(()),
             Some((leader, Some(term))) => (leader, term),
             _ => {
-                let problem = format!("an inspect returned {}", op.value);
+                let problem = format!("`inspect` returned {}", op.value);
                 return Err(OpError::new(
                     op,
                     problem,

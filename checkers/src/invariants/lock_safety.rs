@@ -46,7 +46,7 @@ struct Lock {
     /// The current holds, keyed by process.
     holders: BTreeMap<i64, Hold>,
     largest: Option<Token>,
-    /// The last recipient of each token.
+    /// Maps each token to the latest acquire that returned it.
     tokens: FxHashMap<i64, Hold>,
 }
 
@@ -109,7 +109,7 @@ impl LockSafety {
         if let Some(before) = before {
             let what = format!(
                 "process {process} got fencing token {number} for {}, though process {} had \
-                 already got token {}. Each token must be larger than the last",
+                 already received token {}. Each token must be larger than the last",
                 named(key),
                 before.by.process,
                 before.number

@@ -49,7 +49,7 @@ impl LogAgreement {
             OpError::new(
                 op,
                 problem,
-                "a list of entries, or {:from place :entries […]}",
+                "a list of entries, or {:from position :entries […]}",
             )
         };
         let (from, entries) = match &op.value {

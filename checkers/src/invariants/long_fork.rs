@@ -39,13 +39,13 @@ pub struct LongFork {
 #[derive(Debug, Clone)]
 struct GroupRead {
     at: Moment,
-    /// The sorted keys for which the read returned a value.
+    /// The keys for which the read returned a value, in sorted order.
     keys: Vec<ValueId>,
 }
 
 impl LongFork {
     fn access<'a>(op: &Op, micro_op: &'a Value) -> Result<(bool, &'a Value, &'a Value), OpError> {
-        let wrong = || OpError::new(op, format!("a transaction holds {micro_op}"), MICRO_OPS);
+        let wrong = || OpError::new(op, format!("a transaction contains {micro_op}"), MICRO_OPS);
         let Some([f, key, value]) = micro_op.as_items() else {
             return Err(wrong());
         };

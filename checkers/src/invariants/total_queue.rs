@@ -28,7 +28,7 @@ const ELEMENTS_LISTED_MAX: usize = 20;
 pub struct TotalQueue {
     elements: Interner,
     counts: Vec<Counts>,
-    /// The number of unanswered dequeues. These, like unanswered drains, may have removed elements.
+    /// The number of dequeues with an unknown outcome. Each may have removed an element.
     unseen_dequeues: u64,
     unseen_drains: u64,
     /// The number of drains invoked.
@@ -180,15 +180,16 @@ impl Checker for TotalQueue {
             .into_iter()
             .flatten()
             .collect();
+        let elements = if lost == 1 { "element is" } else { "elements are" };
         if unexpected > 0 || (lost > 0 && !may_be_taken && !was_left) {
             report.validity = Validity::Invalid;
         } else if lost > 0 && was_left {
             report.doubt(format!(
-                "{lost} elements are missing, but may still be in the queue: no drain succeeded"
+                "{lost} {elements} missing but may still be queued, because no drain succeeded"
             ));
         } else if lost > 0 {
             report.doubt(format!(
-                "{lost} elements are missing, but dequeues of unknown outcome may have taken them"
+                "{lost} {elements} missing but may have been removed by unanswered dequeues"
             ));
         }
         report

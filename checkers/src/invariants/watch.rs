@@ -177,8 +177,7 @@ impl Watch {
         }
     }
 
-    /// Builds a finding. The last entry of `events` is the stream's offending event. If there are
-    /// two entries, the offending event contradicts the first entry.
+    /// Builds a finding. `events` is either `[offending]` or `[contradicted, offending]`.
     fn finding(
         &self,
         anomaly: &'static str,

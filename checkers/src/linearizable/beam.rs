@@ -3,7 +3,8 @@
 //! Under high concurrency, the depth-first [search](super::search) notices a bad choice only after
 //! exploring the whole subtree. Beam search instead advances many candidate orders in lockstep.
 //! When an operation completes, each candidate is extended until it includes that operation. The
-//! beam keeps the candidates with the fewest urgent operations and the most spare writes.
+//! beam prefers candidates that have already placed the operations that complete next. It also
+//! prefers candidates that can still either apply or hide many of their pending writes.
 //!
 //! Beam search can miss a valid order, so it can never prove a violation.
 
@@ -19,7 +20,7 @@ const PENDING_MAX: usize = u128::BITS as usize;
 /// The maximum number of candidates extended per completion, as a multiple of the beam width.
 const EXTENDED_SHARE: usize = 8;
 
-/// The number of pending operations that count as urgent. The earliest to complete are chosen.
+/// Candidates are ranked by their progress on the next `URGENT` operations to complete.
 const URGENT: usize = 8;
 
 const NONE: u32 = u32::MAX;

@@ -48,7 +48,7 @@ pub(crate) trait Objects: Sync {
 pub(crate) struct Operations<'a> {
     pub object: Numbered<'a>,
     pub ops: Vec<Interval<OpId>>,
-    /// The calls that were reported as failed, each with the effect it would have had on success.
+    /// The failed calls, each with the operation that it would have performed had it succeeded.
     pub refused: Vec<(u32, Interval<OpId>)>,
     history: &'a dyn CallLog,
     key: u32,

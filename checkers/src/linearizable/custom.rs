@@ -81,9 +81,10 @@ pub fn check(object: &str, specification: Box<dyn Specification>, params: &Param
     Check::new(&[], params, Box::new(checker))
 }
 
-/// A model must be able to refuse something if the history has this many successful operations.
+/// With at least this many successful operations, a model that rejects nothing is assumed broken.
 const REFUSAL_NEEDED_FROM_OPS: u64 = 30;
-/// The search for a refusal tries this many operations in each of this many states.
+/// The number of operations, and of states, to sample when testing whether a model rejects
+/// anything.
 const REFUSAL_SAMPLE: usize = 64;
 /// Estimated memory for each byte of a state's JSON text, and for each cached step.
 const BYTES_PER_JSON_BYTE: u64 = 32;
@@ -127,7 +128,7 @@ impl Cache {
         let mut next = Vec::new();
         for before in &self.states[state] {
             match self.specification.step(before, op) {
-                // A read may spell the same state differently, such as 0 for the initial null.
+                // Keep the old state. A read may return an equivalent one, such as 0 for null.
                 Ok(after) if op.f == "read" => next.extend(after.first().map(|_| before.clone())),
                 Ok(after) => next.extend(after),
                 Err(error) => {
@@ -142,7 +143,7 @@ impl Cache {
         next
     }
 
-    /// Whether some operation of the history is illegal in some state of the history.
+    /// Whether the model rejects any of the sampled operations in any of the sampled states.
     fn can_refuse(&mut self) -> bool {
         let ops = self.steps.keys().take(REFUSAL_SAMPLE);
         let ops: Vec<_> = ops.map(|(_, op)| Arc::clone(op)).collect();
@@ -261,7 +262,7 @@ impl Checker for CustomChecker {
         {
             report.withdraw(
                 "the model accepted every operation in every state that was tried, so no \
-                 violation could have shown; make the model compare `result` with the state",
+                 violation could be detected; make the model compare `result` with the state",
             );
         }
         report.figure("model_steps", cache.steps.len());

@@ -20,11 +20,11 @@ use crate::linearizable::summary;
 const SEARCH: &str = "search";
 const BEAM: &str = "beam";
 
-/// A search yields to other keys after visiting this many configurations per operation. Most
-/// searches need at most one configuration per operation.
+/// The first pass postpones a key after this many search steps per operation. Most keys need at
+/// most one step per operation.
 const STEPS_BEFORE_OTHERS: u64 = 4;
 
-/// Beam search takes over after a search has visited this many configurations per operation.
+/// Beam search takes over after this many search steps per operation.
 const STEPS_BEFORE_BEAM: u64 = 64;
 
 /// Beam widths to try. A narrow beam is faster; a wide one finds more orders.
@@ -33,7 +33,6 @@ const WIDTHS: [usize; 2] = [32, 128];
 /// Beam search may take `BEAM_STEPS * width` steps per operation.
 const BEAM_STEPS: usize = 4;
 
-/// Checks objects within a budget.
 pub(crate) struct Judge<'a> {
     pub objects: &'a dyn Objects,
     pub budget: &'a Budget<'a>,

@@ -20,7 +20,7 @@ pub(crate) const LAST: u32 = u32::MAX;
 
 /// Finds `[a, b]` such that `a` is in an earlier layer, but `b` completed before `a` started.
 pub(crate) fn contradiction(ops: &[Interval<Layers>]) -> Option<[u32; 2]> {
-    // Sort by first layer, descending, then compute the earliest completion of each prefix.
+    // Sort by first layer in descending order, then take a running minimum of the completions.
     let mut by_first: Vec<(u32, u32, u32)> = (0..)
         .zip(ops)
         .map(|(at, op)| (op.op[0], op.finish, at))

@@ -1,9 +1,9 @@
 //! Shrinks a violation to a minimal set of conflicting operations.
 //!
 //! Deleting operations would be unsound, because deleting a write makes its reads look wrong.
-//! Instead, an operation is *released* from its deadline: it may take effect any time after its
-//! invocation, or never. Releasing keeps every valid order valid. If the violation remains, the
-//! unreleased operations must cause it. [Delta debugging](least) minimizes the unreleased set.
+//! Instead, an operation is *released*: it may take effect at any time after its invocation, or
+//! never. Releasing cannot create a violation, so any violation that remains is caused by the
+//! unreleased operations. [Delta debugging](least) minimizes the unreleased set.
 
 use crate::check::budget::Meter;
 use crate::check::shrink::least;

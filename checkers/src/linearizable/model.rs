@@ -74,8 +74,8 @@ pub trait Model {
     }
 }
 
-/// The `finish` value of an *indefinite* operation, meaning an operation with an unknown outcome.
-/// Such an operation may take effect at any time after its start, or never.
+/// The `finish` value of an *indefinite* operation, whose outcome is unknown. Such an operation may
+/// take effect at any time after its start, or never. All other operations are *definite*.
 pub const NEVER: u32 = u32::MAX;
 
 /// An operation and the positions of its events in the history. All positions are distinct.

@@ -8,7 +8,7 @@ use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::numbered::OpId;
 use crate::linearizable::trial::has_order;
 
-/// Step limit per search. Only one operation has a deadline, so an order is found quickly.
+/// Step limit per search. All operations but one are optional, so an order is found quickly.
 const STEPS_MAX: u64 = 1000;
 
 /// Finds a minimal set of failed calls whose effects would explain the result of the operation

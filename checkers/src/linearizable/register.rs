@@ -4,9 +4,8 @@
 //! carries `[old new]`. A read of nil counts as a read of the initial value, unless a client wrote
 //! nil. If no initial value is given, the same rule applies to zero.
 //!
-//! In Knossos, a read of nil matches any value. Its registers never hold nil, so its histories use
-//! nil for a lost result. [`Params::nil_read_is_unknown`] selects that behaviour. The two
-//! interpretations differ only once the register is known to hold a non-nil value.
+//! In Knossos histories, a read of nil means that the result was lost, so it matches any value.
+//! [`Params::nil_read_is_unknown`] selects that behaviour.
 
 pub(super) mod conflict;
 pub mod zones;
@@ -324,7 +323,7 @@ mod tests {
     use crate::testing::recording::Recording;
 
     #[test]
-    fn nil_is_the_initial_value_unless_somebody_wrote_it() {
+    fn nil_is_the_initial_value_unless_it_was_written() {
         let params = Params {
             init: Some(0.into()),
             ..Params::default()

@@ -8,16 +8,16 @@
 //! operation invoked before the earliest unplaced completion may be placed next. The pruning rules
 //! are sound:
 //! - A read is placed as soon as it is legal.
-//! - A pending blind write can be *absorbed*: it goes just before another blind write, where it has
-//!   no visible effect. A blind write is therefore only tried when another operation can observe
-//!   it, or at its completion.
+//! - A *blind write* replaces the state without reading it. It can be *absorbed*: placed just
+//!   before another blind write, where it has no visible effect. A blind write is therefore tried
+//!   only when it completes or when another operation can observe it.
 //! - Among equal pending operations, only the first to complete is tried.
 //! - An indefinite operation is tried only if a possible successor needs its effect.
 //!
 //! Visited configurations are stored as 128-bit Zobrist hashes (Zobrist, 1970) of the placed set,
 //! the state and the absorbable writes. With `n` configurations, the probability of a collision is
-//! below n²/2¹²⁹. A configuration is also skipped if it differs from a visited configuration only
-//! by having placed extra indefinite operations.
+//! below n²/2¹²⁹. The search also skips a configuration if it has already reached the same point
+//! with a subset of the indefinite operations.
 
 mod choices;
 pub(crate) mod memory;
@@ -62,7 +62,7 @@ pub struct Search<'a, M: Model> {
     absorbs_before: u32,
     frames: Vec<Frame<M::State>>,
     choices: Vec<Placed>,
-    /// The search node at which each class was last listed, and the class's index in `choices`.
+    /// For each class, the last search node that added it to `choices`, and its index there.
     listed: Vec<(u64, u32)>,
     nodes: u64,
     /// The operation that blocks the search. `stuck_at` is the position of its completion.

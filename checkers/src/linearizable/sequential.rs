@@ -20,8 +20,7 @@ use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::outcome::{SearchResult, Stuck, Verdict};
 use crate::linearizable::process_order::{OfProcess, ProcessOrder, replays_in_process_order};
 
-/// Shrinking is skipped for histories with more operations than this. It would take too long,
-/// because any process may lag behind any other.
+/// Longer histories are not shrunk. Without real-time constraints, each search is too slow.
 const SHRUNK_OPS_MAX: usize = 2000;
 
 /// A search for one order of all operations on a set of keys.

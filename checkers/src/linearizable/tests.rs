@@ -380,7 +380,7 @@ fn the_search_reports_the_possible_states() {
 }
 
 #[test]
-fn a_value_nobody_wrote_needs_no_search() {
+fn a_read_of_an_unwritten_value_needs_no_search() {
     let mut recording = Recording::default();
     recording.call(0, "write", 3);
     recording.call(0, "write", 3);

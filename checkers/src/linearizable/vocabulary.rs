@@ -30,7 +30,7 @@ pub trait Vocabulary: Send + Sync {
         Ok(Some(call.clone()))
     }
 
-    /// Returns the observation that a `fail` event implies. The default drops the call.
+    /// Converts a failed call if its failure reveals the state. The default drops the call.
     fn refused(&mut self, _call: &Self::Op, _op: &Op) -> Option<Self::Op> {
         None
     }

@@ -100,8 +100,8 @@ impl Availability {
 pub struct ClientTime {
     /// The time of each process's last completion.
     answered: ByInt<Option<i64>>,
-    /// The end times of operations with unknown outcomes, by node. The client continues under a new
-    /// process ID, and its client time resumes from the stored time.
+    /// For each node, the times at which processes retired after an unknown outcome. The process
+    /// that replaces a retired process counts its client time from there.
     retired: Vec<Vec<i64>>,
 }
 
@@ -113,7 +113,6 @@ impl ClientTime {
         since.unwrap_or(time).min(time)
     }
 
-    /// Records a completion.
     pub fn end(&mut self, process: i64, time: i64, node: Option<NameId>, kind: OpType) {
         match kind {
             OpType::Ok | OpType::Fail => {
@@ -137,7 +136,6 @@ impl ClientTime {
     }
 }
 
-/// Whether the store served the operation.
 pub fn is_served(op: &Op) -> bool {
     match op.kind {
         OpType::Ok => true,

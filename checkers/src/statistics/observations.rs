@@ -69,7 +69,6 @@ impl Observer {
         }
     }
 
-    /// Classifies a completion.
     pub fn seen(self, op: &Op) -> Seen {
         if op.kind != OpType::Ok {
             let may_be_granted = ["acquire", "cas"].contains(&op.f.as_ref());

@@ -29,7 +29,6 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// The duration in nanoseconds.
     pub fn ns(&self) -> u64 {
         self.end.abs_diff(self.begin)
     }

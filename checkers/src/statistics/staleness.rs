@@ -35,7 +35,7 @@ pub struct Staleness {
     pub nodes: Vec<Stale>,
     /// One entry per injected fault, covering the reads that started while the fault was active.
     pub faults: Vec<Stale>,
-    /// The number of reads whose staleness is unknown because no single write matches their value.
+    /// The number of reads of unknown staleness: their value was written more than once, or never.
     pub untold: u64,
     pub convergence: Convergence,
 }
@@ -53,8 +53,7 @@ impl Staleness {
         add_lines("under", &self.faults);
         if self.untold > 0 {
             lines.push(format!(
-                "the staleness of {} reads is unknown: each returned a value that was written \
-                 more than once or never written",
+                "reads of unknown staleness: {} (the value was written more than once, or never)",
                 self.untold
             ));
         }
@@ -146,7 +145,6 @@ pub(super) struct Recorder {
     open: ByInt<Option<Opened>>,
 }
 
-/// A pending operation.
 #[derive(Debug, Clone, Copy)]
 struct Opened {
     begin: Moment,
@@ -271,7 +269,6 @@ impl Recorder {
     }
 }
 
-/// How stale a read was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Lag {
     writes: u64,

@@ -36,7 +36,6 @@ impl Latency {
     }
 }
 
-/// Statistics for the operations of one function.
 #[derive(Debug, Clone, Serialize)]
 pub struct FunctionStatistics {
     pub f: String,

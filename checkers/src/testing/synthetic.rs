@@ -68,7 +68,7 @@ struct Running<C> {
 /// Generates a history and calls `take` with each event.
 fn run<O: Object>(shape: &Shape, object: &mut O, mut take: impl FnMut(&Op)) {
     let mut random = Random(shape.seed);
-    // Each slot gets a new process id after an indefinite call.
+    // A slot is one client. It gets a new process id after each call with an unknown outcome.
     let mut processes: Vec<i64> = (0..i64::from(shape.processes)).collect();
     let mut next_process = i64::from(shape.processes);
     let mut index = 0;

@@ -7,7 +7,6 @@ use serde_json::json;
 use crate::check::OpError;
 use crate::{Op, Value};
 
-/// The maximum number of accounts listed in one finding.
 const ACCOUNTS_LISTED_MAX: usize = 16;
 
 pub(super) struct Balances {

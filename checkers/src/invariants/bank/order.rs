@@ -24,7 +24,7 @@ pub struct OrderedBank {
     order: Box<Transactions<Counter>>,
     claims: Vec<Model>,
     opening: Opening,
-    /// The micro-operations of pending calls, by number.
+    /// The micro-operations of each pending call, keyed by call number.
     asked: HashMap<usize, Value>,
 }
 

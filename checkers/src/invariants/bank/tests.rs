@@ -138,7 +138,7 @@ fn an_empty_read_before_the_opening_is_not_checked() {
 }
 
 #[test]
-fn a_bank_nobody_read_is_unknown() {
+fn a_bank_without_reads_is_unknown() {
     assert_eq!(
         Recording::default().check("bank").unknown.as_deref(),
         Some(NOTHING_TESTED)

@@ -19,7 +19,7 @@ fn reads_lie_between_acknowledged_and_attempted_sums() {
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(
         report.findings[0].summary,
-        "a read returned 8, though the adds so far make the counter at most 7. Reads out of \
+        "a read returned 8, but the counter must have been at most 7. Reads out of \
          bounds: 1 of 3"
     );
 }

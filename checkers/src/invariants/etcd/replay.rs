@@ -162,7 +162,7 @@ pub(super) struct Replay<'a> {
     unanswered: FxHashMap<Text, Vec<u32>>,
     /// Lease revocations, which delete keys without naming them.
     revocations: Vec<u32>,
-    /// Sorted `(revision, event)` pairs. The event is the first to report at least that revision.
+    /// Maps each revision to the first event that reported it or a later one. Sorted by revision.
     first_known: Vec<(i64, u32)>,
 }
 
@@ -408,6 +408,7 @@ impl<'a> Replay<'a> {
                 let value = self.values.value(*value);
                 format!("{key} = {value} (written at revision {revision})")
             }
+            None if shown.count == 1 => "1 key".to_owned(),
             None => format!("{} keys", shown.count),
         }
     }

@@ -50,7 +50,6 @@ pub(super) struct History {
     pub attempts: Attempts<Entry>,
 }
 
-/// A key and a value.
 pub(super) type Entry = (ValueId, ValueId);
 
 impl History {
@@ -63,7 +62,6 @@ impl History {
                 };
                 (Vec::new(), Some(consumes))
             }
-            // These operations carry no messages.
             "crash" | "debug-topic-partitions" => (Vec::new(), None),
             _ => (self.messages(op)?, None),
         };
@@ -98,7 +96,7 @@ impl History {
 
     fn keys_of(&mut self, op: &Op) -> Result<Vec<ValueId>, OpError> {
         let keys = op.value.as_items().ok_or_else(|| {
-            let problem = format!("`{}` carries {}", op.f, op.value);
+            let problem = format!("the value of `{}` is {}", op.f, op.value);
             OpError::new(op, problem, "a list of keys")
         })?;
         Ok(keys.iter().map(|key| self.keys.intern(key)).collect())
@@ -106,7 +104,7 @@ impl History {
 
     fn messages(&mut self, op: &Op) -> Result<Vec<Message>, OpError> {
         let wrong =
-            |found: &Value| OpError::new(op, format!("a transaction holds {found}"), MICRO_OPS);
+            |found: &Value| OpError::new(op, format!("a transaction contains {found}"), MICRO_OPS);
         let mut messages = Vec::new();
         let micro_ops = match &op.value {
             Value::Nil => &[],

@@ -241,7 +241,7 @@ impl Orders {
     }
 }
 
-/// For each of the first two `(offset, value)` pairs, finds the first operation to report the pair.
+/// Finds the operations that first reported `pairs`. Only the first two pairs are looked up.
 fn sightings(
     history: &History,
     key: ValueId,

@@ -48,7 +48,7 @@ fn a_reentrant_lock_hands_its_holder_the_same_token() {
 }
 
 #[test]
-fn tokens_grow_and_fence() {
+fn fencing_tokens_must_increase() {
     let mut recording = Recording::default();
     recording.call(0, "acquire", 1);
     recording.invoke(1, "acquire", Value::Nil);

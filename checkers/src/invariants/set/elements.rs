@@ -54,7 +54,7 @@ struct Element {
     attempts: u32,
     refused: u32,
     acknowledged: bool,
-    /// When the element was first known to be present.
+    /// When the element became *known*: the first time that it was acknowledged or read.
     known: Option<Moment>,
     /// The first read that returned the element.
     first_shown: Option<ReadOf>,
@@ -74,7 +74,7 @@ pub(super) struct OneSet {
     refusals: FxHashMap<u32, Refusal>,
 }
 
-/// A known element that is missing from a later read.
+/// An element that was acknowledged or read, but is missing from a later read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fate {
     pub element: u32,
@@ -82,9 +82,9 @@ pub(super) struct Fate {
     pub known: Moment,
     /// The last read that returned the element.
     pub seen: Option<ReadOf>,
-    /// For a lost element, `there` is when the element was last known to be present, and `missed`
-    /// is the next read. For a stale element, `there` is when the element became known, and
-    /// `missed` is the last read without the element.
+    /// A time at which the element was present. `missed` is a later read that lacks the element.
+    /// For a lost element, the two are as close together as possible. For a stale element, they are
+    /// as far apart as possible.
     pub there: Moment,
     pub missed: ReadOf,
 }
@@ -95,7 +95,7 @@ pub(super) struct Verdicts {
     pub attempts: u64,
     /// The number of elements that were read and not lost afterwards.
     pub stable: u64,
-    /// The number of attempted elements that no read confirms or rules out.
+    /// The number of elements that may have been added, but that no later read checked.
     pub never_read: u64,
     /// The number of elements that are present even though their add had an unknown outcome.
     pub recovered: u64,
@@ -103,7 +103,7 @@ pub(super) struct Verdicts {
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
-    /// For each element, the nanoseconds from becoming known to the last read that missed it.
+    /// How long reads kept missing each stable element after it became known, in nanoseconds.
     pub stable_latencies: Vec<i64>,
 }
 
@@ -259,8 +259,8 @@ impl OneSet {
         }
     }
 
-    /// For each element, finds the last read for which `word` sets the element's bit. `reads` must
-    /// be sorted by start.
+    /// For each element, finds the last read whose bitset has the element's bit set. `word(read,
+    /// i)` returns word `i` of that bitset. `reads` must be sorted by start.
     fn last_reads(
         &self,
         reads: &[&Read],

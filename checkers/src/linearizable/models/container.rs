@@ -50,9 +50,8 @@ pub(crate) trait Discipline: Copy + Default + Send + Sync + 'static {
     fn decide(items: &Items<'_>, meter: &mut Meter<'_>)
     -> Result<Option<Contradiction>, Exhausted>;
 
-    /// Assigns leftover elements to the takes with unknown results, earliest take first. Fails if
-    /// no assignment is linearizable. Returns `None` if the discipline does not implement this
-    /// step.
+    /// Guesses which element each take with an unknown result removed, earliest take first. Fails
+    /// if no assignment is linearizable. Returns `None` if this container has no way to guess.
     fn assign(_items: &mut Items<'_>, _unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         None
     }
@@ -76,7 +75,7 @@ impl Contents for BTreeSet<Vec<Element>> {
     }
 }
 
-/// The layout of a container whose contents determine which element is taken next.
+/// Where a container inserts and removes elements, if it is stored as a list.
 pub(crate) trait Line {
     /// The position at which to insert `element`.
     fn place(held: &[Element], element: Element) -> usize;

@@ -103,7 +103,7 @@ impl Vocabulary for Counters {
     fn describe(&self, op: &CounterOp) -> String {
         match op {
             CounterOp::Add(n) => format!("add of {n}"),
-            CounterOp::AddAndGet(n, found) => format!("add of {n} with result {found}"),
+            CounterOp::AddAndGet(n, found) => format!("add-and-get of {n} that returned {found}"),
             CounterOp::Read(n) => format!("read of {n}"),
         }
     }

@@ -3,9 +3,10 @@
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
 //! for a missing key. Nil is also treated as the empty string.
 //!
-//! Appends can produce an observed string only if the current value is a prefix of that string. Any
-//! other value must be overwritten before the next read, so all such values share one state,
-//! [`Held::Unseen`]. Otherwise, every order of concurrent appends would be a separate state.
+//! To keep the search small, only prefixes of observed strings get their own state. Appends cannot
+//! turn any other value into an observed string, so all other values share one state,
+//! [`Held::Unseen`]. Without this rule, every order of concurrent appends would be a separate
+//! state.
 
 use std::sync::{Arc, OnceLock};
 
@@ -45,7 +46,7 @@ pub enum Held {
 pub struct KeyValue {
     init: StringId,
     strings: Arc<Vec<Arc<str>>>,
-    /// The sorted strings observed by `get` and `cas` operations.
+    /// The strings observed by `get` and `cas` operations, in sorted order.
     found: Arc<[Arc<str>]>,
 }
 

@@ -3,8 +3,8 @@
 //! (Kleppmann, *How to do distributed locking*, 2016). The holder of a `reentrant-mutex` may
 //! acquire it again, and must release it once per acquire.
 //!
-//! The call's value identifies the owner. If the value is nil, the process id is used instead. A
-//! client whose process id changes after an unknown outcome must pass its own name as the value.
+//! The call's value identifies the owner and defaults to the process id. A client may get a new
+//! process id after an unknown outcome. Such a client must pass a stable name as the value.
 //!
 //! An acquire with an unknown outcome is assumed to get the smallest possible token. This choice
 //! leaves the most tokens available for later acquires.
@@ -164,13 +164,13 @@ impl<const FENCED: bool> Vocabulary for Locks<FENCED> {
                 let owner = self.owners.value(held.owner);
                 match held.times {
                     1 => format!("the owner {owner}"),
-                    times => format!("the owner {owner} {times} times"),
+                    times => format!("the owner {owner} (acquired {times} times)"),
                 }
             }
         };
         match last {
             None => holder,
-            Some(last) => format!("{holder} after token {last}"),
+            Some(last) => format!("{holder} (last token {last})"),
         }
     }
 }

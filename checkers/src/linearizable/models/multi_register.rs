@@ -19,7 +19,7 @@ pub enum Micro {
 /// A transaction with its results.
 pub type MultiRegisterOp = Box<[Micro]>;
 
-/// A sorted `(register, value)` pair for each register that has been written.
+/// The `(register, value)` pairs of all written registers, sorted by register.
 type State = Vec<(ValueId, ValueId)>;
 
 #[derive(Debug, Clone, Default)]
@@ -121,7 +121,7 @@ impl MultiRegisters {
                     Micro::Write { register, value }
                 }
                 _ => {
-                    let problem = format!("a part of the transaction is {micro}");
+                    let problem = format!("a transaction contains {micro}");
                     return Err(OpError::new(op, problem, "[:read x v] or [:write x v]"));
                 }
             });
@@ -158,11 +158,11 @@ impl Vocabulary for MultiRegisters {
         let returned = self.lower(op)?;
         if returned.len() != call.len() {
             let problem = format!(
-                "a transaction of {} parts returned {}",
+                "a transaction of length {} returned {}",
                 call.len(),
                 op.value
             );
-            return Err(OpError::new(op, problem, "the parts it was invoked with"));
+            return Err(OpError::new(op, problem, "one result per micro-operation"));
         }
         // Take the writes from the invocation, not from the result.
         let micros = call.iter().zip(&returned).map(|parts| match parts {

@@ -2,11 +2,10 @@
 //!
 //! If all numbers are unique, a greedy algorithm decides linearizability. A number can be removed
 //! only while no smaller number is present, so numbers are processed in ascending order. Each
-//! removal is placed at the first point after the insert starts at which no smaller number is
-//! present. This choice leaves the most room for larger numbers. The number then occupies the queue
-//! from the end of its insert until its removal. Removals that found the queue empty are processed
-//! last. Bouajjani, Enea & Wang use automata to show that larger numbers can be ignored (*Checking
-//! linearizability of concurrent priority queues*, CONCUR 2017).
+//! removal is placed as early as possible, which leaves the most room for larger numbers. The
+//! number then occupies the queue from the end of its insert until its removal. Removals that found
+//! the queue empty are processed last. Larger numbers never constrain smaller ones (Bouajjani, Enea
+//! & Wang, *Checking linearizability of concurrent priority queues*, CONCUR 2017).
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;

@@ -74,7 +74,7 @@ impl Discipline for Queue {
 const NAMED_MAX: usize = 4;
 
 const TOO_FEW: &str =
-    "it skipped more elements than dequeues with an unknown outcome could have removed: see";
+    "it skipped older elements, and unanswered dequeues cannot account for all of them; see";
 
 /// Finds elements that must have been removed by a dequeue with an unknown result. An element's
 /// deadline is the first time that a dequeue of a later element completes. Each returned tuple
@@ -100,7 +100,7 @@ fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
     (0u32..).zip(&items.items).filter_map(waits).collect()
 }
 
-/// Finds a FIFO violation. Compares each element with the last of its predecessors to be dequeued.
+/// Finds an element that was dequeued while an older element was still in the queue.
 fn out_of_order(items: &Items<'_>) -> Option<Contradiction> {
     let take_start = |item: &Item| items.take(item).map_or(NEVER, |take| take.start);
     let mut earlier: Vec<&Item> = items.items.iter().collect();
@@ -121,7 +121,7 @@ fn out_of_order(items: &Items<'_>) -> Option<Contradiction> {
             let take = later.take.unwrap_or(later.put);
             let mut others = vec![first.put];
             others.extend(first.take);
-            let reason = "it skipped an earlier element that was still in the queue: see";
+            let reason = "it skipped an earlier element that was still in the queue; see";
             return Some(unexplained(take, &others, reason));
         }
     }

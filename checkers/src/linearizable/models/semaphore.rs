@@ -56,6 +56,6 @@ impl Vocabulary for Semaphores {
     }
 
     fn describe_state(&self, free: &i64) -> String {
-        format!("{free} free permits")
+        format!("{free} free permit{}", if *free == 1 { "" } else { "s" })
     }
 }

@@ -71,7 +71,7 @@ pub(crate) struct Sets {
     values: Interner,
 }
 
-/// The step limit per operation for checking one element. The general search is the fallback.
+/// The step limit per operation when checking one element. Past it, the whole set is searched.
 const STEPS_PER_OP: u64 = 64;
 
 impl Vocabulary for Sets {
@@ -98,7 +98,7 @@ impl Vocabulary for Sets {
             Err(OpError::new(op, problem, expected))
         };
         match (call, op.value.as_items()) {
-            // The answer names the element, which may be a list.
+            // Take the element from the result: a list in the invocation would be ambiguous.
             (SetOp::Contains(..), Some([element, Value::Bool(there)])) => {
                 Ok(Some(SetOp::Contains(self.values.intern(element), *there)))
             }
@@ -168,7 +168,7 @@ impl Vocabulary for Sets {
                 Err(exhausted) => return Err(exhausted),
             }
         }
-        let reason = "no order of the operations on this element gives its result";
+        let reason = "no order of the operations on this element produces that result";
         Ok(Some(Direct {
             method: "elements",
             outcome: wrong.map_or(Ok(None), |about| Err(unexplained(about, &[], reason))),

@@ -50,11 +50,11 @@ fn explain(items: &Items<'_>, chain: &[u32]) -> Contradiction {
     // Blame the first element pushed: it was popped while another element was above it.
     let about = chain[0].take.unwrap_or(chain[0].put);
     story.retain(|op| *op != about);
-    let mut reason = vec![Piece::text("a newer element was still on the stack: see ")];
+    let mut reason = vec![Piece::text("a newer element was still on the stack; see ")];
     if chain.len() > 2 {
         reason = vec![Piece::text(
-            "several elements overlapped on the stack, so one of them must have been pushed first \
-             and popped last, but none was: see ",
+            "several elements overlapped on the stack, but none of them was both pushed first \
+             and popped last; see ",
         )];
     }
     for (i, op) in story.iter().take(NAMED_MAX).enumerate() {

@@ -35,7 +35,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step(0.85), 1..20)
 }
 
-/// Steps that are rarely wrong, so that some long histories are valid.
+/// Steps that rarely return a wrong result, so that some long histories are valid.
 fn many_steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step(0.99), 1..120)
 }
@@ -322,7 +322,7 @@ fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
 
 fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
-    // A dishonest step may remove an element twice, so both methods see every kind of violation.
+    // Steps without `honest` may remove an element twice, so that violation is covered too.
     let ops = run(&vocabulary, steps, distinct());
     agree(&vocabulary, ops)?;
     agree(&vocabulary, run(&vocabulary, steps, repeated))?;

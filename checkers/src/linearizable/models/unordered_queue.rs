@@ -1,8 +1,8 @@
 //! Queues that may return their elements in any order.
 //!
-//! By locality, unique elements can be treated as independent objects, so two checks are enough.
-//! Each element must be dequeued at most once, and only after its enqueue starts. If a dequeue
-//! returns nothing, the queue must be empty at some point during that call.
+//! Unique elements do not affect each other, so two checks are enough. Each element must be
+//! dequeued at most once, and only after its enqueue starts. If a dequeue returns nothing, the
+//! queue must be empty at some point during that call.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{ContainerOp, Discipline, Element, Items};

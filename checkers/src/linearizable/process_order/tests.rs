@@ -268,7 +268,7 @@ fn keys_are_checked_together() {
 }
 
 #[test]
-fn a_linearizable_history_needs_no_search_but_for_a_witness() {
+fn a_linearizable_history_is_searched_only_for_a_witness() {
     let mut recording = Recording::default();
     recording.call(0, "enqueue", 1);
     on_key(&mut recording, "x");

@@ -2,9 +2,9 @@
 //!
 //! Configuration A *dominates* B if they differ only in that B has used extra indefinite
 //! operations. A can do everything B can, because unused operations stay available and are
-//! optional. If there are few kinds of indefinite operations, the set stores a usage count per kind
-//! and treats dominated configurations as visited. Without this rule, the search would visit every
-//! combination of counts, and a history may have hundreds of indefinite writes per value.
+//! optional. Equal indefinite operations form a *kind*. If there are few kinds, the set counts the
+//! used operations of each kind and treats dominated configurations as visited. This avoids
+//! visiting every combination of counts, which matters when a value has hundreds of such writes.
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 

@@ -28,7 +28,7 @@ fn a_search_without_budget_answers_unknown_with_its_prefix() {
 /// The search runs out of budget before it can prove the final reads wrong. The search space is
 /// huge because the history has many processes, few values and many indefinite operations.
 #[test]
-fn a_history_that_explodes_is_unknown_with_a_prefix() {
+fn an_intractable_history_is_unknown_with_a_prefix() {
     let load = RegisterLoad {
         processes: 40,
         calls: 5000,

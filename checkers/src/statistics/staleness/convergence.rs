@@ -68,12 +68,12 @@ impl Counter {
 }
 
 impl Convergence {
-    /// A one-line summary.
     pub fn text(&self) -> String {
-        let mut text = format!("{} keys converged", self.converged);
+        let plural = if self.converged == 1 { "" } else { "s" };
+        let mut text = format!("{} key{plural} converged", self.converged);
         if let Some(ns) = self.slowest_ns {
             let ms = ns as f64 / 1e6;
-            text += &format!(", the slowest within {ms:.1} ms of the last write and fault");
+            text += &format!(" (within {ms:.1} ms after writes and faults stopped)");
         }
         text + &format!(", {} diverged, {} untested", self.diverged, self.untested)
     }

@@ -4,7 +4,7 @@
 //! Two tests decide most histories. First, assume that these takes did nothing: if a linearization
 //! exists, the history is valid. Second, let the earliest of these takes remove all leftover
 //! elements: if there is still no linearization, the history is invalid. In the remaining cases,
-//! the discipline tries to assign elements to the takes.
+//! [`Discipline::assign`] tries to match the leftover elements to the takes.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{Discipline, Items};

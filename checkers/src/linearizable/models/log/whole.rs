@@ -51,7 +51,8 @@ pub(super) fn decide(
     }
     Ok(Some(direct(match layers::contradiction(&layered) {
         Some([late, early]) => {
-            let reason = "the log orders it before an operation that completed before it started:";
+            let reason =
+                "the log places it ahead of an operation that had already completed, namely";
             Err(unexplained(late, &[early], reason))
         }
         None => Ok(order.then(|| layers::order(&layered))),

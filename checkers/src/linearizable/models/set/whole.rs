@@ -1,8 +1,8 @@
 //! Checks a grow-only set by [layers]. Each read must be a subset of every larger read.
 //!
 //! An element must be added after the last read that lacks it and before the first read that
-//! contains it. If an element has several adds, the first to start can always be placed there. The
-//! other adds can take effect at any later time. Unobserved elements are added after all reads.
+//! contains it. If an element is added several times, only the earliest add must fall in that
+//! interval. The others may take effect later. Unobserved elements are added after all reads.
 
 use rustc_hash::FxHashMap;
 
@@ -41,8 +41,8 @@ pub(super) fn decide(
 
 fn reason(late: &SetOp) -> &'static str {
     match late {
-        SetOp::Read(_) => "it misses an element that was in the set before it started: see",
-        _ => "reads order it before an operation that completed before it started:",
+        SetOp::Read(_) => "it missed an element that was already in the set; see",
+        _ => "the reads place it ahead of an operation that had already completed, namely",
     }
 }
 

@@ -9,9 +9,9 @@
 //! 1. Removing elements from a linearization leaves a linearization of the other elements.
 //! 2. The stack can be empty at any point outside all stays, so the history splits there into
 //!    independent parts.
-//! 3. If a part's stays cover L to R without a gap, one element is at the bottom throughout. Its
-//!    push must start before L and its pop must end after R. By (1), any such element can be chosen
-//!    and removed.
+//! 3. If overlapping stays cover the whole interval from L to R, one element must be at the bottom
+//!    throughout. Its push must start before L and its pop must end after R. By (1), any such
+//!    element can be chosen and removed.
 //!
 //! The algorithm removes bottom elements until no elements remain, or until a part has no possible
 //! bottom. Elements are ranked by the end of their push, so each step takes O(log n).
@@ -25,7 +25,7 @@ use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::Items;
 use crate::linearizable::models::stack::ranks::{Coverage, RangeMax};
 
-/// The position used as the start of the pop if an element is never popped.
+/// The end of the stay of an element that is never popped.
 const AFTER_ALL: u32 = NEVER - 1;
 
 #[derive(Debug, Clone, Copy)]
@@ -49,7 +49,8 @@ struct Stays {
     coverage: Coverage,
     /// The start of each element's pop.
     to: RangeMax,
-    /// [`NEVER`] minus the push start, for elements that are not yet bottom candidates.
+    /// The push starts of elements that are not yet candidates for the bottom. Each is stored as
+    /// `NEVER - start`, so that the maximum is the earliest start.
     push_start: RangeMax,
     /// The end of each candidate's pop. A candidate was pushed early enough to be at the bottom.
     pop_finish: RangeMax,

@@ -1,4 +1,4 @@
-//! Every model finds anomalies planted in valid histories.
+//! Tests that each model detects anomalies planted in valid histories.
 
 use proptest::strategy::ValueTree;
 
