@@ -10,11 +10,12 @@
 //! - *Writes follow reads*: if a write is visible, everything the writer had read is also visible.
 //! - *PRAM*: each session sees all writes in some order that respects every session's order.
 //! - *Causal*, *causal convergence*, *causal memory*: see [`causal`](crate::sessions::causal).
-//! - *Consistent prefix* is always `unknown`, because any single-register read matches some prefix.
+//! - *Consistent prefix* is always `unknown`, because each read covers only one register.
 //!
-//! [`own`] defines "older" for the first two guarantees. Writes-follow-reads uses causal order. A
-//! read reveals only one write, so the third and fourth guarantees can be checked only in sessions
-//! that satisfy the first two.
+//! [`own`] defines "older" for the first two guarantees. Writes-follow-reads uses causal order.
+//! Because a read reveals only one write, the checker infers the other visible writes from the
+//! session's earlier operations. It can therefore check monotonic writes and writes-follow-reads
+//! only in sessions that satisfy the first two guarantees.
 //!
 //! If several guarantees are claimed, a single write order must satisfy them all. Suppose a session
 //! writes 1, reads 2 and then reads 1. Monotonic reads requires 2 to be the older value, while
@@ -93,7 +94,6 @@ impl check::Checker for Checker {
     }
 }
 
-/// Checks a history against `claims`. `agreement` states the assumptions about write order.
 pub fn judge(
     history: &History,
     claims: &[Model],
@@ -131,7 +131,6 @@ fn united(claims: &[Model]) -> Vec<Model> {
     if claims.iter().any(has_order) { Vec::new() } else { united }
 }
 
-/// The name of the anomaly that violates `guarantee`.
 pub(crate) fn anomaly(guarantee: Model) -> &'static str {
     match guarantee {
         ReadYourWrites => "unseen-own-write",

@@ -2,9 +2,9 @@
 //! 2020).
 //!
 //! Events are stored in columns as they arrive. At the end, the checker infers each key's
-//! dependencies and anomalies. It then searches the dependency graph for cycles. The lattice of
-//! consistency models determines which models the anomalies rule out. For registers, the checker
-//! first looks for a serial order, and skips the graph if it finds such an order.
+//! dependencies and anomalies. It then searches the dependency graph for cycles. Each anomaly rules
+//! out some consistency models. For registers, the checker first looks for a serial order, and
+//! skips the graph if it finds such an order.
 //!
 //! Each datatype implements `Datatype` in its own module.
 
@@ -67,11 +67,10 @@ pub(crate) trait Datatype: Default + 'static {
     const READS_SHOW: Shown;
     /// Adapts the history for the weak isolation axioms. If `None`, the axioms are not checked.
     const AXIOMS: Option<View<Self>> = None;
-    /// Checks the models for which the dependency graph is inconclusive.
+    /// Checks the models that the dependency graph can neither prove nor rule out.
     const SEARCH: Search<Self> = serialization::search;
     /// A fast path that looks for a strictly serializable order without building the graph.
     const SERIAL_ORDER: Option<SerialOrder<Self>> = None;
-    /// Explains an inferred edge.
     const EXPLAIN: Explain<Self>;
 
     type Results: Results;
@@ -140,7 +139,6 @@ pub(crate) trait Results: Default + Send {
     fn brackets(elements: &mut [Code]) -> [&'static str; 2];
 }
 
-/// An edge between transactions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub from: TxnId,
@@ -184,7 +182,7 @@ impl<D: Datatype> Transactions<D> {
         }
     }
 
-    /// Determines the initial value, and normalizes equivalent read results such as nil.
+    /// Determines the initial value, and substitutes it for equivalent read results such as nil.
     fn settle_initial(&mut self) {
         let history = &mut self.history;
         let is_written = |value: &Value| {

@@ -40,7 +40,6 @@ impl Components {
     }
 }
 
-/// Finds the components, following only edges that match `mask`.
 pub(crate) fn components(
     graph: &Graph,
     mask: Kinds,

@@ -1,9 +1,9 @@
 //! Shortest cycles through a given edge, by breadth-first search.
 //!
 //! Snapshot isolation allows a cycle only if it has two consecutive anti-dependencies. To find the
-//! forbidden cycles, the search runs on states. A state is a node plus a bit that is set if the
-//! node was reached by an anti-dependency. The last and first edges of a cycle count as
-//! consecutive.
+//! forbidden cycles, the search visits *states* instead of nodes. A state is a node plus a bit that
+//! is set if the node was reached by an anti-dependency. The last and first edges of a cycle count
+//! as consecutive.
 
 use super::components::components;
 use super::{Graph, Kinds, Node, RW, THROUGH};
@@ -17,11 +17,10 @@ pub(crate) struct Edge {
     pub kind: Kinds,
 }
 
-/// Which edges a cycle may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rule {
     pub mask: Kinds,
-    /// Whether consecutive anti-dependencies are forbidden.
+    /// Whether to skip cycles that have two consecutive anti-dependencies.
     pub nonadjacent: bool,
 }
 
@@ -34,7 +33,7 @@ impl Rule {
     }
 }
 
-/// Returns the anti-dependency bit after following an edge. Waypoints preserve the bit.
+/// Computes the state's bit after an edge of this kind. Leaving a waypoint keeps the bit unchanged.
 #[inline]
 fn after(kind: Kinds, before: bool) -> bool {
     match kind {

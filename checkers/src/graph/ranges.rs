@@ -1,4 +1,4 @@
-//! Connects each source to all targets that have a smaller number, in O(n log n) space.
+//! Connects each source to all targets whose value is below its own, in O(n log n) space.
 //!
 //! The sorted targets are the leaves of a segment tree of waypoints. A source that is also a target
 //! skips its own leaves.
@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::{GraphBuilder, Kinds, Node, THROUGH};
 use crate::check::budget::{Exhausted, Meter};
 
-/// Connects each source to every target that has a smaller number.
+/// Sources and targets are `(value, node)` pairs.
 pub(crate) fn below(
     builder: &mut GraphBuilder,
     sources: &[(i128, Node)],

@@ -4,7 +4,6 @@ use super::components::Components;
 use super::{Graph, Kinds, Node};
 use crate::check::budget::{Exhausted, Meter};
 
-/// Queries per sweep.
 pub(crate) const PAIRS_MAX: usize = u64::BITS as usize;
 
 /// Answers reachability queries by visiting components in topological order.

@@ -21,7 +21,7 @@ impl<T> Default for Rows<T> {
 impl<T: Copy + Default> Rows<T> {
     /// Groups `(row, item)` pairs by row, preserving their order. Each row must be in `0..rows`.
     pub fn new(rows: usize, items: impl Iterator<Item = (u32, T)> + Clone) -> Rows<T> {
-        // The offsets start out shifted by one slot, and reach their final values as the rows fill.
+        // `begins[row + 1]` is the row's write cursor. It ends up at the start of the next row.
         let mut begins = vec![0u32; rows + 2];
         for (row, _) in items.clone() {
             begins[row as usize + 2] += 1;
@@ -48,7 +48,6 @@ impl<T> Rows<T> {
         self.items.reserve_exact(items);
     }
 
-    /// Appends an item to the open row.
     pub fn add(&mut self, item: T) {
         self.items.push(item);
     }

@@ -4,8 +4,8 @@
 //! value is older than a visible write. Each guarantee defines which writes are visible:
 //!
 //! - Read your writes, monotonic reads: the writes that the session made or read earlier.
-//! - Monotonic writes: in addition, the earlier writes of each visible writer.
-//! - Writes follow reads: in addition, the writes that each visible writer had read.
+//! - Monotonic writes: in addition, the earlier writes of each visible write's session.
+//! - Writes follow reads: in addition, whatever a session had read before a visible write.
 //! - PRAM: the same as monotonic writes. Each write is also ordered after the writes it saw.
 //! - Causal models: all writes in the causal past.
 //!
@@ -50,7 +50,7 @@ impl Agreement {
         }
     }
 
-    /// Uses this assumption to find more violations. `found` lists the violations already known.
+    /// Finds the violations that depend on this assumption. `found` lists those already known.
     pub fn violations(
         self,
         history: &History,
@@ -62,7 +62,7 @@ impl Agreement {
         for violation in found {
             match violation {
                 Violation::Overwritten(found) => broken.push(history.session_of(found.unit)),
-                // A cyclic history has no order to check.
+                // If the constraints already form a cycle, no write order exists to check.
                 Violation::CyclicOrder(_) | Violation::CyclicConflicts(_) => return Ok(Vec::new()),
             }
         }
@@ -110,7 +110,7 @@ impl Agreement {
     }
 }
 
-/// The guarantees that can be checked jointly. Each one requires a read to see more writes.
+/// The guarantees that can be checked jointly, by combining the writes that they make visible.
 pub const UNITED: [Model; 4] = [
     Model::ReadYourWrites,
     Model::MonotonicReads,
@@ -124,7 +124,6 @@ fn sorted(mut sessions: Vec<u32>) -> Vec<u32> {
     sessions
 }
 
-/// Checks whether a history has a valid write order.
 struct OrderCheck<'h> {
     history: &'h History,
     times: Option<&'h Times>,

@@ -1,4 +1,4 @@
-//! Converts calls to units, for any datatype.
+//! Converts calls to *units*, for any datatype. A unit is one operation or one transaction.
 
 use rustc_hash::FxHashMap;
 

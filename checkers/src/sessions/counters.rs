@@ -158,7 +158,6 @@ fn is_bounded(claim: Model) -> bool {
     matches!(claim, ReadYourWrites | MonotonicReads | Pram)
 }
 
-/// Whether some choice of adds explains all reads.
 enum Chosen {
     Holds,
     Broken(Finding),
@@ -188,7 +187,7 @@ struct Breach {
 
 impl Breach {
     /// Whether this breach, found in a sub-history, reproduces the original breach `whole`.
-    /// Returns false if removing adds made the violated bound tighter than the original bound.
+    /// Removing adds can tighten a bound, and a breach of a tighter bound does not count.
     fn shows(&self, whole: &Breach) -> bool {
         let value = i128::from(self.read.done.value);
         let is_low = value < self.least && self.least <= whole.least;
@@ -198,7 +197,6 @@ impl Breach {
 }
 
 impl Counters {
-    /// Checks one claim, or several together.
     fn answer(&self, claims: &[Model], budget: &Budget) -> Report {
         let names: Vec<&str> = claims.iter().map(|claim| claim.name()).collect();
         let mut report = Report::new("sessions", format!("{} counters", names.join(", ")));

@@ -11,7 +11,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn sessions(&self) -> usize;
 
-    /// Returns the name and value of the report figure that counts ambiguous values.
+    /// The number of ambiguous values, with the name under which the report lists it.
     fn ambiguous(&self) -> (&'static str, u64);
 
     /// Returns the total number of impossible reads. Also returns findings for the first few.
@@ -19,7 +19,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn explain(&self, claim: Model, violation: &Self::Violation) -> Finding;
 
-    /// Explains why `claim` cannot be proved, or returns `None` if a clean check proves the claim.
+    /// If finding no violations is not enough to prove `claim`, returns the reason.
     fn doubt(&self, claim: Model) -> Option<String>;
 
     /// The extra units needed to reproduce the violation, beyond the units listed in its finding.
@@ -126,7 +126,6 @@ where
         (self.violations)(history, claims, meter)
     }
 
-    /// Checks one claim, or several together.
     fn answer(&self, claims: &[Model]) -> Report {
         let (history, budget) = (self.history, self.budget);
         let mut report = Report::new("sessions", format!("{} {}", names(claims), self.objects));

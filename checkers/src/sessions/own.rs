@@ -19,7 +19,7 @@ use crate::sessions::causal::history::{History, INIT, Read, UnitId};
 pub struct Broken {
     pub read_your_writes: Vec<Overwritten>,
     pub monotonic_reads: Vec<Overwritten>,
-    /// Checked only in sessions that satisfy the other two guarantees, which are prerequisites.
+    /// Checked only in sessions that satisfy the other two guarantees.
     pub monotonic_writes: Vec<Overwritten>,
 }
 
@@ -40,7 +40,6 @@ struct SessionView<'a> {
     touched: Vec<u32>,
 }
 
-/// Finds every read that violates one of the three guarantees.
 pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted> {
     let sessions = history.sessions();
     let mut broken = Broken::default();

@@ -80,7 +80,6 @@ impl Random {
     }
 }
 
-/// A write and its dependencies.
 struct Issued {
     key: u64,
     /// Earlier writes of the same session.
@@ -120,8 +119,8 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
         Break::Nothing | Break::Prefix => CALLS,
         _ => CALLS_BROKEN,
     };
-    // Restart sessions periodically, because only a young session can miss a dependency. With
-    // `Shows::All`, a session quickly sees every write.
+    // Restart sessions periodically. A long-lived session has seen nearly every write, especially
+    // with `Shows::All`, so it can no longer miss a dependency.
     let life = match (broken, shows) {
         (Break::ReadDependencies, _) | (_, Shows::All) => CALLS,
         _ => count,

@@ -322,7 +322,7 @@ const REGISTERS: Object = Object {
 };
 
 #[test]
-fn registers_that_keep_their_promises_are_never_flagged() {
+fn correct_registers_are_never_flagged() {
     REGISTERS.is_flagged_only_for(Store::Beginnings, &[]);
     REGISTERS.is_flagged_only_for(Store::Convergent, &[Pram, CausalMemory]);
     let diverged = REGISTERS.is_flagged_only_for(Store::Memory, &[CausalConvergence]);

@@ -16,7 +16,6 @@ use crate::sessions::causal::convergence::Violation;
 use crate::sessions::causal::history as causal;
 use crate::transactions::isolation::{self, Level};
 
-/// The limit on findings per axiom.
 const FINDINGS_MAX: usize = 4;
 
 /// The axiom that defines a model, and the anomaly to report if the axiom is violated.
@@ -33,7 +32,7 @@ pub(crate) struct Axiom {
 /// Converts a datatype's transactions to the register history that the axioms expect.
 pub(crate) struct View<D: Datatype> {
     pub units: fn(&Evidence<D>) -> causal::History,
-    /// True if this view can build units and detect impossible reads before inference has run.
+    /// True if the view works without dependency inference and detects impossible reads itself.
     pub stands_alone: bool,
     /// The sorted version order constraints, if reads reveal them.
     pub versions: fn(&Evidence<D>, &causal::History, &mut Meter) -> Versions,

@@ -1,7 +1,8 @@
 //! Deduplicates the collections returned by the reads of one key.
 //!
 //! In a correct store, each read is contained in all later reads. A read can therefore be stored as
-//! a prefix length of a shared *branch*. An incompatible read starts a new branch.
+//! just a length, which selects a prefix of a shared sequence called a *branch*. An incompatible
+//! read starts a new branch.
 
 use super::Results;
 use super::codes::{Code, Codes};
@@ -55,10 +56,8 @@ pub(crate) trait Branch: Default + Send {
     /// Tries to store `elements` as a prefix of this branch. Returns whether they fit.
     fn fit(&mut self, elements: &[Code]) -> bool;
 
-    /// See [`Results::store`].
     fn store(branches: &mut Branches<Self>, result: ValueRef, codes: &mut Codes) -> Option<Stored>;
 
-    /// See [`Results::brackets`].
     fn brackets(elements: &mut [Code]) -> [&'static str; 2];
 }
 

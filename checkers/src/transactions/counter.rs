@@ -4,10 +4,10 @@
 //! hold for every combination. It first subtracts the initial value and the reader's own increments
 //! from each result. The remainder must lie within the bounds that [`Totals`] computes.
 //!
-//! If a result must include a transaction's increments, the read saw that transaction (`ww`, `wr`).
-//! If the result must exclude the increments, the read missed that transaction (`rw`, then `ww`).
-//! Both kinds of edge go through a tree of waypoints ([`below`]). A transaction with an unknown
-//! outcome counts as committed if some read saw it.
+//! Suppose the increments are 1, 2 and 10. A read of 11 must have seen the 10, so it gets a `wr`
+//! edge from that writer. A read of 3 must have missed the 10, so it gets an `rw` edge to that
+//! writer. Both kinds of edge go through a tree of waypoints ([`below`]). A transaction with an
+//! unknown outcome counts as committed if some read saw it.
 //!
 //! If all increments have the same sign, sorting the read results gives the version order. One
 //! waypoint represents all writers between two consecutive values. The waypoint has `rw` edges from
@@ -51,8 +51,8 @@ struct CounterRead {
     others: i128,
     /// All increments of the reading transaction, including increments after this read.
     own: Sums,
-    /// Whether the transaction's update is based on this read. Normally set on the last read before
-    /// the first increment. If the transaction starts with an increment, set on the first read.
+    /// Whether lost-update detection uses this read. It uses the last read before the transaction's
+    /// first increment, or the first read if the transaction starts with an increment.
     is_updated: bool,
 }
 
@@ -360,11 +360,11 @@ impl Counter {
                     .map(|(amounts, txn)| (sign * amounts[side], *txn))
                     .collect::<Vec<(i128, Node)>>()
             };
-            // If an increment exceeds the gap to the upper bound, the read must have seen it.
+            // If the result is unreachable without an increment, the read must have seen it.
             let mut readers = rooms.iter().map(|(room, txn)| (room[side], *txn)).collect();
             let builder = &mut inference.builder;
             below(builder, &writers(1, &incs), &mut readers, WR, meter)?;
-            // If an increment exceeds the gap to the lower bound, the read must have missed it.
+            // If including an increment would overshoot the result, the read must have missed it.
             let readers = rooms.iter().map(|(room, txn)| (-room[1 - side], *txn));
             let readers: Vec<(i128, Node)> = readers.collect();
             below(builder, &readers, &mut writers(-1, &incs), RW, meter)?;

@@ -34,7 +34,7 @@ pub(crate) struct Txn {
     pub indices: [u64; 2],
     pub times: [Option<i64>; 2],
     /// Positions among the checked events. `begin` is 0 if the invocation is missing, and `end` is
-    /// [`NEVER`] if the completion is missing.
+    /// [`NEVER`] if the outcome is unknown.
     pub begin: u32,
     pub end: u32,
     pub outcome: Outcome,
@@ -94,7 +94,6 @@ pub(crate) struct History<D: Datatype> {
     pub repeats: Vec<(TxnId, u32, Code)>,
     /// Transactions that are known to have ended, in completion order.
     pub ended: Vec<TxnId>,
-    /// Some read returned zero.
     pub is_zero_read: bool,
     errors: Errors,
     events: u32,
@@ -239,7 +238,6 @@ impl<D: Datatype> History<D> {
         (row.first_mop, row.mops) = (first_mop, mops);
     }
 
-    /// Marks a transaction's micro-operations as unknown.
     fn forget_mops(&mut self, txn: TxnId) {
         let row = self.txn(txn);
         let (first, count) = (row.first_mop as usize, row.mops as usize);
@@ -344,7 +342,7 @@ impl<D: Datatype> History<D> {
         )
     }
 
-    /// Rewrites each read that returned a value in `of`, so that it returns the initial value.
+    /// Replaces every read result that appears in `of` with the initial value.
     pub fn take_reads(&mut self, of: &[Code]) {
         let reads = self.mops.iter_mut().filter(|mop| mop.kind == MopKind::Read);
         for mop in reads.filter(|mop| of.contains(&mop.value)) {

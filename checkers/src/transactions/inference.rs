@@ -140,7 +140,8 @@ pub(crate) enum Origin {
     Nobody,
 }
 
-/// Positions in a key's version order: the first aborted element and the first unwritten element.
+/// The first position in a key's version order whose element came from an aborted transaction, and
+/// the first whose element was never written.
 #[derive(Debug, Default)]
 pub(crate) struct Uncommitted {
     pub aborted: Option<u32>,
@@ -203,7 +204,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
             return Origin::Nobody;
         };
         let txn = self.mop(number).txn;
-        // Check `committed` first, because it is more compact than the transaction rows.
+        // Check `committed` first: it is smaller than `history.txns`, so it is more cache-friendly.
         if self.committed[txn as usize] {
             return Origin::Committed(txn);
         }

@@ -34,7 +34,7 @@ pub(crate) struct List {
     elsewhere: CodeMap,
     /// Transactions that wrote committed elements of the version order, in order.
     chain: Vec<TxnId>,
-    /// Entry `n` is the number of `chain` entries that a read of length `n` has seen.
+    /// A read that returned `n` elements saw the writers in `chain[..included[n]]`.
     included: Vec<u32>,
     uncommitted: Uncommitted,
     /// Transactions that read the whole list or wrote its last element.
@@ -213,8 +213,8 @@ impl List {
             if let Some(Origin::Committed(writer)) = found.last().map(|e| inference.origin(*e)) {
                 inference.edge(writer, txn, WR);
             }
-            // If the read ends with the reader's own append, the version order already gives the
-            // edge.
+            // If the result ends with the reader's own append, a `ww` edge already leads to the
+            // next writer, so no `rw` edge is needed.
             if is_prefix && found.len() == seen.len() {
                 let included = self.included[mop.value as usize] as usize;
                 match self.chain.get(included) {

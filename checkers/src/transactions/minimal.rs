@@ -19,7 +19,7 @@ use crate::history::value::MicroF;
 use crate::{Op, OpType, Process, Value};
 
 /// Adds a minimal example to the first finding of each anomaly. `shown` holds the anomalies of the
-/// full history, and `again` checks a subhistory.
+/// full history, and `again` checks a sub-history.
 pub(crate) fn shrink<D: Datatype>(
     history: &History<D>,
     report: &mut Report,

@@ -9,12 +9,13 @@
 //! - G2-item: any anti-dependencies.
 //!
 //! The search skips anomalies that an earlier result implies, since they rule out no further
-//! models. Each reported cycle therefore includes an edge that its level added.
+//! models. For example, G0-realtime is reported only if its cycle needs a real-time edge.
 //!
-//! Each check takes roughly linear time. G0, G1c and G2-item exist if a strongly connected
-//! component contains a `ww`, `wr` or `rw` edge, respectively. G-nonadjacent applies the same test
-//! to the [`states`] graph. G-single uses reachability queries in batches of 64. For each
-//! component, the search reports the shortest cycle found in [`WITNESS_STEPS_MAX`] steps.
+//! Each check takes roughly linear time. It computes the strongly connected components over the
+//! edge kinds that the cycle may use. G0 needs a `ww` edge inside a component, G1c a `wr` edge, and
+//! G2-item an `rw` edge. G-nonadjacent applies the same test to the [`states`] graph. G-single uses
+//! reachability queries in batches of 64. For each component, the search reports the shortest cycle
+//! found in [`WITNESS_STEPS_MAX`] steps.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::{Anomaly, AnomalySet};
@@ -24,7 +25,6 @@ use crate::graph::reach::{PAIRS_MAX, Reach};
 use crate::graph::{Graph, Kinds, Node, PROCESS, REALTIME, RW, THROUGH, WR, WW};
 use crate::history::sorting::sort_by_number;
 
-/// Maximum number of witnesses per anomaly.
 const WITNESSES_MAX: usize = 8;
 
 /// Stop looking for a shorter witness in a component after examining this many edges.
@@ -189,7 +189,7 @@ impl Levels<'_> {
         nodes.flat_map(out).filter(keep).collect()
     }
 
-    /// Selects each edge that is the only anti-dependency on some cycle.
+    /// Returns the `rw` edges that lie on a cycle with no other `rw` edge.
     fn closed_without_rw(
         &mut self,
         edges: &[Edge],
@@ -202,7 +202,7 @@ impl Levels<'_> {
         let mut left = edges.to_vec();
         sort_by_number(&mut left, |edge| components.of[edge.to as usize].into());
         let mut closed: Vec<Edge> = Vec::new();
-        // One hit per component is enough, so skip the component's remaining edges.
+        // One cycle per component is enough, so skip a component's edges once it has one.
         let mut answered = vec![false; parts.sizes.len()];
         let mut answers = 0;
         for batch in left.chunks(PAIRS_MAX) {

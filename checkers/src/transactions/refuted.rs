@@ -17,7 +17,7 @@ use crate::graph::{PROCESS, REALTIME, RW, THROUGH, WR, WW};
 use crate::transactions::isolation::polygraph::{Form, INIT, Polygraph, WriterPair};
 use crate::transactions::isolation::refutation::{Forced, Refutation, Why};
 
-/// The maximum number of forced orders in a finding's proof and details, respectively.
+/// How many forced write orders a finding lists in its proof, and how many in its details.
 const FORCED_IN_PROOF_MAX: usize = 3;
 const FORCED_KEPT_MAX: usize = 64;
 
@@ -70,7 +70,7 @@ impl<D: Datatype> History<D> {
                     .map(|forced| forced.why.clone()),
             );
         }
-        // Blame the first cycle that has a missed write, because that cycle contains a wrong read.
+        // Blame the first cycle with an `rw` edge, because that edge identifies a wrong read.
         let alternatives = forced.iter().filter_map(|order| order.cycle.as_ref());
         let has_miss = |cycle: &&Vec<Explained>| cycle.iter().any(|edge| edge.step.kind == RW);
         let blamed = [&cycle].into_iter().chain(alternatives).find(has_miss);
@@ -125,7 +125,6 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         explained.collect()
     }
 
-    /// The node of the graph that an event belongs to.
     fn node(&self, event: u32) -> u32 {
         match self.polygraph.form {
             Form::Serial => event,
@@ -198,7 +197,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         };
         let otherwise = match &cycle {
             Some(cycle) => sentence(cycle),
-            None => "one arises however the other writes are ordered".to_owned(),
+            None => "the exact cycle depends on the order of the other writes".to_owned(),
         };
         Some(ForcedOrder {
             why: format!(
@@ -225,7 +224,7 @@ fn forced_summary(labels: &Labels, forced: &[ForcedOrder]) -> String {
         .map(|order| format!("key {}", order.key))
         .collect();
     format!(
-        "the results of {} contradict each other, however the writes to {} are ordered",
+        "the results of {} contradict each other no matter how the writes to {} are ordered",
         words::list(&names),
         words::list(&Vec::from_iter(keys))
     )

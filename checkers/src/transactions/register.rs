@@ -3,8 +3,8 @@
 //!
 //! Values are unique per key, so a read identifies its writer. The version order is only partly
 //! known; see [`versions`]. At read-committed and above, a transaction's write must follow the
-//! version that the transaction read. The opposite order would be a G1c cycle. Weaker levels lack
-//! this rule, so the G0 check uses the rule only if [`Assume::wfr_keys`] is set.
+//! version that the transaction read. The opposite order would be a G1c cycle. Weaker levels allow
+//! G1c, so the G0 check assumes this order only if [`Assume::wfr_keys`] is set.
 
 mod axioms;
 mod explain;
@@ -246,7 +246,6 @@ impl Register {
     }
 
     fn cyclic_versions(&self, key: u32, members: &[u32], inference: &mut Inference<Register>) {
-        /// The maximum number of values to list in the message.
         const NAMED_MAX: usize = 6;
         let history = inference.history;
         inference.cases.add(Anomaly::CyclicVersions, || {

@@ -2,9 +2,9 @@
 //! snapshot isolation need a [search](super::isolation::search). Weaker models are checked against
 //! their [axioms](super::axioms). Proofs that work without a dependency graph are tried first.
 //!
-//! The known part of the version order may be free of anomalies even though every complete order is
-//! invalid. Models are tried from strongest to weakest. If a model holds, all weaker models hold.
-//! If a model fails, all stronger models fail.
+//! A graph without anomalies is not always a proof. The version order is only partly known, and
+//! every way of completing it might create a cycle. Models are tried from strongest to weakest. If
+//! a model holds, all weaker models hold. If a model fails, all stronger models fail.
 
 use super::axioms::{Axiom, Units, axiom, violations};
 use super::evidence::{Evidence, Searched};
@@ -92,7 +92,7 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
         Model::StrongSessionSerializable => {
             (Form::Serial, PROCESS, Anomaly::NonserializableProcess)
         }
-        // There are no predicates, so repeatable read forbids the same cycles.
+        // Without predicate reads, repeatable read forbids the same cycles as serializability.
         Model::Serializable | Model::RepeatableRead => (Form::Serial, 0, Anomaly::Nonserializable),
         Model::StrongSnapshotIsolation => (Form::Snapshot, REALTIME, Anomaly::NonsnapshotRealtime),
         Model::StrongSessionSnapshotIsolation => {
@@ -109,9 +109,9 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
     })
 }
 
-/// Whether the absence of anomalies proves `model`. `is_open` means that some writers are
-/// unordered. Such writers can safely be sorted topologically if the model forbids every cycle. The
-/// same is true if the model ignores anti-dependencies.
+/// Whether the absence of anomalies proves `model`. `is_open` means that the order of some writers
+/// is unknown. That is harmless if the model forbids all cycles or ignores anti-dependencies: the
+/// relevant edges are then acyclic, and any topological sort gives a valid order.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
         Model::StrictSerializable

@@ -1,16 +1,17 @@
 //! Infers dependencies between transactions on sets. Follows Elle (VLDB 2020), section 3, and also
 //! uses the version order revealed by reads.
 //!
-//! Elements are unique per key, and sets only grow. After removing each reader's own adds, the read
-//! results must therefore form a [`Chain`]. A read outside the chain is reported as an incompatible
-//! order. A *class* consists of the elements that first appear in the same set of the chain.
-//! Committed elements that were never read form the last class.
+//! Elements are unique per key, and sets only grow. Apart from each reader's own adds, the read
+//! results must therefore form a [`Chain`] of nested sets. A read outside the chain is reported as
+//! an incompatible order. A *class* consists of the elements that first appear in the same set of
+//! the chain: the reads `{1}` and `{1 2 3}` give the classes `{1}` and `{2 3}`. Committed elements
+//! that were never read form the last class.
 //!
-//! A reader comes after the writers of every class that it saw (`ww` edges, then one `wr`). It
-//! comes before the writers of the next class (one `rw`, then `ww`). The writers of each class
-//! precede the writers of the next class (`ww`). A derived edge keeps every anti-dependency of the
-//! path it represents, so the checker never overstates an anomaly. [`fan`] links only adjacent
-//! classes, so the number of edges is linear in the number of elements and reads.
+//! A reader follows the writers of the last class that it saw (`wr`), and precedes the writers of
+//! the next class (`rw`). The writers of each class precede the writers of the next class (`ww`).
+//! Such an edge may abbreviate a path through other writers, but it omits only `ww` edges. A cycle
+//! thus keeps all its anti-dependencies and never looks like a more severe anomaly. [`fan`] links
+//! only adjacent classes, so the number of edges is linear in the number of elements and reads.
 //!
 //! If the graph is acyclic, any topological order is a valid serial order, because each reader
 //! follows exactly the writers that it saw. Some weaker levels also depend on the unknown order
@@ -44,7 +45,8 @@ struct SetRead {
     precedes_add: bool,
 }
 
-/// A transaction whose adds may be only partly visible, depending on the size of the read.
+/// A transaction with several adds. A read that includes `first` but not `last` saw only part of
+/// it.
 #[derive(Debug, Clone, Copy)]
 struct Torn {
     txn: TxnId,
@@ -59,7 +61,7 @@ struct Torn {
 pub(crate) struct Set {
     /// Read results without the reader's own adds.
     sets: Branches<Chain>,
-    /// Maps a stored result to its entry in `sets`. Used only if the reader added nothing itself.
+    /// Caches the entry in `sets` for each read result, unless the reader also added to the set.
     known: FxHashMap<BranchRef, BranchRef>,
     /// The branch that defines the version order. `moved` holds the size of each read that was
     /// stored in another branch but also fits the main branch.
@@ -75,7 +77,8 @@ pub(crate) struct Set {
     uncommitted: Uncommitted,
     /// Transactions with a committed add that was never read.
     unread: Vec<TxnId>,
-    /// Sorted by the smallest size at which the transaction is partly visible.
+    /// Pairs of `(size, transaction)`, sorted by the size of the smallest set that includes
+    /// `first`.
     torn: Vec<(u32, Torn)>,
     /// Writers that share a class with another writer.
     open: Vec<TxnId>,
@@ -312,7 +315,7 @@ impl Set {
         }
     }
 
-    /// Sorts `torn`, then replaces each entry with the entry that has the largest `whole` so far.
+    /// Sorts `torn` and computes a running maximum by `whole`, so `torn_at` needs only one lookup.
     fn sort_torn(&mut self) {
         sort_by_number(&mut self.torn, |(from, _)| u64::from(*from));
         for at in 1..self.torn.len() {

@@ -30,7 +30,6 @@ use planted_levels::{PLANTED, TXNS, planted, planted_shape};
 use serial_orders::{Keeps, is_explained};
 use simulator::{Level, Shape, simulate};
 
-/// The datatype that transactions operate on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Vocabulary {
     Lists,
@@ -138,19 +137,19 @@ proptest! {
     /// Sets reveal the version order, except between elements that are always read together.
     #[test]
     fn sets_agree_with_trying_every_order(shape in small(Vocabulary::Sets)) {
-        as_by_every_order(&simulate(shape), Vocabulary::Sets)?;
+        matches_brute_force(&simulate(shape), Vocabulary::Sets)?;
     }
 
     /// A sum does not show which increments it includes.
     #[test]
     fn counters_agree_with_trying_every_order(shape in small(Vocabulary::Counters)) {
-        as_by_every_order(&simulate(shape), Vocabulary::Counters)?;
+        matches_brute_force(&simulate(shape), Vocabulary::Counters)?;
     }
 
     /// Registers reveal only part of the version order, so the rest needs a search.
     #[test]
     fn registers_agree_with_trying_every_order(shape in small(Vocabulary::Registers)) {
-        as_by_every_order(&simulate(shape), Vocabulary::Registers)?;
+        matches_brute_force(&simulate(shape), Vocabulary::Registers)?;
     }
 
     #[test]
@@ -160,9 +159,9 @@ proptest! {
     ) {
         let (txns, processes, keys, mops_max) = size;
         let size = Size { txns, processes, keys, mops_max };
-        as_by_every_order(&arbitrary(size, Vocabulary::Sets, seed), Vocabulary::Sets)?;
+        matches_brute_force(&arbitrary(size, Vocabulary::Sets, seed), Vocabulary::Sets)?;
         for vocabulary in [Vocabulary::Lists, Vocabulary::Registers, Vocabulary::Counters] {
-            as_by_every_order(&arbitrary(size, vocabulary, seed), vocabulary)?;
+            matches_brute_force(&arbitrary(size, vocabulary, seed), vocabulary)?;
         }
     }
 }
@@ -183,7 +182,7 @@ const SEARCHED: [(Model, Form, Keeps); 7] = [
 ];
 
 /// Compares the checker's verdicts with a brute-force search over all orders.
-fn as_by_every_order(recording: &Recording, vocabulary: Vocabulary) -> Result<(), TestCaseError> {
+fn matches_brute_force(recording: &Recording, vocabulary: Vocabulary) -> Result<(), TestCaseError> {
     for (claim, form, keeps) in SEARCHED {
         let report = judged(recording, vocabulary, claim);
         let possible = is_explained(recording, vocabulary, form, keeps);
@@ -404,7 +403,6 @@ fn a_minimal_history_still_shows_the_anomaly() {
     assert!(shrunk > 10, "{shrunk}");
 }
 
-/// Whether the edges form a cycle.
 fn is_closed(cycle: &serde_json::Value) -> bool {
     let edges = cycle.as_array().expect("edges");
     let next = edges.iter().cycle().skip(1);
@@ -452,8 +450,8 @@ fn a_refutation_lists_its_forced_orders() {
     assert_eq!(anomalies(&report), ["nonserializable", "nonsnapshot"]);
     assert_eq!(
         report.findings[0].summary,
-        "the results of T1, T2 and T3 contradict each other, however the writes to key :y are \
-         ordered"
+        "the results of T1, T2 and T3 contradict each other no matter how the writes to key :y \
+         are ordered"
     );
     let proof = report.findings[0].proof().expect("a proof");
     assert!(

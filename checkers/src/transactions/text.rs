@@ -48,7 +48,6 @@ impl<D: Datatype> History<D> {
         format!("{open}{dots}{}{close}", shown.join(" "))
     }
 
-    /// Formats the value of a micro-operation.
     pub fn seen_text(&self, mop: &Mop) -> String {
         match mop.kind {
             MopKind::ReadAll => self.elements_text(self.elements(mop)),

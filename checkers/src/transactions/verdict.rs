@@ -89,7 +89,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         self.figures(&mut report, shown, out);
         let is_breach = |anomaly: Anomaly| self.claims.iter().any(|model| breaks(anomaly, *model));
         self.answer(&mut report, out);
-        // Interleave the findings, so that every anomaly appears once before any repeats.
+        // Interleave the findings, so that each anomaly is listed once before any is listed twice.
         let mut ranked: Vec<(usize, Finding)> = Vec::new();
         let mut allowed = Map::new();
         for (anomaly, finding) in findings {
@@ -158,7 +158,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         }
     }
 
-    /// Returns a reason if the check is inconclusive even without anomalies.
+    /// If finding no anomalies is not enough to prove the claims, returns the reason.
     fn doubt(&self) -> Option<String> {
         // Check the budget first, because running out can cause any of the conditions below.
         if let Some((what, exhausted)) = self.cut_short {

@@ -39,7 +39,7 @@ pub struct Times {
 }
 
 impl Times {
-    /// A write has taken effect once it is acknowledged or read.
+    /// A write takes effect no later than its acknowledgment or the first read that returns it.
     pub fn new(history: &History) -> Times {
         let writes = 0..history.write_count() as u32;
         let mut taken: Vec<u64> = writes
@@ -107,8 +107,8 @@ pub struct Arbitration<'h> {
     order: GraphBuilder,
     /// The read that caused each `SEEN` edge.
     readers: Vec<Reason>,
-    /// Reads that returned a value older than a visible write. The value is either the initial
-    /// value or older in real time.
+    /// Stale reads. Each returned the initial value despite a visible write, or returned a write
+    /// that took effect before another visible write began.
     stale: Vec<Overwritten>,
 }
 

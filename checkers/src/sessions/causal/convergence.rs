@@ -12,9 +12,9 @@
 //! transactional consistency*, OOPSLA 2019.
 //!
 //! The checker guesses a topological order of `co`. If every read returns the last visible write in
-//! that order, CCv holds. Otherwise, the checker adds the conflict edges of the mismatched reads
-//! and guesses again. Every later guess respects those edges, so each read mismatches at most once.
-//! For real stores the first guess is nearly correct, so the check takes about one pass.
+//! that order, CCv holds. Otherwise, the checker adds conflict edges for each read that fails this
+//! test, and guesses again. Later guesses respect those edges, so no read fails twice. For real
+//! stores the first guess is nearly correct, so the check takes about one pass.
 
 use super::constraint::{Constraint, settle};
 use super::history::{History, INIT, UnitId};
@@ -30,7 +30,7 @@ use crate::history::sorting::sort_by_number;
 pub enum Violation {
     /// Session order and reads-from are cyclic (CyclicCO).
     CyclicOrder(Vec<Step>),
-    /// A unit read a value that had been overwritten in its past.
+    /// A unit read a value that a write in its causal past had already overwritten.
     Overwritten(Overwritten),
     /// The ordering constraints are cyclic (CyclicCF, CyclicHB).
     CyclicConflicts(Vec<Step>),
@@ -65,7 +65,8 @@ impl Causality {
         };
         let clocks = Clocks::new(history, &sorted, meter)?;
         if history.is_timeless() {
-            // The size of the causal past approximates time and is consistent with causal order.
+            // Without timestamps, sort by the size of the causal past. That size grows along every
+            // causal edge, so the order stays topological.
             sort_by_number(&mut sorted, |unit| clocks.known(*unit).into());
         }
         Ok(Ok(Causality { sorted, clocks }))
@@ -111,8 +112,9 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Finds reads that miss a write that was already read in their causal past. Sorts them by unit.
-/// Writes that the reader's own session made or read are left to the other guarantees.
+/// Finds reads that miss a write even though a unit in their causal past had read it. Ignores the
+/// writes that the reader's own session made or read, since other guarantees cover them. The result
+/// is sorted by unit.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,
@@ -180,7 +182,8 @@ pub fn arbitrate_within(
 }
 
 /// Refines the order `causal` until it satisfies all constraints. The callback `sweep` checks a
-/// candidate order and records any new constraints. It returns only unfixable violations.
+/// candidate order and records any new constraints. It returns only the violations that no
+/// reordering can fix.
 pub(crate) fn refine_order<S>(
     history: &History,
     causal: &[UnitId],

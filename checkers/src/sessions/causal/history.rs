@@ -73,7 +73,6 @@ pub struct Misread {
     pub writer: Option<Span>,
 }
 
-/// A recorded read or write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Access {
     pub key: u32,
@@ -185,7 +184,6 @@ impl Recorder {
         self.units.push(process, span, outcome, end);
     }
 
-    /// Ends the process's current session. The process's next unit starts a new session.
     pub fn end_session(&mut self, process: i64) {
         self.units.end_session(process);
     }
@@ -194,16 +192,14 @@ impl Recorder {
 /// A history of registers, or of transactions on them.
 pub type History = SessionHistory<Registers>;
 
-/// The reads and writes of all units.
 #[derive(Debug, Default)]
 pub struct Registers {
     pub(crate) keys: Interner,
     pub(crate) values: Interner,
     pub(crate) init: ValueId,
-    /// One row per unit, as in `writes`.
+    /// `reads` and `writes` have one row per unit.
     reads: Rows<Read>,
     writes: Rows<Write>,
-    /// The units that write each key, ascending.
     writers: Rows<UnitId>,
     pub(crate) misreads: Vec<Misread>,
     timeless: bool,
@@ -311,7 +307,6 @@ impl History {
             .value(written.map_or(self.data.init, |w| w.value))
     }
 
-    /// The size of one vector clock.
     pub fn clock_bytes(&self) -> u64 {
         4 * self.sessions() as u64
     }

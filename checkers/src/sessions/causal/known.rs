@@ -1,7 +1,7 @@
 //! Finds reads that may be stale with respect to their causal past.
 //!
-//! Take any topological sort of the causal order. If a read returns the last visible write in that
-//! sort, the read is up to date. Only the remaining reads need an exact check.
+//! Take any topological sort of the causal order. A read is up to date if it returns the visible
+//! write that sorts last. Only the remaining reads need an exact check.
 
 use super::history::{History, INIT, Read, UnitId};
 use super::order::{Clocks, ranks};
@@ -51,8 +51,8 @@ pub fn merge_sources(
 /// Calls `suspect` for every read that does not return the last write in its causal past.
 ///
 /// Visits units in the topological order `sorted`, which has good locality. For each read, it scans
-/// the key's writers backwards to the source. If that scan gets long, it checks the last visible
-/// writer of each session instead.
+/// the key's writers, newest first, until it reaches the read's source. If that scan gets long, it
+/// checks the last visible writer of each session instead.
 pub fn sweep(
     history: &History,
     clocks: &Clocks,
@@ -123,12 +123,11 @@ impl<'a> Latest<'a> {
             rank: ranks(sorted),
             writers: vec![NO_WRITER; history.write_count()],
             ranges: (0..history.keys() as u32).map(range).collect(),
-            // With more writers than sessions, one comparison for each session is cheaper.
+            // Beyond this many writers, checking one writer per session is cheaper than scanning.
             scan_max: history.sessions(),
         }
     }
 
-    /// Records the writes of a visited unit.
     fn pass(&mut self, unit: UnitId) {
         for write in self.history.writes(unit) {
             let end = &mut self.ranges[write.key as usize][1];

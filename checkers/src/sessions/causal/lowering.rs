@@ -78,7 +78,7 @@ impl Recording for Lowering {
         Ok(accesses)
     }
 
-    /// The result of a compare-and-set may be just a success flag.
+    /// A completed `cas` may report only a success flag, so use the invocation's arguments.
     fn is_known_from_invocation(&self, op: &Op, _accesses: &Vec<Access>) -> bool {
         op.f == "cas"
     }

@@ -105,7 +105,7 @@ struct Sorting<'a> {
     first_constraint: Vec<u32>,
     turn: &'a dyn Fn(UnitId) -> u64,
     is_done: Vec<bool>,
-    /// Linked lists of blocked units. `first_waiting` has the list head for each blocker.
+    /// For each unit, a linked list of the units that it blocks. `first_waiting` holds the heads.
     waiting: Vec<(UnitId, u32)>,
     first_waiting: Vec<u32>,
     ready: BinaryHeap<Reverse<(u64, UnitId)>>,
@@ -135,8 +135,8 @@ impl Sorting<'_> {
             .find(|step| !self.is_done[step.source as usize])
     }
 
-    /// Finds a short cycle among the blocked units. First follows the chain of blockers to find any
-    /// cycle. Then returns the shortest cycle that shares a step with the first cycle.
+    /// Finds a short cycle among the blocked units. Follows the chain of blockers until it loops,
+    /// then looks for the shortest cycle through any edge of that loop.
     fn cycle(&self) -> Vec<Step> {
         let history = self.history;
         let next_of = |session: u32| {
@@ -252,7 +252,6 @@ impl Clocks {
         &self.rows[row * self.sessions..(row + 1) * self.sessions]
     }
 
-    /// The size of the unit's causal past.
     pub fn known(&self, unit: UnitId) -> u32 {
         self.known[unit as usize]
     }

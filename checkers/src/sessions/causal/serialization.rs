@@ -12,9 +12,10 @@
 //! WriteHBInitRead in Bouajjani et al., POPL 2017, and the read-write closure in Wei et al.,
 //! *Verifying PRAM consistency over read/write traces*, 2013.
 //!
-//! The checker works in passes, which avoids computing a transitive closure. Each pass places every
-//! unit of the session after its predecessors. If a read would return the wrong write, the pass
-//! adds constraints for the next pass. A pass without new constraints has found a serialization.
+//! The checker works in passes, which avoids computing a transitive closure. Each pass builds a
+//! candidate order by placing every unit after its predecessors. If a read would return the wrong
+//! write, the pass adds constraints for the next pass. A pass without new constraints has found a
+//! serialization.
 
 use super::constraint::{Constraint, settle};
 use super::convergence::{Overwritten, Violation};
@@ -93,7 +94,7 @@ enum State {
 /// A depth-first search frame. `looked_at` counts the predecessors visited.
 struct Frame {
     unit: UnitId,
-    /// The edge to the previous frame's unit, or `None` for session order.
+    /// The edge from `unit` to the parent frame's unit, or `None` for a session-order edge.
     step: Option<Step>,
     looked_at: usize,
 }
@@ -144,7 +145,7 @@ impl Pass<'_> {
         });
     }
 
-    /// Returns direct predecessor number `at` of `unit`, and the edge that connects the two units.
+    /// Returns the direct predecessor of `unit` at index `at`, and the edge between them.
     fn before(&self, unit: UnitId, at: usize) -> Option<(UnitId, Option<Step>)> {
         let previous = self.history.previous(unit);
         if let (Some(previous), 0) = (previous, at) {

@@ -235,7 +235,7 @@ fn values_written_twice_are_ambiguous() {
     assert_eq!(
         history.reads(3).len(),
         1,
-        "a write that failed is not a second one"
+        "a failed write does not count as a duplicate"
     );
 }
 

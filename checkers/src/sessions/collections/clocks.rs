@@ -22,7 +22,7 @@ pub(super) struct Clocks {
     rows: Vec<u32>,
 }
 
-/// Finds the units whose elements `read` returned, and keeps the last unit of each session.
+/// For each session, finds the last unit that added one of the elements that `read` returned.
 pub(super) fn latest(history: &History, read: &Read) -> Vec<u32> {
     let mut units: Vec<u32> = history
         .shown(read)

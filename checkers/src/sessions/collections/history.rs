@@ -152,7 +152,6 @@ pub(super) struct Misread {
 
 pub(super) type History = SessionHistory<Collections>;
 
-/// The adds and reads of all units.
 #[derive(Debug, Default)]
 pub(super) struct Collections {
     pub keys: Interner,

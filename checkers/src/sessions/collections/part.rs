@@ -14,7 +14,7 @@ use crate::sessions::calls::Recording;
 use crate::sessions::causal::history::Outcome;
 use crate::sessions::judge::{Judged, Mark};
 
-/// Returns the units on a shortest causal path, by adding a back edge and searching for a cycle. If
+/// Finds a causal path from `from` to `to` by adding the reverse edge and searching for a cycle. If
 /// causality is already cyclic, the search may find an unrelated cycle, which is harmless.
 fn path(history: &History, from: u32, to: u32, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
     if history.session_of(from) == history.session_of(to) {
@@ -43,8 +43,8 @@ impl History {
         Ok(None)
     }
 
-    /// Finds a second read that contains `add` and has at most as many elements as `read`. Returns
-    /// the unit of the second read, and a unit whose element the second read missed but `read` saw.
+    /// Finds another read that contains `add` and is no longer than `read`. Returns two units: the
+    /// writer of an element that only `read` contains, and the other reader.
     fn apart(&self, read: &Read, add: AddId, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let long = self.shown(read);
         for other in self
@@ -120,8 +120,8 @@ impl Judged for History {
         let ambiguous = self.data.ambiguous;
         if ambiguous > 0 {
             return Some(format!(
-                "{ambiguous} elements were added more than once, so their writers are unknown; \
-                 add unique elements"
+                "duplicate adds make it impossible to identify the writer of {ambiguous} of the \
+                 elements; add unique elements"
             ));
         }
         let has_reads = !self.data.reads.all().is_empty();

@@ -2,8 +2,8 @@
 //! every read must return a prefix of that order. This is "prefix sequential" in Viotti & Vukolić,
 //! *Consistency in non-transactional distributed storage systems*, ACM CSUR 2016.
 //!
-//! Each read of a key must therefore contain all smaller reads of that key. For each read, an extra
-//! graph node (a waypoint) orders the returned elements before the missing elements.
+//! Of any two reads of a key, the larger result must therefore contain the smaller. For each read,
+//! an extra graph node (a waypoint) orders the returned elements before the missing elements.
 
 use super::history::{AddId, History, Read};
 use super::own_order;

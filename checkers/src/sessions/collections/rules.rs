@@ -6,7 +6,7 @@
 //! - Read your writes, monotonic reads: the elements that its session added or read earlier.
 //! - Monotonic writes: for each returned add, the earlier adds of the same session.
 //! - Writes follow reads: for each returned add, the elements its writer had read, transitively.
-//! - PRAM: the reader's own adds, and each other session's adds up to the latest add seen.
+//! - PRAM: the reader's own adds, the adds it has seen, and their sessions' earlier adds.
 //! - Causal: all adds in its causal past.
 //!
 //! The order of a list must also respect these dependencies. Under PRAM and causal memory, a
@@ -244,8 +244,9 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// Returns `(session, n)` pairs. The read must include the elements from the first `n` units of
-    /// that session. The guarantee determines whether added or observed elements count.
+    /// Returns `(session, n)` pairs. The read must include every element that the first `n` units
+    /// of `session` added. For monotonic reads and writes-follow-reads, it must include every
+    /// element that those units read instead.
     fn must(&mut self, session: u32, read: &Read) -> Vec<(u32, u32)> {
         use Model::*;
         let history = self.history;
@@ -282,7 +283,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Under PRAM, detects a read of an element that the same session only adds later.
+    /// Under PRAM, detects a session that reads one of its own elements before adding it.
     fn own_later(&self, session: u32, read: &Read) -> Option<Violation> {
         let history = self.history;
         if self.guarantee != Model::Pram || !self.is_serial {
@@ -356,7 +357,7 @@ impl Rules<'_> {
     ) -> Result<Option<Violation>, Exhausted> {
         let history = self.history;
         let shown = history.shown(read);
-        // The combined causal past of the elements so far. Later elements must lie outside it.
+        // The combined causal past of the elements so far. No later element may be in this past.
         let mut past = vec![0; history.sessions()];
         for (at, add) in shown.iter().enumerate() {
             meter.step(0)?;

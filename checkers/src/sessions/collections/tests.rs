@@ -399,7 +399,7 @@ fn objects(is_ordered: bool, test: impl Fn(&Object)) {
 }
 
 #[test]
-fn collections_that_keep_their_promises_are_never_flagged() {
+fn correct_collections_are_never_flagged() {
     for is_ordered in [false, true] {
         objects(is_ordered, |collections| {
             let flagged = |store, broken: &[_]| collections.is_flagged_only_for(store, broken);

@@ -34,6 +34,6 @@ pub(super) enum Why {
     ReadBefore,
     /// The element is in the reader's past.
     Known,
-    /// Another read of at most the same size includes the element.
+    /// Another read includes the element, although its result is no larger than this one.
     Shorter,
 }

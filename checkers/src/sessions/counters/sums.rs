@@ -2,7 +2,8 @@
 //!
 //! Subset sum is NP-complete (Karp 1972), so the search is exhaustive only if there are few adds.
 //! Otherwise, the checker uses dynamic programming on each read, provided the range of sums is
-//! small. If reads must be monotonic, it chooses adds greedily, which may be inconclusive.
+//! small. If reads must be monotonic, it chooses adds greedily instead, and may fail to reach a
+//! verdict.
 
 use std::collections::BTreeMap;
 
@@ -209,7 +210,8 @@ impl Pool {
         if !(0..=range).contains(&wanted) {
             return Ok(Some(false));
         }
-        // Every sum is reachable if each amount is <= 1 + the total of all smaller amounts.
+        // The reachable sums have no gaps if each amount is at most one more than the total of all
+        // smaller adds, as in 1, 2, 4.
         let mut below = 0;
         let is_dense = amounts.iter().all(|(amount, count)| {
             let is_next = *amount <= below + 1;

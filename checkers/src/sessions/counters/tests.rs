@@ -106,7 +106,7 @@ fn calls() -> impl Strategy<Value = Recording> {
     prop::collection::vec(call, 1..=9).prop_map(|calls| {
         let mut recording = Recording::default();
         for (at, (process, added, read, luck)) in (0..).zip(calls) {
-            // An unknown outcome ends a process, so such a call gets its own process.
+            // A process stops after an unknown outcome, so give each such call a new process.
             let (f, value) = added.map_or(("read", read), |added| ("add", added));
             if luck > 0 {
                 recording.call(process, f, value);
@@ -174,7 +174,7 @@ fn counters(amount: fn(usize) -> i64, test: impl Fn(&Object)) {
 }
 
 #[test]
-fn counters_that_keep_their_promises_are_never_flagged() {
+fn correct_counters_are_never_flagged() {
     let amounts: [fn(usize) -> i64; 3] = [|_| 1, |w| 1 + w as i64 % 5, |w| w as i64 % 7 - 3];
     for amount in amounts {
         counters(amount, |counters| {
@@ -192,7 +192,7 @@ fn counters_that_keep_their_promises_are_never_flagged() {
 
 /// Only these two guarantees are tested, because a sum hides which adds it includes.
 #[test]
-fn own_adds_and_earlier_reads_that_are_missed_are_caught() {
+fn read_your_writes_and_monotonic_reads_violations_are_caught() {
     counters(
         |_| 1,
         |counters| counters.is_caught_at_each_of(&[ReadYourWrites, MonotonicReads]),

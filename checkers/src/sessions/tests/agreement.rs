@@ -84,7 +84,7 @@ fn writes_that_overlap_may_have_any_order() {
 
 /// A write with an unknown outcome can take effect at any time until it is first read.
 #[test]
-fn an_indefinite_write_is_as_old_as_its_first_read() {
+fn an_indefinite_write_takes_effect_by_its_first_read() {
     let mut recording = Recording::default();
     recording.invoke(0, "write", 1);
     recording.info(0, "write", 1);
@@ -118,7 +118,7 @@ fn a_completion_alone_does_not_say_when_its_write_began() {
 
 /// For each guarantee, two sessions disagree on the order of two writes.
 #[test]
-fn sessions_that_disagree_break_the_guarantee_they_rest_on() {
+fn disagreement_on_write_order_violates_the_matching_guarantee() {
     let own_writes = calls(&[
         (0, "write", 1, Some(9)),
         (0, "read", 1, Some(8)),

@@ -22,7 +22,6 @@ enum Does {
     Cas(usize),
 }
 
-/// A generated call.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Drawn {
     process: i64,
@@ -60,7 +59,6 @@ pub(super) fn drawn() -> impl Strategy<Value = Vec<Drawn>> {
     prop::collection::vec(call, 4..=9)
 }
 
-/// A call with its values and times.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Call {
     /// A process starts a new session after an indefinite call.

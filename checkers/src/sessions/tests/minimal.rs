@@ -127,7 +127,7 @@ fn an_impossible_read_keeps_its_writer() {
 
 /// If time runs out during shrinking, the result is larger but the verdict is the same.
 #[test]
-fn time_that_runs_out_changes_no_answer() {
+fn a_timeout_while_shrinking_keeps_the_verdict() {
     let recording = calls(&[
         (1, "write", 1, Some(1)),
         (1, "write", 1, Some(2)),

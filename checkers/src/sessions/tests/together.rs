@@ -146,7 +146,7 @@ proptest! {
 
 /// Two guarantees require opposite orders for the same pair of writes.
 #[test]
-fn no_order_is_monotonic_and_has_the_own_write() {
+fn monotonic_reads_and_read_your_writes_can_conflict() {
     let recording = calls(&[
         (0, "write", 1, Some(1)),
         (1, "write", 1, Some(2)),
@@ -177,7 +177,7 @@ fn no_order_is_monotonic_and_has_the_own_write() {
 /// Together, the four guarantees imply causal consistency. The session that wrote 2 had read 1, so
 /// every session must treat 2 as the newer value.
 #[test]
-fn all_four_together_keep_causality() {
+fn all_four_guarantees_imply_causal_consistency() {
     let recording = calls(&[
         (0, "write", 1, Some(1)),
         (1, "read", 1, Some(1)),

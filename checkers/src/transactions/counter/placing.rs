@@ -1,12 +1,13 @@
 //! Searches for a serial order of counter transactions that explains every read. Dependencies alone
 //! cannot prove that such an order exists.
 //!
-//! A transaction can be placed when its predecessors are placed and its reads match the current
-//! values. Read-only transactions are placed immediately. Writers are tried in completion order,
-//! with backtracking. Transactions that may not have committed are tried last. The search abandons
-//! a branch if a monotonic counter overshoots a value that an unplaced read needs. Counter values
-//! depend only on the set of placed transactions, so each set is tried once. The search is
-//! exhaustive unless it hits the step limit.
+//! The search builds the order by *placing* one transaction at a time. A transaction can go next if
+//! its predecessors are placed and its reads match the current values. Read-only transactions are
+//! placed immediately. Writers are tried in completion order, with backtracking. Transactions that
+//! may not have committed are tried last. The search abandons a branch if a monotonic counter
+//! passes a value that an unplaced transaction still has to read. Counter values depend only on the
+//! set of placed transactions, so each set is tried once. The search is exhaustive unless it hits
+//! the step limit.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +135,7 @@ struct Placing<'a, 'h> {
     /// The number of committed transactions still to place.
     left: usize,
     /// These three fields are indexed by key. `signs` is 1 or -1 for a monotonic counter. `awaited`
-    /// counts the results of unplaced reads, with each result multiplied by the sign.
+    /// is the multiset of values that unplaced transactions must read, multiplied by the sign.
     values: Vec<i128>,
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,
@@ -217,8 +218,8 @@ impl<'a, 'h> Placing<'a, 'h> {
         needs.all(|(key, value)| self.values[*key] == *value)
     }
 
-    /// Called once all predecessors of `node` are placed. A transaction becomes ready, while a
-    /// waypoint releases its successors.
+    /// Called once all predecessors of `node` are placed. A transaction becomes ready, whereas a
+    /// waypoint counts as placed immediately.
     fn reach(&mut self, node: Node) {
         let mut reached = vec![node];
         while let Some(node) = reached.pop() {
@@ -298,7 +299,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         }
     }
 
-    /// Whether `txn` moved a monotonic counter beyond a value that an unplaced read needs.
+    /// Whether `txn` moved a monotonic counter past a value that has yet to be read.
     fn is_past(&self, txn: TxnId) -> bool {
         self.effect(txn).adds.iter().any(|(key, _)| {
             let next = self.awaited[*key].keys().next();
@@ -389,8 +390,8 @@ impl<'a, 'h> Placing<'a, 'h> {
         let history = self.evidence.history;
         let (placed, stuck) = self.furthest;
         let summary = format!(
-            "no order of the transactions{how} gives the sums that were read. The best order \
-             places {placed} of them and fails at {}",
+            "no order of the transactions{how} gives the sums that were read. The longest valid \
+             sequence includes {placed} of them and gets stuck at {}",
             history.txn_name(stuck)
         );
         let details = json!({ "transactions": [history.txn_json(stuck)], "placed": placed });

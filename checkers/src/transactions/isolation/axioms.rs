@@ -22,7 +22,7 @@ pub struct Demands {
 /// The first and last read of a key by one transaction.
 #[derive(Clone, Copy)]
 struct Reading {
-    /// The entry is only valid while this is the current unit.
+    /// The reader. Entries left over from other units are ignored.
     unit: UnitId,
     first: u32,
     last: u32,

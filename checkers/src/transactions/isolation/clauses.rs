@@ -1,6 +1,7 @@
 //! Learned clauses with two watched literals (Moskewicz et al., *Chaff*, DAC 2001).
 
-/// One side of a choice, encoded as `2 * choice + one_first`. Edges are tagged with their literal.
+/// One of the two write orders of a choice, encoded as `2 * choice + one_first`. Each edge is
+/// tagged with the literal that added it.
 pub(crate) type Literal = u32;
 
 pub(crate) fn literal(choice: u32, one_first: bool) -> Literal {
@@ -26,7 +27,6 @@ pub(crate) enum ClauseStatus {
 }
 
 impl Clauses {
-    /// Adds the watch lists for a new choice.
     pub fn add_choice(&mut self) {
         self.watched.extend([Vec::new(), Vec::new()]);
     }
@@ -55,8 +55,8 @@ impl Clauses {
         &self.literals[begin as usize..end as usize]
     }
 
-    /// Visits the clauses that watch `lost`, which just became false under the assignment `value`.
-    /// Appends unit clauses to `units`. Returns as soon as it finds a conflicting clause.
+    /// Call this when the literal `lost` becomes false. Visits the clauses that watch it, appends
+    /// unit clauses to `units`, and returns the first conflicting clause.
     pub fn lose(
         &mut self,
         lost: Literal,

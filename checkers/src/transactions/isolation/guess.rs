@@ -1,10 +1,10 @@
 //! Guesses an initial order of events by greedy simulation.
 //!
-//! An event is runnable when three conditions hold. Its known predecessors have run, every version
-//! that it overwrites has been fully read, and all earlier versions are written. The runnable event
-//! with the earliest deadline goes first. If every event is blocked, one runs anyway, and the
-//! search repairs the order later. The simulation is about as cheap as a sort. For a correct store,
-//! its result is close to the real order.
+//! An event is runnable once its known predecessors have run. A write must also wait for all
+//! readers of the version that it overwrites, and for the writers of all older versions. The
+//! runnable event with the earliest deadline goes first. If every event is blocked, one runs
+//! anyway, and the search repairs the order later. The simulation is about as cheap as a sort. For
+//! a correct store, its result is close to the real order.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -15,7 +15,7 @@ use super::windows::Windows;
 use crate::graph::Node;
 use crate::graph::topology::Choose;
 
-/// Maximum number of events woken per key at once. Events with later deadlines rarely go first.
+/// How many waiting events to wake per key, earliest deadline first. The rest rarely run next.
 const WOKEN_MAX: usize = 8;
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub(super) struct Guess<'p, 'g> {
     /// The number of remaining readers of each version.
     left: Vec<u32>,
     /// Indexed by key. `top` is the current version, and `holder` is the running transaction that
-    /// will overwrite `top`. `written` is the length of the committed prefix of `finishing(key)`.
+    /// will overwrite `top`. The first `written` writes in `finishing(key)` have committed.
     top: Vec<Version>,
     holder: Vec<u32>,
     written: Vec<u32>,

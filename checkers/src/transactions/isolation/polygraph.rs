@@ -1,15 +1,16 @@
 //! The polygraph of register transactions with an unknown version order (Papadimitriou, *The
 //! serializability of concurrent database updates*, JACM 1979).
 //!
-//! A polygraph has known edges and *choices*. A choice orders two writers of a key: the first
-//! writer and all its readers precede the second writer. A level holds iff some assignment of the
-//! choices leaves the graph acyclic.
+//! A polygraph has known edges and *choices*. A choice decides which of two writers of a key goes
+//! first. That writer, and every reader of its value, must then precede the other writer. A level
+//! holds iff some assignment of the choices leaves the graph acyclic.
 //!
 //! For serializability, each transaction is one event. For snapshot isolation, a transaction has a
 //! snapshot event and a commit event (Zhang et al., *Viper*, EuroSys 2023). Dependencies lead from
-//! a commit to a snapshot, and anti-dependencies lead the other way. A cycle of events therefore
-//! never has two anti-dependencies in a row. Consistent prefix uses the same events, but it orders
-//! only the commits of conflicting writers (Cerone, Bernardi & Gotsman, CONCUR 2015).
+//! a commit to a snapshot, and anti-dependencies lead the other way. An anti-dependency thus ends
+//! at a commit, where no other anti-dependency can start, so a cycle never has two in a row.
+//! Consistent prefix uses the same events, but it orders only the commits of conflicting writers
+//! (Cerone, Bernardi & Gotsman, CONCUR 2015).
 
 use crate::graph::rows::Rows;
 use crate::graph::topology::Tagged;
@@ -29,7 +30,7 @@ pub(crate) enum Form {
 
 /// The source of a read of the initial value.
 pub(crate) const INIT: u32 = u32::MAX;
-/// The source of a blind write, which reads nothing.
+/// The source of a blind write, whose transaction did not read the key.
 pub(crate) const NOTHING: u32 = u32::MAX - 1;
 
 /// A transaction's external read and final write of one key.
@@ -42,7 +43,7 @@ pub(crate) struct Access {
     pub writes: bool,
 }
 
-/// A choice between the two orders (sides) of a pair of writers. Side `true` puts `one` first.
+/// A choice of which writer goes first. Each option is a *side*; side `true` puts `one` first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct WriterPair {
     pub key: u32,
@@ -145,7 +146,6 @@ pub(crate) struct Polygraph<'g> {
     pub form: Form,
     /// The known edges. Transactions are numbered before waypoints.
     pub graph: &'g Graph,
-    /// The edge kinds to include.
     pub mask: Kinds,
     pub accesses: &'g Accesses,
 }
@@ -213,7 +213,7 @@ impl Polygraph<'_> {
         edges
     }
 
-    /// Fills `edges` for one side of a choice. The first writer and its readers precede the second.
+    /// Fills `edges` with edges from the earlier writer and its readers to the later writer.
     pub fn edges(&self, choice: WriterPair, one_first: bool, tag: u32, edges: &mut Vec<Tagged>) {
         edges.clear();
         let (first, second) = choice.side(one_first);

@@ -35,7 +35,7 @@ impl Refutation {
                 continue;
             }
             if let Some(Why::Cycle(cycle)) = why.get(&(tag / 2)) {
-                // Skip the edge of the rejected side, which was assumed only to derive the cycle.
+                // Skip this choice's own edge. It is hypothetical: it belongs to the rejected side.
                 let others = cycle.iter().map(|edge| edge.tag);
                 needed.extend(others.filter(|other| *other / 2 != tag / 2));
             }

@@ -1,14 +1,15 @@
 //! Replays transactions in a candidate order to find the accesses that contradict that order.
 //!
-//! Keys are replayed independently. Once a key passes, it is skipped until one of its events moves.
+//! Keys are replayed independently. A key with no contradictions is skipped until one of its events
+//! moves.
 
 use super::polygraph::{Form, INIT, NOTHING, Polygraph, WriterPair};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::Topology;
 
-/// The maximum number of intervening writers to report per stale read. A single writer is enough to
-/// make progress, but reporting more reduces the number of rounds.
+/// For a stale read, how many of the missed writes to report. One is enough to make progress, but
+/// reporting more reduces the number of rounds.
 const BETWEEN_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -43,7 +44,6 @@ impl<'p, 'g> Replay<'p, 'g> {
         (self.is_stale.len() + self.below.len() * size_of::<u32>()) as u64
     }
 
-    /// Marks all keys for replay.
     pub fn renew(&mut self) {
         self.is_stale.fill(true);
     }

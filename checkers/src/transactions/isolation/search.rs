@@ -29,10 +29,10 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::{GIVEN, Tagged, Topology};
 
-/// Maximum number of guesses. Each guess builds on the choices forced in earlier rounds.
+/// How many times to guess an order. Each guess respects the choices forced in earlier rounds.
 const GUESSES_MAX: u32 = 16;
 
-/// Guess again if more than `1 / FORCED_SHARE` of the violated choices were forced.
+/// Guess again if over `1 / FORCED_SHARE` of the violated choices had only one possible side.
 const FORCED_SHARE: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,7 +121,8 @@ pub(crate) fn decide(
         if !search.add(&open, meter)? {
             return Ok(Err(search.refutation()));
         }
-        // If many choices were forced, guessing again is cheaper than solving.
+        // Forced choices add edges that improve the next guess. If there are many, guessing again
+        // is cheaper than running the solver.
         if guesses > 0 && (search.trail.len() - forced) * FORCED_SHARE > open.len() {
             guesses -= 1;
             continue;
@@ -198,7 +199,7 @@ impl<'p, 'g> Search<'p, 'g> {
                 // The current assignment is consistent, so backtracking cannot conflict.
                 self.back_to(0, meter)?;
             }
-            // Above level 0, a cycle may depend on decisions, so pruning would be unsound.
+            // Prune only at level 0. At higher levels, a cycle may depend on a tentative decision.
             if self.level() == 0 && !self.prune(number, *choice, meter)? {
                 return Ok(false);
             }

@@ -49,7 +49,7 @@ struct Sweep<'h> {
     causal: &'h [UnitId],
     /// Each unit's position in the candidate order.
     rank: &'h [u32],
-    /// For each unit, a bit set of this batch's writers that causally precede or equal the unit.
+    /// For each unit, a bit set of this batch's writers in its causal past, including itself.
     known: Vec<u64>,
     /// For each key, its writers in this batch.
     writing: Vec<u64>,

@@ -1,4 +1,5 @@
-//! Narrows each event's time window by propagating bounds along edges and through version zones.
+//! Narrows the time window in which each event can have happened. An event cannot happen before its
+//! predecessors or after its successors. The order of each key's versions gives further bounds.
 
 use super::polygraph::Polygraph;
 use super::versions::{NOBODY, Versions};
@@ -11,7 +12,6 @@ const ROUNDS_MAX: usize = 8;
 /// Stop when a round narrows fewer than `accesses / NARROWED_SHARE` windows.
 const NARROWED_SHARE: usize = 8;
 
-/// The earliest and latest possible time of each event.
 #[derive(Debug, Clone)]
 pub(super) struct Windows {
     pub earliest: Vec<u32>,
@@ -50,7 +50,7 @@ impl Windows {
         let all = polygraph.accesses.all();
         let commit = |number: u32| polygraph.events_of(all[number as usize].txn)[1] as usize;
         let mut narrowed = 0;
-        // The deadline for all accesses to each written version.
+        // For each version, the time by which all its accesses must have happened.
         let mut through = vec![u32::MAX; all.len()];
         let mut starting = Vec::new();
         for key in 0..polygraph.accesses.keys() {

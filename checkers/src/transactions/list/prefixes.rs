@@ -8,7 +8,7 @@ use crate::transactions::branches::{BRANCHES_TRIED_MAX, Branch, BranchRef, Branc
 use crate::transactions::codes::{Code, Codes, NIL};
 use crate::transactions::part::ValueRef;
 
-/// A maximal list, which also represents all its prefixes.
+/// The longest list of a branch. Every other list in the branch is a prefix of it.
 #[derive(Debug, Default)]
 pub(crate) struct Prefixes {
     elements: Vec<Code>,

@@ -22,7 +22,7 @@ struct Touch {
 }
 
 impl List {
-    /// Reports the first transaction that saw the list shrink in real-time order.
+    /// Reports the first transaction that saw a shorter list than an already completed one did.
     pub(super) fn check_real_time(
         &self,
         key: u32,
@@ -51,8 +51,8 @@ impl List {
                 let found = history.elements_text(&order[..touch.first as usize]);
                 let name = history.key_text(key);
                 let summary = format!(
-                    "{} found key {name} = {found}, though {} had already seen or written a \
-                     longer list before that transaction began",
+                    "{} saw key {name} = {found}, though {} had seen or written a longer list in \
+                     an earlier transaction",
                     history.who(touch.txn),
                     history.who(before.txn),
                 );

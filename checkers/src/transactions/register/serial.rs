@@ -2,8 +2,10 @@
 //!
 //! A transaction can run if its reads match the current versions. It must also wait for all other
 //! readers of the versions that it overwrites. Most transactions run as soon as they can. The
-//! exception is a transaction whose blind write is read later. Such transactions wait until some
-//! completion forces a decision. The search then runs one of them and backtracks at a dead end.
+//! exception is a blind write (a write without a prior read of the key) whose value is read later:
+//! its place in the version order must be guessed. Such transactions wait until the simulation
+//! reaches the completion of a transaction that has not run. The search then picks a waiting
+//! transaction, and backtracks if that leads to a dead end.
 //!
 //! Finding an order proves strict serializability far more cheaply than building the dependency
 //! graph. The search gives up early, so failure is inconclusive.
@@ -17,14 +19,13 @@ use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{NOBODY, Store, Touch};
 
-/// The search gives up after `RUNS_MAX * completed transactions + RUNS_MORE` runs.
+/// The search may run `RUNS_MAX` transactions per completion so far, plus `RUNS_MORE` in total.
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 
 /// Maximum number of entries that the heuristics scan per list. Most blockers show up early.
 const SCAN_MAX: usize = 32;
 
-/// A backtracking point.
 #[derive(Debug, Clone, Copy)]
 struct Decision {
     /// The length of `Run::order` at this point.
@@ -49,7 +50,7 @@ struct Run<'h> {
     ended: usize,
     choices: Vec<Decision>,
     candidates: Vec<TxnId>,
-    /// How often each transaction was blamed for a dead end. The most blamed is tried first.
+    /// How often each transaction was blamed for a dead end. Higher counts are tried first.
     missed: Vec<u32>,
     runs: usize,
 }
@@ -112,7 +113,7 @@ impl<'h> Run<'h> {
         }
     }
 
-    /// Whether `txn` can run without a backtracking point.
+    /// Whether `txn` can run now, with no alternative order to try later.
     fn may_run_at_once(&self, txn: TxnId) -> bool {
         let mut touches = self.store.touches.of(txn).iter();
         !touches.any(|touch| self.store.is_open(touch)) && self.store.can_run(txn)
@@ -212,7 +213,8 @@ impl<'h> Run<'h> {
     }
 
     /// Whether `txn` is blocked by a transaction that satisfies `is_one`. A transaction waits for
-    /// its sources, and for the remaining readers of each version that it overwrites.
+    /// the writers of the values it reads, and for the remaining readers of each version that it
+    /// overwrites.
     fn awaits(&self, txn: TxnId, is_one: &impl Fn(&TxnId) -> bool) -> bool {
         let mut touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         touches.any(|touch| {

@@ -1,7 +1,7 @@
 //! Stores the sets read from one key as chains of nested sets.
 //!
-//! A chain orders its elements so that every stored set is a prefix. The elements between the ends
-//! of two prefixes can be reordered freely. Reordering them lets a new set become a prefix too.
+//! A chain orders its elements so that every stored set is a prefix. For example, `[1 2 3]` stores
+//! `{1}` and `{1 2 3}`. To store `{1 3}` as well, the chain is reordered to `[1 3 2]`.
 
 use std::collections::BTreeSet;
 

@@ -32,7 +32,7 @@ fn all_looked_at(recording: &Recording, claim: Model, sessions_only: bool) -> Va
 
 proptest! {
     #[test]
-    fn axioms_alone_prove_nothing_that_is_wrong(
+    fn proofs_by_axioms_are_sound(
         size in (1u64..=5, 1u64..=4, 1u64..=3, 1u64..=4),
         sessions_only: bool,
         seed: u64,
@@ -50,7 +50,7 @@ proptest! {
 }
 
 #[test]
-fn axioms_alone_tell_planted_levels_apart() {
+fn axioms_alone_distinguish_planted_levels() {
     for seed in 0..10 {
         for (level, ..) in PLANTED {
             let recording = planted(level, Vocabulary::Registers, seed);

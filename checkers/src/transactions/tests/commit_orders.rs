@@ -12,7 +12,6 @@ struct Oracle {
     keeps_sessions: bool,
 }
 
-/// A partially built commit order.
 #[derive(Clone, Default)]
 struct Order {
     placed: Vec<usize>,
@@ -20,7 +19,7 @@ struct Order {
     lists: HashMap<i64, Vec<(usize, Vec<i64>)>>,
     /// The transactions that each placed transaction saw.
     seen: HashMap<usize, Vec<usize>>,
-    /// Reads that miss their own transaction's appends. They only constrain the order.
+    /// Reads that miss their own transaction's appends. Each must still be a prefix of its list.
     shown: Vec<(i64, Vec<i64>)>,
 }
 
@@ -171,7 +170,7 @@ const WEAK: [(Model, Axiom); 3] = [
     (TransactionalCausal, Axiom::Causal),
 ];
 
-fn as_by_every_commit_order(recording: &Recording) -> Result<(), TestCaseError> {
+fn matches_commit_order_oracle(recording: &Recording) -> Result<(), TestCaseError> {
     for (claim, level) in WEAK {
         for keeps_sessions in [false, true] {
             let report = judged_in(recording, Vocabulary::Lists, claim, keeps_sessions);
@@ -199,7 +198,7 @@ proptest! {
     fn weak_levels_of_lists_agree_with_trying_every_order_of_commits(
         shape in small(Vocabulary::Lists),
     ) {
-        as_by_every_commit_order(&simulate(shape))?;
+        matches_commit_order_oracle(&simulate(shape))?;
     }
 
     #[test]
@@ -209,7 +208,7 @@ proptest! {
     ) {
         let (txns, processes, keys, mops_max) = size;
         let size = Size { txns, processes, keys, mops_max };
-        as_by_every_commit_order(&arbitrary(size, Vocabulary::Lists, seed))?;
+        matches_commit_order_oracle(&arbitrary(size, Vocabulary::Lists, seed))?;
     }
 }
 

@@ -7,7 +7,8 @@ use super::*;
 use crate::check::Assume;
 use crate::testing::recording::ints;
 
-/// `(process, read length)`, where `None` means an append. A busy process completes its call.
+/// `(process, read length)`, where `None` means an append. If the process has a pending call, the
+/// step completes that call instead.
 type Step = (i64, Option<u8>);
 
 /// Transactions of one micro-operation on one list.
@@ -58,7 +59,7 @@ fn judged(recording: &Recording, claim: Model, linearizable_keys: bool) -> Valid
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, ..ProptestConfig::default() })]
 
-    /// With one list and one operation per transaction, the check equals strict serializability.
+    /// With one list and one operation per transaction, this is the same as strict serializability.
     #[test]
     fn one_list_is_strictly_serializable(
         steps in vec((0i64..3, prop::option::of(0u8..5)), 2..16)
@@ -71,7 +72,7 @@ proptest! {
 
 /// Two lists can each be linearizable without being strictly serializable together.
 #[test]
-fn lists_are_linearizable_each_by_itself() {
+fn linearizability_is_checked_per_list() {
     let list =
         |f: &str, key: i64, value: Value| Value::List(vec![Value::str(f), key.into(), value]);
     let txn = |micro_op: Value| Value::List(vec![micro_op]);

@@ -22,7 +22,7 @@ pub(super) const TXNS: usize = 60;
 /// A history long enough to show the anomalies that its level allows.
 pub(super) fn planted(level: Level, vocabulary: Vocabulary, seed: u64) -> Recording {
     simulate(match level {
-        // A long fork needs two sites to be read while they differ, which is rare.
+        // A long fork is rare: clients must read both sites while their states differ.
         Level::ParallelSnapshotIsolation => Shape {
             keys: 8,
             ..planted_shape(level, vocabulary, seed, 1200)
@@ -31,8 +31,8 @@ pub(super) fn planted(level: Level, vocabulary: Vocabulary, seed: u64) -> Record
     })
 }
 
-/// Rows of `(level, strongest model satisfied, weakest listed model violated)`. Parallel snapshot
-/// isolation uses `ConsistentView` instead, because that model can be checked from anomalies alone.
+/// Rows of `(level, strongest model satisfied, weakest listed model violated)`. The row for
+/// parallel snapshot isolation lists `ConsistentView`, which can be checked from anomalies alone.
 pub(super) const PLANTED: [(Level, Model, Option<Model>); 8] = [
     (Level::StrictSerializable, StrictSerializable, None),
     (
@@ -64,7 +64,7 @@ pub(super) const PLANTED: [(Level, Model, Option<Model>); 8] = [
     (Level::Nothing, StrictSerializable, Some(ReadUncommitted)),
 ];
 
-fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
+fn assert_satisfied_models_pass(vocabulary: Vocabulary) {
     for (level, keeps, _) in PLANTED.into_iter().filter(|(l, ..)| *l != Level::Nothing) {
         // Registers hide the version order, so use a model that is checked by its axiom.
         let keeps = match (vocabulary, keeps) {
@@ -84,7 +84,7 @@ fn what_levels_keep_is_never_flagged(vocabulary: Vocabulary) {
     }
 }
 
-fn what_levels_break_is_always_caught(vocabulary: Vocabulary) {
+fn assert_violated_models_fail(vocabulary: Vocabulary) {
     for (level, _, broken) in PLANTED {
         // Registers hide the version order, so dirty writes are undetectable. The lack of locking
         // still causes dirty reads.
@@ -101,33 +101,33 @@ fn what_levels_break_is_always_caught(vocabulary: Vocabulary) {
 }
 
 #[test]
-fn isolation_of_lists_that_is_kept_is_never_flagged() {
-    what_levels_keep_is_never_flagged(Vocabulary::Lists);
+fn valid_list_histories_are_never_flagged() {
+    assert_satisfied_models_pass(Vocabulary::Lists);
 }
 
 #[test]
-fn isolation_of_registers_that_is_kept_is_never_flagged() {
-    what_levels_keep_is_never_flagged(Vocabulary::Registers);
+fn valid_register_histories_are_never_flagged() {
+    assert_satisfied_models_pass(Vocabulary::Registers);
 }
 
 #[test]
-fn isolation_of_sets_that_is_kept_is_never_flagged() {
-    what_levels_keep_is_never_flagged(Vocabulary::Sets);
+fn valid_set_histories_are_never_flagged() {
+    assert_satisfied_models_pass(Vocabulary::Sets);
 }
 
 #[test]
-fn isolation_of_sets_that_is_broken_is_caught() {
-    what_levels_break_is_always_caught(Vocabulary::Sets);
+fn invalid_set_histories_are_caught() {
+    assert_violated_models_fail(Vocabulary::Sets);
 }
 
 #[test]
-fn isolation_of_lists_that_is_broken_is_caught() {
-    what_levels_break_is_always_caught(Vocabulary::Lists);
+fn invalid_list_histories_are_caught() {
+    assert_violated_models_fail(Vocabulary::Lists);
 }
 
 #[test]
-fn isolation_of_registers_that_is_broken_is_caught() {
-    what_levels_break_is_always_caught(Vocabulary::Registers);
+fn invalid_register_histories_are_caught() {
+    assert_violated_models_fail(Vocabulary::Registers);
 }
 
 /// The generator produces repeated reads and reads of a transaction's own writes.
@@ -185,7 +185,8 @@ fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     }
 }
 
-/// Without timing information, all models include session order and real-time models are unknown.
+/// Without timing information, every model includes session order, and real-time models get the
+/// verdict `unknown`.
 #[test]
 fn real_time_models_are_unknown_without_times() {
     for vocabulary in VOCABULARIES {

@@ -78,7 +78,6 @@ pub(super) fn txns(recording: &Recording) -> Vec<Txn> {
 
 type Store = HashMap<i64, Vec<i64>>;
 
-/// The progress of each transaction, and the store's contents.
 #[derive(Clone)]
 struct State {
     /// Each transaction's snapshot.

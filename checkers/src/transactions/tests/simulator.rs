@@ -173,7 +173,6 @@ impl Run {
         self.heads[site]
     }
 
-    /// Runs the next micro-operation of a transaction.
     fn step(&mut self, txn: &mut Running) {
         let (key, write) = txn.mops[txn.done.len()];
         let mut read = Value::Nil;
@@ -268,7 +267,6 @@ impl Run {
     }
 }
 
-/// The history of clients that run transactions at this level.
 pub(super) fn simulate(shape: Shape) -> Recording {
     let mut run = Run {
         shape,

@@ -66,7 +66,7 @@ fn cycles_through_reads_after_own_writes_break_read_committed() {
 
 /// A transaction sees only the first of another transaction's two writes.
 #[test]
-fn read_committed_is_one_model_where_there_are_times() {
+fn read_committed_is_stricter_in_sessions_only_histories() {
     let lists = at_once(&[
         txn(&[("append", "x", 1.into()), ("append", "y", 1.into())]),
         txn(&[("r", "x", list(&[1])), ("r", "y", Value::Nil)]),
@@ -105,9 +105,9 @@ fn registers_start_at_nil() {
     }
 }
 
-/// There are as many processes as committed transactions, but two transactions share a session.
+/// Equal numbers of processes and committed transactions do not imply one transaction per session.
 #[test]
-fn a_session_misses_its_own_write_whoever_else_failed() {
+fn a_failed_transaction_does_not_disable_session_order() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(&[("w", "x", 1.into())]));
     recording.invoke(1, "txn", txn(&[("w", "y", 1.into())]));

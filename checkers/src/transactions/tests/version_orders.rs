@@ -288,7 +288,7 @@ fn has_cycle(edges: &Edges, txns: usize, cycle: Cycle) -> bool {
         || cycle == Cycle::OneAntiDependency && edges.iter().any(closes)
 }
 
-fn as_by_every_version_order(
+fn matches_version_order_oracle(
     recording: &Recording,
     vocabulary: Vocabulary,
 ) -> Result<(), TestCaseError> {
@@ -328,7 +328,7 @@ proptest! {
         let (txns, processes, keys, mops_max) = size;
         let size = Size { txns, processes, keys, mops_max };
         for vocabulary in [Vocabulary::Lists, Vocabulary::Registers] {
-            as_by_every_version_order(&arbitrary(size, vocabulary, seed), vocabulary)?;
+            matches_version_order_oracle(&arbitrary(size, vocabulary, seed), vocabulary)?;
         }
     }
 }

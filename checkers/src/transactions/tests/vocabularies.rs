@@ -60,9 +60,9 @@ fn reads_reveal_order(recording: &Recording) -> bool {
     })
 }
 
-/// Registers hide the version order, so they satisfy every model that the lists satisfy. If reads
-/// reveal the order, both verdicts must match. The exceptions are internal anomalies and levels
-/// weaker than read-committed.
+/// Converting lists to registers only hides information, so a valid history must stay valid. If
+/// reads reveal the order, both verdicts must match. The exceptions are internal anomalies and
+/// levels weaker than read-committed.
 fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
     let registers = registers(recording);
     let is_revealed = reads_reveal_order(recording);
@@ -89,7 +89,7 @@ fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
 
 proptest! {
     #[test]
-    fn lists_keep_no_more_than_their_last_elements(
+    fn valid_lists_stay_valid_as_registers(
         size in (1u64..=7, 1u64..=4, 1u64..=3, 1u64..=4),
         seed: u64,
         shape in small(Vocabulary::Lists),

@@ -14,9 +14,9 @@ pub enum Visibility<'c> {
     OwnReads,
     /// Writes that the session has made or read.
     Own,
-    /// The session's own writes, and each other session's writes up to the latest write read.
+    /// The session's own writes, the writes it has read, and their sessions' earlier writes.
     Sessions,
-    /// The session's own writes, and writes that were read in the causal past.
+    /// The session's own writes, and every write that some unit in the causal past has read.
     ReadBefore(&'c Clocks),
     /// All writes in the causal past.
     Past(&'c Clocks),
@@ -47,7 +47,6 @@ impl<'a> VisibleWrites<'a> {
         }
     }
 
-    /// Resets the state for a new session.
     pub fn begin(&mut self, session: u32) {
         self.session = session;
         self.past.fill(0);
@@ -129,7 +128,6 @@ struct Keys {
     touched: Vec<u32>,
 }
 
-/// The visible writes to one key.
 #[derive(Debug, Clone, Default)]
 struct SeenOfKey {
     writes: Vec<UnitId>,
@@ -138,7 +136,7 @@ struct SeenOfKey {
 }
 
 impl Keys {
-    /// Makes the writes of `unit` visible, or the writes it read, or both, depending on `sight`.
+    /// Makes visible the writes that `unit` made, read, or both, depending on `sight`.
     fn reveal(&mut self, history: &History, sight: Visibility<'_>, unit: UnitId, is_own: bool) {
         let (shows_writes, shows_reads) = match sight {
             Visibility::OwnWrites | Visibility::Sessions | Visibility::Past(_) => (true, false),
@@ -158,7 +156,8 @@ impl Keys {
         }
     }
 
-    /// Marks a write as visible. Consecutive writes from one session collapse to the latest write.
+    /// Marks a write as visible. If the last entry is from the same session, keeps only the newer
+    /// write of the two.
     fn see(&mut self, history: &History, key: u32, unit: UnitId) {
         let seen = &mut self.seen[key as usize];
         let began = |unit: UnitId| history.began(unit);

@@ -78,8 +78,8 @@ impl Judged for History {
         let ambiguous = self.data.ambiguous_reads;
         if ambiguous > 0 {
             return Some(format!(
-                "{ambiguous} reads returned values that were written more than once, so their \
-                 writers are unknown; write unique values"
+                "{ambiguous} of the reads returned values that were written more than once, so \
+                 their writers are unknown; write unique values"
             ));
         }
         let is_prefix = claim == Model::Prefix;

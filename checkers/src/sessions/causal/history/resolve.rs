@@ -140,7 +140,6 @@ impl Recorder {
         counts
     }
 
-    /// Adds the reads and writes of a recorded unit.
     fn resolve(
         &self,
         at: u32,

@@ -1,8 +1,8 @@
 //! Conflict-driven clause learning (Marques-Silva & Sakallah 1999).
 //!
 //! Choices are decided in time order, so a long backjump would mostly discard unrelated decisions.
-//! The solver instead undoes a single level, but still records the learned literal at the level the
-//! jump would have reached (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018).
+//! In that case, the solver undoes only one decision level. It still labels the learned literal
+//! with the backjump's target level (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018).
 
 use rustc_hash::FxHashSet;
 
@@ -57,8 +57,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Backtracks to `level`, then reassigns the undone literals that belong to `level` or below.
-    /// Returns a conflict if the reassignment causes one.
+    /// Backtracks to `level`. The trail is not sorted by level, so this can undo literals that
+    /// should stay. Reassigns those literals and returns any resulting conflict.
     pub(super) fn back_to(
         &mut self,
         level: u32,
@@ -190,15 +190,14 @@ impl Search<'_, '_> {
         self.known[literal as usize / 2].map_or(0, |known| known.level)
     }
 
-    /// The highest decision level among `literals`.
     fn level_of_all(&self, literals: &[Literal]) -> u32 {
         let levels = literals.iter().map(|literal| self.level_of(*literal));
         levels.max().unwrap_or(0)
     }
 
-    /// Derives the clause at the first unique implication point. Index 0 holds the asserting
-    /// literal, and index 1 holds the highest-level other literal. The flag is set if resolution
-    /// was needed.
+    /// Derives the learned clause at the first unique implication point. The asserting literal
+    /// comes first, followed by whichever remaining literal has the highest level. The returned
+    /// flag is true if any resolution step was needed.
     fn resolve(&mut self, literals: &[Literal]) -> (Vec<Literal>, bool) {
         let mut seen: FxHashSet<u32> = FxHashSet::default();
         let mut clause: Vec<Literal> = vec![0];

@@ -29,7 +29,7 @@ pub struct Store {
     pub last_read: Vec<u32>,
     /// The current version of each key.
     pub current: Vec<u32>,
-    /// The version that each access overwrote, so that `take_back` can restore the version.
+    /// The version that each access overwrote, for `take_back` to restore.
     before: Vec<u32>,
 }
 
