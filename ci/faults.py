@@ -107,9 +107,11 @@ def write_matrix(runs, setups):
     """Replaces the matrix at the end of the page. `runs` maps each target to one run per setup."""
     marks = {"installed": "✓", "skipped": "–", "indeterminate": "?", None: ""}
     rows = [["fault"] + [f"`{target}` {runs[target][0][1]}".strip() for target in TARGETS]]
+    groups = {}  # Faults with equal results share a row.
     for fault in dict.fromkeys(fault for target in TARGETS for fault in faults(target)):
         cells = ["".join(marks[states.get(fault)] for states, _ in runs[name]) for name in TARGETS]
-        rows.append([f"`{fault}`", *cells])
+        groups.setdefault(tuple(cells), []).append(f"`{fault}`")
+    rows += [[", ".join(names), *cells] for cells, names in groups.items()]
     lines = ["| " + " | ".join(row) + " |\n" for row in rows]
     lines.insert(1, "|---" * len(rows[0]) + "|\n")
     page, marker = ROOT / "docs/faults.md", "<!-- ci/faults.py generates the rest -->\n"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the table of docs/virtual-time.md: runs each target under each group of faults twice.
+"""Runs each target twice under each group of faults. docs/virtual-time.md summarizes the output.
 
     ci/virtual.py [--seeds N] [TARGET...]
 """

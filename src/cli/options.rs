@@ -243,11 +243,8 @@ impl TargetOptions {
         let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
         let known = || description.workloads.iter().map(String::as_str);
         let workload = names::find(workload, known()).ok_or_else(|| {
-            Failure::usage(names::missing(
-                &format!("workload of target {}", description.name),
-                workload,
-                known(),
-            ))
+            let missing = names::missing("workload", workload, known());
+            Failure::usage(format!("target {}: {missing}", description.name))
         })?;
         let custom = description.workload.get(workload);
         let reads = self.reads.iter().map(|kind| ("reads".into(), kind.clone()));

@@ -9,7 +9,6 @@ use std::path::PathBuf;
 
 use faultbench::analysis::room::MEMORY_PERCENT_MAX;
 use faultbench::faults::FAMILIES;
-use faultbench::faults::choice::CHOICES;
 use faultbench::gate::file::Case;
 use faultbench::gate::seeds::RUNS_MAX;
 use faultbench::gate::selftest;
@@ -70,13 +69,6 @@ fn exit_codes() -> String {
     table("code | meaning", rows)
 }
 
-fn selectors() -> String {
-    let rows = CHOICES
-        .iter()
-        .map(|row| format!("`{}` | {}", row.name, row.about));
-    table("selector | selects", rows)
-}
-
 fn placeholders() -> String {
     let rows = PLACEHOLDERS
         .iter()
@@ -113,44 +105,14 @@ fn built_in_targets() -> String {
         );
         let cells = [
             code([kind.name]),
-            kind.about.to_owned(),
             target.nodes.default.to_string(),
             code(&target.workloads),
             code(target.install_command(packages)),
-            target.tried.join(", "),
         ];
         cells.join(" | ")
     };
-    let header = "target | description | nodes | workloads | installation | tested versions";
+    let header = "target | nodes | workloads | installation";
     table(header, TARGETS.iter().map(row))
-}
-
-fn promises() -> String {
-    let mut rows = Vec::new();
-    for kind in TARGETS {
-        let promises = targets::describe(kind.name).unwrap().promises;
-        let pairs = promises.iter().map(|(workload, models)| match &models[..] {
-            [] => (&workload[..], "none; pass `--consistency`".to_owned()),
-            models => (&workload[..], code(models)),
-        });
-        for row in merged(pairs.collect()) {
-            rows.push(format!("`{}` | {row}", kind.name));
-        }
-    }
-    table("target | workload | promise", rows)
-}
-
-fn options() -> String {
-    let mut rows = Vec::new();
-    for kind in TARGETS {
-        for (name, mut option) in targets::describe(kind.name).unwrap().options {
-            option.choices.retain(|choice| *choice != option.default);
-            option.choices.insert(0, format!("**{}**", option.default));
-            let values = option.choices.join(", ");
-            rows.push((kind.name, format!("`{name}` | {values} | {}", option.about)));
-        }
-    }
-    table("target | option | values | meaning", merged(rows))
 }
 
 /// Describes the transactional or the single-object models that a checker supports.
@@ -184,23 +146,11 @@ fn claims() -> String {
 }
 
 fn bugs() -> String {
-    // The text above the table states the last three.
-    let implied = [
-        "--target=",
-        "--bug=",
-        "--time-limit=5s",
-        "--fault-duration=1500ms",
-        "--fault-gap=500ms",
-    ];
     let row = |case: &Case| {
         assert!(!case.about.is_empty(), "{} needs `about`", case.name);
-        let mut args = case.args.clone();
-        args.retain(|arg| !implied.iter().any(|start| arg.starts_with(start)));
         let cells = [
             code(case.option("target")),
             code(case.option("bug")),
-            case.about.clone(),
-            code([args.join(" ")]),
             code(&case.expectation.anomalies),
         ];
         cells.join(" | ")
@@ -211,7 +161,7 @@ fn bugs() -> String {
             .iter()
             .position(|kind| case.option("target") == Some(kind.name))
     });
-    let header = "target | bug | description | `run` options | anomalies";
+    let header = "target | bug | anomalies";
     table(header, cases.iter().map(row))
 }
 
@@ -278,12 +228,9 @@ fn generated_tables_are_up_to_date() {
     for (page, name, table) in [
         ("bugs.md", "bugs", bugs()),
         ("built-in-targets.md", "targets", built_in_targets()),
-        ("built-in-targets.md", "promises", promises()),
-        ("built-in-targets.md", "options", options()),
         ("consistency.md", "claims", claims()),
         ("fabrics.md", "fabrics", fabrics()),
         ("limits.md", "run-limits", run_limits()),
-        ("nemeses.md", "selectors", selectors()),
         ("targets.md", "placeholders", placeholders()),
         ("verdicts.md", "exit-codes", exit_codes()),
     ] {

@@ -39,7 +39,7 @@ impl Calls<'_> {
                 let update =
                     format!("UPDATE {registers} SET v = {new} WHERE k = {key} AND v = {old}");
                 match self.run(&update).await?.affected {
-                    0 => Ok(declined("it held another value")),
+                    0 => Ok(declined("the register holds another value")),
                     _ => done,
                 }
             }

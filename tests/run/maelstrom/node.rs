@@ -78,7 +78,7 @@ impl Node {
 
     fn gossip(&self) {
         for peer in &self.peers {
-            // In this mode, nobody tells the first node.
+            // In `skip-n0` mode, no gossip is sent to n0.
             if *peer != self.id && (self.mode != "skip-n0" || peer != "n0") {
                 self.send(peer, json!({"type": "gossip", "updates": self.updates}));
             }
