@@ -129,12 +129,13 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
         .into_iter()
         .find(|phase| phase.name == Phase::Load.name());
     let is_load = |op: &Op| load.is_some_and(|load| load.begin <= op.time && op.time < load.end);
+    let history = RunDir::open(Path::new(&results.dir)).read_history()?;
     let mut pairing = Pairing::default();
-    // Maps each process to its pending call's situation and the result of `Service::begin`.
-    let mut open: BTreeMap<i64, (Option<Situation>, i64)> = BTreeMap::new();
+    // Maps each process to its pending invocation, situation and the result of `Service::begin`.
+    let mut open: BTreeMap<i64, (&Op, Option<Situation>, i64)> = BTreeMap::new();
     let mut counted = Situation::ALL.map(|_| Collector::new());
     let mut service = Service::new(&results.faults);
-    for op in &RunDir::open(Path::new(&results.dir)).read_history()? {
+    for op in &history {
         let paired = pairing.place(op).map_err(|error| error.to_string())?;
         pairing.take(op, paired);
         let situation = match paired {
@@ -142,13 +143,16 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
                 let node = op.node.as_deref().unwrap_or_default();
                 let situation = Situation::at(op.time.unwrap_or_default(), node, &results.faults);
                 let since = service.begin(op, call.process);
-                open.insert(call.process, (situation, since));
+                open.insert(call.process, (op, situation, since));
                 situation
             }
-            Paired::Completed(call) => open.remove(&call.process).and_then(|(situation, since)| {
-                service.end(op, call.process, since);
-                situation
-            }),
+            Paired::Completed(call) => {
+                open.remove(&call.process)
+                    .and_then(|(invoked, situation, since)| {
+                        service.end(invoked, op, call.process, since);
+                        situation
+                    })
+            }
             _ => None,
         };
         if let Some(situation) = situation {
@@ -205,10 +209,10 @@ impl Service<'_> {
         self.clients.begin(process, time, node_index(op))
     }
 
-    fn end(&mut self, op: &Op, process: i64, since: i64) {
+    fn end(&mut self, invoked: &Op, op: &Op, process: i64, since: i64) {
         let end = op.time.unwrap_or_default();
-        self.clients.end(process, end, node_index(op), op.kind);
-        let node = op.node.as_deref().unwrap_or_default();
+        self.clients.end(process, end, node_index(invoked), op.kind);
+        let node = invoked.node.as_deref().unwrap_or_default();
         let within = self.changes.iter().copied();
         let within = within.filter(|change| (since + 1..end).contains(change));
         let mut from = since;

@@ -202,7 +202,12 @@ impl Collector {
             .zip(call.begin)
             .map(|(end, begin)| end.saturating_sub(begin));
         if let Some(recorder) = &mut self.staleness {
-            recorder.complete(op, process, call.node, &self.active[call.faults as usize]);
+            let node = op
+                .node
+                .as_ref()
+                .map(|node| self.nodes.id(node))
+                .or(call.node);
+            recorder.complete(op, process, node, &self.active[call.faults as usize]);
         }
         let served = is_served(op);
         if let Some(time) = op.time {

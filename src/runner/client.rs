@@ -16,6 +16,11 @@ pub trait Client: Send {
     /// connection may hold a partial response.
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome>;
 
+    /// The node that received the last call, for clients that may call nodes other than their own.
+    fn contacted(&self) -> Option<NodeId> {
+        None
+    }
+
     /// Resolves when the client learns that it has lost its lock. From then on, the lock counts as
     /// released. Never resolves if the client cannot detect the loss.
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {

@@ -101,7 +101,12 @@ impl Worker {
         self.holds = self.holds_after(call, &served);
         self.failing = Failing::after(self.failing, &served).filter(|_| !retire);
         let refused = matches!(outcome, Outcome::Fail(Failure::Unavailable(_)));
-        self.context.recorder.complete(self.caller, call, outcome);
+        let node = self.client.contacted().unwrap_or(self.caller.node);
+        let caller = Caller {
+            node,
+            ..self.caller
+        };
+        self.context.recorder.complete(caller, call, outcome);
         if retire {
             self.caller.process = self.context.new_process();
             self.client = self.context.system.connect(self.caller.node);

@@ -14,11 +14,13 @@ use super::json;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
 use super::seat::ClientLocation;
 use super::template::Template;
+use crate::node::NodeId;
 use crate::runner::client::Client;
 use crate::shell::excerpt;
 
 pub struct HttpClient {
     http: Http,
+    node: Option<NodeId>,
     routes: BTreeMap<String, Route>,
 }
 
@@ -47,6 +49,7 @@ impl HttpClient {
         } else {
             format!("/{path}{{key}}")
         };
+        let node = seat.node_of(server);
         let mut http = Http::new(seat, server);
         for (name, value) in &api.headers {
             let header = name
@@ -62,6 +65,7 @@ impl HttpClient {
         let routes = ops.map(|(f, op)| Route::new(&f, op, &path, &render).map(|route| (f, route)));
         Ok(HttpClient {
             http,
+            node,
             routes: routes.collect::<Result<_, _>>()?,
         })
     }
@@ -95,6 +99,10 @@ impl HttpClient {
 }
 
 impl Client for HttpClient {
+    fn contacted(&self) -> Option<NodeId> {
+        self.node
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
     }

@@ -81,6 +81,20 @@ impl ClientLocation {
         at.map(NodeId)
     }
 
+    pub fn node_of(&self, server: SocketAddr) -> Option<NodeId> {
+        let at = self.addresses.iter().position(|a| *a == server.ip());
+        at.map(NodeId)
+    }
+
+    /// Resolves a host name or address. Prefers a node's address, and then any IPv4 address.
+    pub async fn resolve(&self, host: &str, port: u16) -> Result<SocketAddr, String> {
+        let found = tokio::net::lookup_host((host, port)).await;
+        let found = found.map_err(|error| format!("cannot resolve the host {host:?}: {error}"))?;
+        found
+            .min_by_key(|server| (self.node_of(*server).is_none(), server.is_ipv6()))
+            .ok_or_else(|| format!("the host {host:?} has no address"))
+    }
+
     /// Connects to a server, with TLS if the target uses it.
     pub async fn dial(&self, to: SocketAddr) -> io::Result<Stream> {
         self.secure(self.dial_tcp(to).await?, to).await
@@ -89,7 +103,7 @@ impl ClientLocation {
     /// Starts TLS on a connection if the target uses it.
     pub async fn secure(&self, stream: Stream, to: SocketAddr) -> io::Result<Stream> {
         match &self.access.tls {
-            Some(tls) => tls.secure(stream, to.ip()).await,
+            Some(tls) => tls.secure(stream, to.ip(), &to.ip().to_string()).await,
             None => Ok(stream),
         }
     }

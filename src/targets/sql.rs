@@ -17,6 +17,7 @@ use futures_util::future::BoxFuture;
 
 use super::description::{ClientKind, Database};
 use super::seat::ClientLocation;
+use crate::node::NodeId;
 use error::SqlError;
 
 /// The dialect and settings of an SQL client. `None` for other clients, or if SQL support is not
@@ -70,6 +71,11 @@ pub trait Dialect: Send + Sync {
 }
 
 pub trait Connection: Send {
+    /// The node at the other end, or `None` if the server is not a node.
+    fn node(&self) -> Option<NodeId> {
+        None
+    }
+
     /// Runs one statement and waits for its result.
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>>;
 }

@@ -16,6 +16,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use super::outcomes::{declined, unavailable};
 use super::seat::{ClientLocation, Pipes};
 use super::{NodeCommand, json};
+use crate::node::NodeId;
 use crate::runner::client::{Client, Silence};
 
 pub struct Program {
@@ -31,6 +32,8 @@ struct Running {
     output: BufReader<Box<dyn tokio::io::AsyncRead + Send + Unpin>>,
     /// Whether the program reported a lost lock during an operation.
     has_lost_lock: bool,
+    /// The `node` field of the last answer.
+    contacted: Json,
     /// Kills the program when dropped.
     _life: Box<dyn Send>,
 }
@@ -45,6 +48,12 @@ struct Answer {
     value: Option<Json>,
     #[serde(default)]
     error: String,
+}
+
+/// The optional part of an answer that names the node that received the call.
+#[derive(Deserialize)]
+struct Origin {
+    node: Json,
 }
 
 #[derive(Deserialize)]
@@ -86,6 +95,7 @@ impl Program {
             input,
             output: BufReader::new(output),
             has_lost_lock: false,
+            contacted: Json::Null,
             _life: life,
         })
     }
@@ -111,6 +121,13 @@ impl Program {
 }
 
 impl Client for Program {
+    fn contacted(&self) -> Option<NodeId> {
+        let named = self.running.as_ref()?.contacted.as_str()?;
+        let by_name =
+            || NodeId::all(self.seat.addresses.len()).find(|node| node.to_string() == named);
+        self.seat.node_at(named.split(':').next()?).or_else(by_name)
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.exchange(call))
     }
@@ -157,6 +174,7 @@ impl Client for Program {
 impl Running {
     /// Sends a request and waits for the response.
     async fn ask(&mut self, id: u64, call: &Call) -> Outcome {
+        self.contacted = Json::Null;
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
         if let Some(key) = call.key() {
             request["key"] = json::of(&key);
@@ -177,6 +195,9 @@ impl Running {
             return Outcome::ClientEnded(how);
         }
         let line = String::from_utf8_lossy(&line);
+        if let Ok(Origin { node }) = serde_json::from_str(&line) {
+            self.contacted = node;
+        }
         parse_answer(id, call, &line).unwrap_or_else(|problem| {
             let line: String = line.trim_end().chars().take(QUOTED_CHARS_MAX).collect();
             let how = format!("the client answered {request} with {line}: {problem}");
@@ -271,6 +292,7 @@ mod tests {
             input: Box::new(input),
             output: BufReader::new(Box::new(output.0)),
             has_lost_lock: false,
+            contacted: Json::Null,
             _life: Box::new(()),
         };
         let lost = b"{\"type\": \"lost\"}\n";

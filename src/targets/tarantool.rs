@@ -13,6 +13,7 @@ use serde_json::Value as Json;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
 use super::seat::ClientLocation;
 use super::{Driver, Options};
+use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use wire::{Problem, Wire};
@@ -78,6 +79,10 @@ struct Connection {
 }
 
 impl Client for Connection {
+    fn contacted(&self) -> Option<NodeId> {
+        Some(NodeId(0))
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let Some(expression) = expression(call) else {

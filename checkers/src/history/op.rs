@@ -91,7 +91,7 @@ pub struct Op {
     pub value: Value,
     /// The key of the object being accessed, if the history has several independent objects.
     pub key: Option<Value>,
-    /// The node the client contacted, if recorded.
+    /// For an invocation, the client's node. For a completion, the node that received the call.
     pub node: Option<Cow<'static, str>>,
     /// The reason for a `fail` or `info`.
     pub error: Option<Value>,

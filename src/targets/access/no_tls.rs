@@ -17,7 +17,7 @@ impl Tls {
             .to_owned())
     }
 
-    pub async fn secure(&self, _: Stream, _: IpAddr) -> io::Result<Stream> {
+    pub async fn secure(&self, _: Stream, _: IpAddr, _: &str) -> io::Result<Stream> {
         match *self {}
     }
 }

@@ -78,16 +78,16 @@ impl Tls {
         })
     }
 
-    /// The name that the server's certificate must have.
-    pub fn name(&self, server: IpAddr) -> String {
+    /// The name that the server's certificate must have. Defaults to `host`.
+    pub fn name(&self, server: IpAddr, host: &str) -> String {
         self.names
             .get(&server)
             .cloned()
-            .unwrap_or_else(|| server.to_string())
+            .unwrap_or_else(|| host.to_owned())
     }
 
-    pub async fn secure(&self, stream: Stream, server: IpAddr) -> io::Result<Stream> {
-        let name = ServerName::try_from(self.name(server)).map_err(io::Error::other)?;
+    pub async fn secure(&self, stream: Stream, server: IpAddr, host: &str) -> io::Result<Stream> {
+        let name = ServerName::try_from(self.name(server, host)).map_err(io::Error::other)?;
         match self.connector.connect(name, stream).await {
             Ok(stream) => Ok(Box::new(stream)),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(io::Error::other(

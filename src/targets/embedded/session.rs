@@ -6,6 +6,7 @@ use faultbench_stores::protocol::{ClientError, Op, Reply, Token};
 use faultbench_workloads::{Call, Outcome};
 
 use super::calls::{operation, outcome};
+use crate::node::NodeId;
 use crate::runner::client::Client;
 use crate::targets::outcomes::{unavailable, unsupported};
 
@@ -29,6 +30,7 @@ pub struct Session<W> {
     nodes: usize,
     /// The index of the home node.
     home: usize,
+    current: usize,
     moves: usize,
     was_refused: bool,
     /// The store's record of the writes that this session has seen.
@@ -36,6 +38,10 @@ pub struct Session<W> {
 }
 
 impl<W: Way> Client for Session<W> {
+    fn contacted(&self) -> Option<NodeId> {
+        (self.nodes > 1).then_some(NodeId(self.current))
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.exchange(call))
     }
@@ -52,6 +58,7 @@ impl<W: Way> Session<W> {
             way,
             nodes,
             home,
+            current: home,
             moves: 0,
             was_refused: false,
             token: Token::default(),
@@ -70,8 +77,8 @@ impl<W: Way> Session<W> {
         let Some(op) = operation(call) else {
             return unsupported(call);
         };
-        let at = self.next_node();
-        match self.way.ask(at, &op, &mut self.token).await {
+        self.current = self.next_node();
+        match self.way.ask(self.current, &op, &mut self.token).await {
             Ok(reply) => {
                 self.was_refused = matches!(reply, Reply::Unavailable(_));
                 outcome(call, reply)

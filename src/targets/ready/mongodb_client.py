@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from bson import Timestamp
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError, ServerSelectionTimeoutError
+from pymongo.monitoring import CommandListener
 from pymongo.read_concern import ReadConcern
 
 from skeleton.faultbench_client import Declined, Unavailable, no_effect, serve
@@ -13,6 +14,15 @@ from skeleton.faultbench_client import Declined, Unavailable, no_effect, serve
 # Below the default --op-timeout, so that a missing primary is a definite failure.
 SELECTION_TIMEOUT_MS = 600
 WRITE_CONFLICT = 112
+
+
+class Router(CommandListener):
+    """Notes the node to which the driver sends each command."""
+
+    def started(self, event):
+        Mongo.node = event.connection_id[0]
+
+    succeeded = failed = started
 
 
 class Mongo:
@@ -141,6 +151,7 @@ WORKLOADS = {
 def main(workload, nodes, reads, writes):
     driver = MongoClient(
         f"mongodb://{nodes}/?replicaSet=bench&readConcernLevel={reads}&w={writes}",
+        event_listeners=[Router()],
         retryReads=False,
         retryWrites=False,
         serverSelectionTimeoutMS=SELECTION_TIMEOUT_MS,

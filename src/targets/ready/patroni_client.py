@@ -19,6 +19,7 @@ class Postgres:
             host=",".join(hosts), port=port, user="postgres", target_session_attrs="read-write"
         )
         self.connection.set_session(isolation_level=isolation.replace("-", " "))
+        self.node = self.connection.info.host
 
     def close(self):
         self.connection.close()

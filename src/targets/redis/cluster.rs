@@ -38,6 +38,7 @@ impl Driver for Cluster {
             durability: self.durability,
             seat,
             owner: None,
+            contacted: None,
         })
     }
 
@@ -85,11 +86,17 @@ struct ClusterClient {
     seat: ClientLocation,
     /// The connection to the last known owner of the keys.
     owner: Option<Wire>,
+    contacted: Option<NodeId>,
 }
 
 impl Client for ClusterClient {
+    fn contacted(&self) -> Option<NodeId> {
+        self.contacted
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
+            self.contacted = None;
             let mut connection = match self.owner.take() {
                 Some(connection) => connection,
                 None => match self.any_node().await {
@@ -98,6 +105,7 @@ impl Client for ClusterClient {
                 },
             };
             for _ in 0..REDIRECTIONS_MAX {
+                self.contacted = self.seat.node_of(connection.server);
                 let error = match perform(&mut connection, call, self.durability).await {
                     Done::Refused(error) => error,
                     Done::Outcome(outcome) => {

@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::commands::{Done, Durability, perform};
 use super::wire::Wire;
+use crate::node::NodeId;
 use crate::runner::client::Client;
 use crate::targets::outcomes::unavailable;
 use crate::targets::seat::ClientLocation;
@@ -58,6 +59,10 @@ impl RespClient {
 }
 
 impl Client for RespClient {
+    fn contacted(&self) -> Option<NodeId> {
+        self.seat.node_of(self.server)
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
     }

@@ -66,6 +66,7 @@ impl Driver for Sentinel {
             locks: Locks::new(self.lease),
             seat,
             primary: None,
+            contacted: None,
         })
     }
 
@@ -135,11 +136,17 @@ struct SentinelClient {
     locks: Locks,
     seat: ClientLocation,
     primary: Option<Wire>,
+    contacted: Option<NodeId>,
 }
 
 impl Client for SentinelClient {
+    fn contacted(&self) -> Option<NodeId> {
+        self.contacted
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
+            self.contacted = None;
             let mut primary = match self.primary.take() {
                 Some(primary) => primary,
                 None => match self.find_primary().await {
@@ -147,6 +154,7 @@ impl Client for SentinelClient {
                     Err(reason) => return unavailable(reason),
                 },
             };
+            self.contacted = self.seat.node_of(primary.server);
             let done = match call {
                 Call::Acquire { .. } | Call::Release { .. } => {
                     Done::Outcome(self.locks.call(&self.seat, &mut primary, call).await)

@@ -8,6 +8,7 @@ use super::calls::Calls;
 use super::error::SqlError;
 use super::tables::Tables;
 use super::{Connection, Dialect, failover};
+use crate::node::NodeId;
 use crate::runner::client::Client;
 use crate::targets::description::Database;
 use crate::targets::seat::ClientLocation;
@@ -21,6 +22,7 @@ pub struct SqlClient {
     /// The open connections, indexed by `ALL` and `READS`. `READS` is used only if reads have a
     /// separate URL.
     open: [Option<Box<dyn Connection>>; 2],
+    contacted: Option<NodeId>,
 }
 
 /// A [`Database`] with its placeholders expanded.
@@ -47,6 +49,7 @@ impl SqlClient {
             dialect,
             settings: Settings::of(dialect, database, render),
             open: [None, None],
+            contacted: None,
         }
     }
 
@@ -125,6 +128,7 @@ impl SqlClient {
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
+        self.contacted = None;
         let purpose = if call.is_read() && self.reads_elsewhere() { READS } else { ALL };
         if let Err(error) = self.connection(purpose).await {
             return error.outcome(call);
@@ -133,6 +137,7 @@ impl SqlClient {
         let mut connection = self.open[purpose]
             .take()
             .expect("the connection was opened above");
+        self.contacted = connection.node();
         let mut calls = Calls {
             connection: &mut *connection,
             dialect: self.dialect,
@@ -154,6 +159,10 @@ impl SqlClient {
 }
 
 impl Client for SqlClient {
+    fn contacted(&self) -> Option<NodeId> {
+        self.contacted
+    }
+
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
     }

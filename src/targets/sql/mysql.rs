@@ -9,6 +9,7 @@ use mysql_async::{ClientIdentity, Conn, Error, Opts, OptsBuilder, Row, SslOpts, 
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
+use crate::node::NodeId;
 use crate::targets::access::{Access, Tls};
 use crate::targets::seat::ClientLocation;
 
@@ -61,23 +62,17 @@ impl Dialect for Mysql {
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
         Box::pin(async move {
             let within = seat.with_handshake(CONNECT_WITHIN);
-            let opened = Conn::new(options(url, &seat.access).map_err(SqlError::Misconfigured)?);
-            match tokio::time::timeout(within, opened).await {
-                Ok(Ok(connection)) => Ok(Box::new(Open(connection)) as _),
-                Ok(Err(Error::Server(error))) if MISCONFIGURED.contains(&error.code) => {
-                    Err(SqlError::Misconfigured(error.to_string()))
-                }
-                Ok(Err(error)) => Err(SqlError::Refused(whole(&error))),
-                Err(_) => {
-                    let late = format!("no connection within {within:?}");
-                    Err(SqlError::Refused(late))
-                }
+            match tokio::time::timeout(within, Open::new(seat, url)).await {
+                Ok(opened) => Ok(Box::new(opened?) as _),
+                Err(_) => Err(SqlError::Refused(format!(
+                    "no connection within {within:?}"
+                ))),
             }
         })
     }
 }
 
-fn tls_options(tls: &Tls, server: IpAddr) -> SslOpts {
+fn tls_options(tls: &Tls, name: String) -> SslOpts {
     let identity = tls
         .identity
         .clone()
@@ -86,18 +81,13 @@ fn tls_options(tls: &Tls, server: IpAddr) -> SslOpts {
         .with_root_certs(tls.ca.iter().map(|ca| ca.clone().into()).collect())
         .with_disable_built_in_roots(tls.ca.is_some())
         .with_client_identity(identity)
-        .with_danger_tls_hostname_override(Some(tls.name(server)))
+        .with_danger_tls_hostname_override(Some(name))
 }
 
-fn options(url: &str, access: &Access) -> Result<Opts, String> {
-    // Do not print the URL, which may contain a password.
-    let said = Opts::from_url(url).map_err(|error| format!("invalid database URL: {error}"))?;
-    let Ok(server) = said.ip_or_hostname().parse() else {
-        return Err("the host in the database URL must be an IP address such as {ip}".to_owned());
-    };
-    let mut options = OptsBuilder::from_opts(said);
+fn options(url: &Opts, server: IpAddr, access: &Access) -> OptsBuilder {
+    let mut options = OptsBuilder::from_opts(url.clone()).ip_or_hostname(server.to_string());
     if let Some(tls) = &access.tls {
-        options = options.ssl_opts(tls_options(tls, server));
+        options = options.ssl_opts(tls_options(tls, tls.name(server, url.ip_or_hostname())));
     }
     if let Some(login) = &access.login {
         options = options.pass(Some(&login.password));
@@ -105,18 +95,38 @@ fn options(url: &str, access: &Access) -> Result<Opts, String> {
             options = options.user(Some(user));
         }
     }
-    let options = options
+    options
         .prefer_socket(false)
         .max_allowed_packet(Some(PACKET_BYTES_MAX))
         .wait_timeout(Some(IDLE_S))
         // Count matched rows even if their value did not change.
-        .client_found_rows(true);
-    Ok(options.into())
+        .client_found_rows(true)
 }
 
-struct Open(Conn);
+struct Open(Conn, Option<NodeId>);
+
+impl Open {
+    async fn new(seat: &ClientLocation, url: &str) -> Result<Open, SqlError> {
+        // Do not print the URL, which may contain a password.
+        let url = Opts::from_url(url)
+            .map_err(|error| SqlError::Misconfigured(format!("invalid database URL: {error}")))?;
+        let server = seat.resolve(url.ip_or_hostname(), url.tcp_port()).await;
+        let server = server.map_err(SqlError::Refused)?;
+        match Conn::new(options(&url, server.ip(), &seat.access)).await {
+            Ok(connection) => Ok(Open(connection, seat.node_of(server))),
+            Err(Error::Server(error)) if MISCONFIGURED.contains(&error.code) => {
+                Err(SqlError::Misconfigured(error.to_string()))
+            }
+            Err(error) => Err(SqlError::Refused(whole(&error))),
+        }
+    }
+}
 
 impl Connection for Open {
+    fn node(&self) -> Option<NodeId> {
+        self.1
+    }
+
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>> {
         Box::pin(async move {
             let asked = self.0.query_iter(statement).await;
@@ -178,14 +188,12 @@ mod tests {
     }
 
     #[test]
-    fn a_url_names_an_address() {
-        assert!(options("mysql://me@10.77.0.1:3306/db", &Access::default()).is_ok());
-        for wrong in [
-            "mysql://me@localhost/db",
-            "postgresql://me@10.77.0.1/db",
-            "?",
-        ] {
-            assert!(options(wrong, &Access::default()).is_err(), "{wrong}");
-        }
+    fn the_resolved_address_replaces_the_host_name() {
+        let url = Opts::from_url("mysql://me@db1:3307/db").unwrap();
+        let used: Opts = options(&url, [10, 77, 0, 1].into(), &Access::default()).into();
+        assert_eq!(
+            (used.ip_or_hostname(), used.tcp_port()),
+            ("10.77.0.1", 3307)
+        );
     }
 }

@@ -12,6 +12,7 @@ use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect};
+use crate::node::NodeId;
 use crate::targets::access::Stream;
 use crate::targets::seat::ClientLocation;
 
@@ -75,6 +76,7 @@ impl Dialect for Postgres {
 
 struct Open {
     client: Client,
+    node: Option<NodeId>,
     /// The task that performs the connection's I/O.
     driver: JoinHandle<()>,
 }
@@ -87,7 +89,8 @@ impl Drop for Open {
 
 impl Open {
     async fn new(seat: &ClientLocation, url: &str) -> Result<Open, SqlError> {
-        let (mut config, server) = server(url).map_err(SqlError::Misconfigured)?;
+        let (mut config, host, port) = server(url).map_err(SqlError::Misconfigured)?;
+        let server = seat.resolve(&host, port).await.map_err(SqlError::Refused)?;
         if let Some(login) = &seat.access.login {
             config.password(&login.password);
             if let Some(user) = &login.user {
@@ -101,7 +104,7 @@ impl Open {
         let refused = |error: std::io::Error| {
             SqlError::Refused(format!("cannot connect to {server}: {error}"))
         };
-        let stream = dial(seat, server).await.map_err(refused)?;
+        let stream = dial(seat, server, &host).await.map_err(refused)?;
         let (client, connection) = config
             .connect_raw(stream, NoTls)
             .await
@@ -110,11 +113,19 @@ impl Open {
             // Ignore connection errors here, because the pending query also reports them.
             let _ = connection.await;
         });
-        Ok(Open { client, driver })
+        Ok(Open {
+            client,
+            node: seat.node_of(server),
+            driver,
+        })
     }
 }
 
 impl Connection for Open {
+    fn node(&self) -> Option<NodeId> {
+        self.node
+    }
+
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>> {
         Box::pin(async move {
             let messages = self.client.simple_query(statement).await;
@@ -135,20 +146,21 @@ impl Connection for Open {
 }
 
 /// Connects, and negotiates TLS if the target uses it.
-async fn dial(seat: &ClientLocation, server: SocketAddr) -> std::io::Result<Stream> {
+async fn dial(seat: &ClientLocation, server: SocketAddr, host: &str) -> std::io::Result<Stream> {
     const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
     let mut stream = seat.dial_tcp(server).await?;
-    if seat.access.tls.is_some() {
-        stream.write_all(&SSL_REQUEST).await?;
-        if stream.read_u8().await? != b'S' {
-            return Err(std::io::Error::other("the server does not offer TLS"));
-        }
+    let Some(tls) = &seat.access.tls else {
+        return Ok(stream);
+    };
+    stream.write_all(&SSL_REQUEST).await?;
+    if stream.read_u8().await? != b'S' {
+        return Err(std::io::Error::other("the server does not offer TLS"));
     }
-    seat.secure(stream, server).await
+    tls.secure(stream, server.ip(), host).await
 }
 
-/// Parses a URL into the settings and the server's address.
-fn server(url: &str) -> Result<(Config, SocketAddr), String> {
+/// Parses a URL into the settings, the host and the port.
+fn server(url: &str) -> Result<(Config, String, u16), String> {
     // The library does not know these modes. Certificates are verified in every mode.
     let url = url
         .replace("sslmode=verify-full", "sslmode=require")
@@ -157,14 +169,10 @@ fn server(url: &str) -> Result<(Config, SocketAddr), String> {
     // Do not print the URL, which may contain a password.
     let config = parsed.map_err(|error| format!("invalid database URL: {}", whole(&error)))?;
     let port = config.get_ports().first().copied().unwrap_or(PORT);
-    let address = match config.get_hosts() {
-        [Host::Tcp(host)] => host.parse().ok(),
-        _ => None,
-    };
-    let address = address.ok_or_else(|| {
-        "the database URL must name its hosts by IP address, as {ip} and {peers} do".to_owned()
-    })?;
-    Ok((config, SocketAddr::new(address, port)))
+    match config.get_hosts() {
+        [Host::Tcp(host)] => Ok((config.clone(), host.clone(), port)),
+        _ => Err("the database URL needs a host name or an address, such as {ip}".to_owned()),
+    }
 }
 
 /// Classifies a connection error. Errors that a retry cannot fix are `Misconfigured`.
@@ -232,12 +240,11 @@ mod tests {
     }
 
     #[test]
-    fn a_url_names_one_address() {
-        let (_, address) = server("postgresql://me:secret@10.77.0.1:6432/db").unwrap();
-        assert_eq!(address.to_string(), "10.77.0.1:6432");
-        let (_, address) = server("host=10.77.0.1 user=me").unwrap();
-        assert_eq!(address.port(), PORT);
-        for wrong in ["postgresql://me@localhost/db", "postgresql:///db", "what?"] {
+    fn a_url_names_one_host() {
+        let (_, host, port) = server("postgresql://me:secret@db1:6432/db").unwrap();
+        assert_eq!((&*host, port), ("db1", 6432));
+        assert_eq!(server("host=10.77.0.1 user=me").unwrap().2, PORT);
+        for wrong in ["postgresql:///db", "what?"] {
             assert!(server(wrong).is_err(), "{wrong}");
         }
         assert!(

@@ -11,6 +11,8 @@ A client is an object with one method per operation, such as `read(key)`, `cas(k
 
 Any other exception is a bug in the client, and ends the program with a traceback.
 
+If the client chooses a node itself, keep that node's address in the attribute `node`.
+
 Never retry a write, and disable the driver's retries: a retry can apply a write twice.
 """
 
@@ -74,6 +76,8 @@ def serve(connect, errors=()):
                 with suppress(*errors):
                     client.close()
             client = None
+        if isinstance(getattr(client, "node", None), str):
+            answer["node"] = client.node
         print(json.dumps({"id": request["id"], **answer}), file=answers, flush=True)
 
 
