@@ -92,7 +92,7 @@ impl Recording for Counters {
             _ => (is_read && !is_ok).then_some(0),
         };
         let value = by_default.or_else(|| op.value.as_int()).ok_or_else(|| {
-            let problem = format!("`{}` of the counter carries {}", op.f, op.value);
+            let problem = format!("the value of `{}` is {}", op.f, op.value);
             OpError::new(op, problem, "an integer")
         })?;
         Ok(Done {
@@ -253,6 +253,7 @@ impl Counters {
                     amount: value,
                     begun: call.span.invoked,
                     ended: call.span.completed,
+                    is_acknowledged: call.is_ok(),
                     is_own: false,
                 });
             } else if call.done.is_read && call.is_ok() {
@@ -262,8 +263,6 @@ impl Counters {
         for adds in adds.values_mut() {
             sort_by_number(adds, |add| add.begun);
         }
-        let sure = self.calls.iter().filter(|call| call.is_ok());
-        let sure: FxHashSet<u64> = sure.map(|call| call.span.invoked).collect();
         let mut answer = Chosen::Holds;
         for ((key, process), reads) in reads {
             let of_key = adds.get(&key).map_or(&[][..], |adds| adds);
@@ -272,7 +271,7 @@ impl Counters {
                 continue;
             }
             let own = |add: &Add| Add {
-                is_own: add.process == process && sure.contains(&add.begun),
+                is_own: add.process == process && add.is_acknowledged,
                 ..*add
             };
             let of_key: Vec<Add> = of_key.iter().map(own).collect();

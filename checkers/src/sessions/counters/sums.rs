@@ -16,7 +16,7 @@ pub(super) struct Rule {
     pub own: bool,
     /// The adds included in the session's previous read.
     pub last: bool,
-    /// For each included add, all earlier adds of the same session.
+    /// For each included add, all earlier acknowledged adds of the same session.
     pub earlier: bool,
 }
 
@@ -27,6 +27,7 @@ pub(super) struct Add {
     pub amount: i64,
     pub begun: u64,
     pub ended: u64,
+    pub is_acknowledged: bool,
     /// Whether this is an acknowledged add of the session being checked.
     pub is_own: bool,
 }
@@ -110,7 +111,8 @@ impl Choices<'_> {
         // For each add, the mask of earlier adds in its session.
         let earlier = adds.iter().enumerate().map(|(at, add)| {
             let before = adds[..at].iter().enumerate();
-            let same = before.filter(|(_, other)| other.process == add.process);
+            let same =
+                before.filter(|(_, other)| other.process == add.process && other.is_acknowledged);
             same.map(|(before, _)| 1 << before).sum::<usize>()
         });
         let mut sums = vec![(0, true)];

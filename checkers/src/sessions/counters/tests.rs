@@ -57,6 +57,16 @@ fn each_bound_breaks_its_guarantee() {
 }
 
 #[test]
+fn a_later_add_does_not_imply_an_add_with_unknown_outcome() {
+    let mut recording = Recording::default();
+    recording.invoke(0, "add", 2);
+    recording.info(0, "add", 2);
+    recording.call(0, "add", 5);
+    recording.call(1, "read", 5);
+    assert_eq!(broken(&recording), [""; 0]);
+}
+
+#[test]
 fn reads_within_bounds_are_valid_or_unknown() {
     let mut recording = Recording::default();
     recording.call(0, "increment", Value::Nil);
