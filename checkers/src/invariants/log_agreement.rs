@@ -3,6 +3,7 @@
 //!
 //! Each entry is compared with the first entry seen at its position, so the check is linear.
 
+use rustc_hash::FxHashMap;
 use serde_json::json;
 
 use crate::check::budget::Budget;
@@ -24,7 +25,8 @@ const DIVERGING: &str = "diverging-log";
 pub struct LogAgreement {
     keys: Interner,
     entries: Interner,
-    logs: Vec<Vec<Entry>>,
+    /// Indexed by key and position. A map, because partial reads can leave huge gaps.
+    logs: FxHashMap<(u32, usize), Entry>,
     reads: u64,
     compared: u64,
     found: Kept<&'static str, Finding>,
@@ -36,11 +38,6 @@ struct Entry {
     id: ValueId,
     at: Moment,
 }
-
-const ENTRIES_MAX: usize = 1 << 28;
-
-/// Marks a position that no read has covered.
-const UNSEEN: ValueId = ValueId::MAX;
 
 impl LogAgreement {
     fn read(&mut self, op: &Op) -> Result<(), OpError> {
@@ -63,36 +60,19 @@ impl LogAgreement {
             }
             _ => return Err(wrong()),
         };
-        let end = from.saturating_add(entries.len());
-        if end > ENTRIES_MAX {
-            return Err(wrong());
-        }
-        let key = self.keys.intern(keys::of(op)) as usize;
-        if self.logs.len() <= key {
-            self.logs.resize_with(key + 1, Vec::new);
-        }
-        let log = &mut self.logs[key];
-        if log.len() < end && !entries.is_empty() {
-            let unseen = Entry {
-                id: UNSEEN,
-                at: Moment::default(),
-            };
-            log.resize(end, unseen);
-        }
+        let key = self.keys.intern(keys::of(op));
         self.reads += 1;
         for (place, entry) in (from..).zip(entries) {
             let seen = Entry {
                 id: self.entries.intern(entry),
                 at: Moment::of(op),
             };
-            let first = &mut log[place];
-            if first.id == UNSEEN {
-                *first = seen;
+            let Some(&first) = self.logs.get(&(key, place)) else {
+                self.logs.insert((key, place), seen);
                 continue;
-            }
+            };
             self.compared += 1;
             if first.id != seen.id {
-                let first = *first;
                 self.found.add(DIVERGING, || {
                     let expected = self.entries.value(first.id);
                     let node = op.node.as_deref();
