@@ -27,6 +27,9 @@ pub struct Explanation {
     /// The finding's summary, followed by a sentence about the faults at that time.
     pub text: String,
     pub operations: Vec<Operation>,
+    /// The usual cause of such a finding and its remedy, if the glossary has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
 }
 
 /// Information about a history that is needed to explain its findings.
@@ -75,6 +78,13 @@ impl Context<'_> {
                 });
             }
         }
+        note_missing_element(&mut explanation.operations, finding);
+        if let Some(circumstance) = self.circumstance(&explanation.operations)
+            && let Some(cause) =
+                glossary::usual_cause(&format!("{} {circumstance}", explanation.title))
+        {
+            explanation.cause = Some(cause.to_owned());
+        }
         if let Some(nodes) = nodes(explanation.operations.iter().filter(|op| op.wrong)) {
             explanation.title += &format!(" on {nodes}");
         }
@@ -85,7 +95,7 @@ impl Context<'_> {
         }];
         let is_check = finding.details["check"].is_string();
         let operations = if is_check { &moment[..] } else { &explanation.operations };
-        if let Some(fault) = fault::sentence(operations, self.statistics, self.faults) {
+        if let Some(fault) = self.fault_sentence(operations, finding.time) {
             explanation.text += &format!(" {fault}");
         }
         explanation
@@ -96,13 +106,11 @@ impl Explanation {
     /// Explains a finding without looking up its operations.
     pub fn bare(finding: &Finding) -> Explanation {
         let usual = || glossary::anomaly(finding.anomaly).map(|entry| entry.title);
+        let title = finding.title().or_else(usual).unwrap_or(finding.anomaly);
         Explanation {
             anomaly: finding.anomaly.to_owned(),
-            title: finding
-                .title()
-                .or_else(usual)
-                .unwrap_or(finding.anomaly)
-                .to_owned(),
+            title: title.to_owned(),
+            cause: glossary::usual_cause(title).map(str::to_owned),
             text: format!("{}.", finding.summary),
             operations: Vec::new(),
         }
@@ -122,6 +130,17 @@ impl Explanation {
                     .unwrap_or_else(|| Explanation::bare(finding)),
             )
         })
+    }
+}
+
+/// Names the element that a read of a set missed, because a shortened answer cannot show the gap.
+fn note_missing_element(operations: &mut [Operation], finding: &Finding) {
+    let Some(read) = finding.details["missing_read"].as_u64() else {
+        return;
+    };
+    for operation in operations.iter_mut().filter(|op| op.indices[1] == read) {
+        let element = operations::cell(&finding.details["element"]);
+        operation.steps[0].1 += &format!(" ({element} is missing)");
     }
 }
 

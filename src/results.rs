@@ -100,7 +100,7 @@ pub struct Messages {
     pub is_stable_latency: bool,
     pub latency_median_ms: Option<u64>,
     pub latency_max_ms: Option<u64>,
-    /// Whether the nodes ran on the virtual clock.
+    /// Whether the nodes ran on the fast-forwarded clock.
     pub virtual_time: bool,
     /// The length of the run on the nodes' clock and on the host's clock.
     pub node_time_ms: u64,

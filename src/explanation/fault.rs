@@ -1,97 +1,154 @@
 //! Describes when a finding occurred relative to the faults. The text never claims a cause.
 
 use faultbench_checkers::history::events::FaultWindow;
-use faultbench_checkers::statistics::Statistics;
 
+use super::Context;
 use super::operations::{Operation, cell};
+use crate::node::NodeId;
 use crate::runner::faults::FaultRecord;
 
 /// The maximum number of faults to name in one sentence.
 const FAULTS_MAX: usize = 2;
 
-/// Names the faults that were active during the wrong answers. If no fault was active, names the
-/// faults between the operations, or failing that, the most recent earlier fault. Returns `None` if
-/// the history lacks faults or timestamps.
-pub fn sentence(
-    operations: &[Operation],
-    statistics: &Statistics,
-    records: &[FaultRecord],
-) -> Option<String> {
-    let windows = &statistics.windows;
-    let spans = || operations.iter().filter_map(span);
-    let whole = (
-        spans().map(|span| span.0).min()?,
-        spans().map(|span| span.1).max()?,
-    );
-    let wrong_during = |window| {
-        let is_hit =
-            move |op: &&Operation| op.wrong && span(op).is_some_and(|s| overlaps(window, s));
-        operations.iter().filter(is_hit)
-    };
-    let active = windows
-        .iter()
-        .filter(|window| wrong_during(window).next().is_some());
-    if let Some(faults) = list(active.clone()) {
-        let cut_off = active.clone().find_map(|window| {
-            wrong_during(window).find_map(|op| cut_off(op, window, statistics, records))
-        });
-        // For a lost write, the time of the write matters, not the time of the read that missed it.
-        let time = match operations.iter().rfind(|op| op.wrong) {
-            Some(op)
-                if op.label.is_none() && op.steps[0].1 == "ok" && Some(op) != operations.last() =>
-            {
-                format!("at the time of \"{}\"", op.steps[0].0)
-            }
-            _ => "at the time".to_owned(),
-        };
-        return Some(match cut_off {
-            Some(cut_off) => format!("{cut_off} {time}: {faults}."),
-            None => {
-                let role = active
-                    .into_iter()
-                    .find_map(|window| role(window, operations, statistics));
-                format!("Fault {time}: {faults}.{}", role.unwrap_or_default())
-            }
-        });
-    }
-    let between = windows.iter().filter(|window| overlaps(window, whole));
-    for window in between.clone().rev() {
-        let mut later = operations
+impl Context<'_> {
+    /// Names the most relevant fault. Faults after `detected_ns` are irrelevant. Returns `None` if
+    /// the history lacks faults or timestamps.
+    pub(super) fn fault_sentence(
+        &self,
+        operations: &[Operation],
+        detected_ns: Option<i64>,
+    ) -> Option<String> {
+        let windows = &self.statistics.windows;
+        let (begin, end) = whole_span(operations)?;
+        let whole = (
+            begin,
+            detected_ns.map_or(end, |time| time.clamp(begin, end.max(begin))),
+        );
+        let wrong = || operations.iter().rev().filter(|op| op.wrong);
+        let others = operations
             .iter()
-            .filter(|op| op.wrong && op.begin_ns > Some(window.begin));
-        if let Some(cut_off) = later.find_map(|op| cut_off(op, window, statistics, records)) {
-            return Some(format!("Earlier, {cut_off}: {}.", describe(window)));
+            .filter(|op| !op.wrong && op.begin_ns <= Some(whole.1));
+        for op in wrong().chain(others) {
+            if let Some(window) = self.isolation(op) {
+                let call = op
+                    .label
+                    .clone()
+                    .unwrap_or_else(|| format!("\"{}\"", op.steps[0].0));
+                let (cut_off, time) = (self.cut_off(op, window), time(window));
+                return Some(format!("During {call}, {cut_off} (partition, {time})."));
+            }
+        }
+        let active = windows.iter().filter(|window| match operations {
+            [only] => is_during(window, only),
+            _ => wrong().any(|op| is_during(window, op)),
+        });
+        if let Some(faults) = list(active.clone()) {
+            let leader = active
+                .into_iter()
+                .find_map(|window| self.leader_note(window));
+            return Some(format!(
+                "Fault at the time: {faults}.{}",
+                leader.unwrap_or_default()
+            ));
+        }
+        let between = windows.iter().filter(|window| overlaps(window, whole));
+        for window in between.clone().rev() {
+            let mut later = wrong().filter(|op| op.begin_ns > Some(window.begin));
+            if let Some(op) = later.find(|op| self.isolates(window, op.node.as_deref())) {
+                let (cut_off, time) = (self.cut_off(op, window), time(window));
+                return Some(format!("Earlier, {cut_off} (partition, {time})."));
+            }
+        }
+        if let Some(faults) = list(between) {
+            return Some(format!("Fault between these calls: {faults}."));
+        }
+        let earlier = windows.iter().filter(|window| window.begin < whole.0);
+        match list(earlier.max_by_key(|window| window.end).into_iter()) {
+            Some(fault) => Some(format!(
+                "No fault was active. The previous fault was {fault}."
+            )),
+            None => (!windows.is_empty()).then(|| "No fault had been injected yet.".to_owned()),
         }
     }
-    if let Some(faults) = list(between) {
-        let time = if operations.len() == 1 { "at the time" } else { "between these operations" };
-        return Some(format!("Fault {time}: {faults}."));
+
+    /// A circumstance that changes a finding's usual cause. The glossary lists the causes.
+    pub(super) fn circumstance(&self, operations: &[Operation]) -> Option<&'static str> {
+        let wrong = operations.iter().rfind(|op| op.wrong)?;
+        if self.isolation(wrong).is_some() {
+            return Some("on an isolated node");
+        }
+        // The call before the wrong answer shows the value that the wrong answer missed.
+        let missed = operations
+            .iter()
+            .rfind(|op| op.indices < wrong.indices && op.end_ns.is_some())?;
+        if self.isolation(missed).is_some() {
+            return Some("after a call to an isolated node");
+        }
+        let between = (missed.begin_ns?, wrong.begin_ns?);
+        let windows = self.statistics.windows.iter();
+        windows
+            .filter(|window| overlaps(window, between))
+            .filter_map(|window| self.record(window))
+            .any(|fault| contains(&fault.stopped, wrong.node.as_deref()))
+            .then_some("on a node that was stopped")
     }
-    let earlier = windows.iter().filter(|window| window.begin < whole.0);
-    match list(earlier.max_by_key(|window| window.end).into_iter()) {
-        Some(fault) => Some(format!(
-            "No fault was active; the previous fault was {fault}."
-        )),
-        None => (!windows.is_empty())
-            .then(|| "No fault was active: this happened before the first fault began.".to_owned()),
+
+    fn record(&self, window: &FaultWindow) -> Option<&FaultRecord> {
+        self.faults
+            .iter()
+            .find(|fault| u64::from(fault.id) == window.fault)
+    }
+
+    /// Whether the fault is a partition that cut `node` off from the majority.
+    fn isolates(&self, window: &FaultWindow, node: Option<&str>) -> bool {
+        self.record(window).is_some_and(|fault| {
+            fault.family == "partition" && contains(&fault.minority_side, node)
+        })
+    }
+
+    /// The partition that isolated the operation's node during the operation.
+    fn isolation(&self, op: &Operation) -> Option<&FaultWindow> {
+        let mut windows = self.statistics.windows.iter();
+        windows.find(|window| is_during(window, op) && self.isolates(window, op.node.as_deref()))
+    }
+
+    fn leader_at(&self, time: i64) -> Option<&str> {
+        let mut leaders = self.statistics.leaders.iter();
+        Some(&leaders.rfind(|leader| leader.since <= time)?.node)
+    }
+
+    /// Describes how a partition isolated the operation's node.
+    fn cut_off(&self, op: &Operation, window: &FaultWindow) -> String {
+        let node = op.node.as_deref().unwrap_or_default();
+        let then = op
+            .begin_ns
+            .unwrap_or(window.begin)
+            .min(window.end.unwrap_or(i64::MAX));
+        match self.leader_at(then) {
+            Some(leader) if leader == node => {
+                format!("the leader {node} was cut off from the majority")
+            }
+            Some(leader) if self.isolates(window, Some(leader)) => {
+                format!("{node} was cut off from the majority")
+            }
+            Some(leader) if self.leader_at(window.begin) == Some(node) => {
+                format!("the old leader {node} was cut off from the new leader {leader}")
+            }
+            Some(leader) => format!("{node} was cut off from the leader {leader}"),
+            None => format!("{node} was cut off from the majority"),
+        }
+    }
+
+    /// Points out the leader among the nodes that a fault names.
+    fn leader_note(&self, window: &FaultWindow) -> Option<String> {
+        let leader = self.leader_at(window.begin)?;
+        let is_named = window.what.split(' ').any(|word| word == leader);
+        is_named.then(|| format!(" {leader} was the leader when the fault began."))
     }
 }
 
-/// Says how a node that the fault names is involved, if another node gave the wrong answer.
-fn role(window: &FaultWindow, operations: &[Operation], statistics: &Statistics) -> Option<String> {
-    let is_named = |node: &str| window.what.split(' ').any(|word| word == node);
-    let failed = operations.iter().filter(|op| op.steps[0].1 == "failed");
-    if let Some(node) = failed
-        .filter_map(|op| op.node.as_deref())
-        .find(|node| is_named(node))
-    {
-        return Some(format!(" The failed call was sent to {node}."));
-    }
-    let leader = statistics
-        .leaders
-        .iter()
-        .rfind(|leader| leader.since <= window.begin)?;
-    is_named(&leader.node).then(|| format!(" {} was the leader when the fault began.", leader.node))
+fn contains(nodes: &[NodeId], name: Option<&str>) -> bool {
+    nodes.iter().any(|node| Some(&*node.to_string()) == name)
 }
 
 fn span(operation: &Operation) -> Option<(i64, i64)> {
@@ -99,42 +156,17 @@ fn span(operation: &Operation) -> Option<(i64, i64)> {
     Some((begin, operation.end_ns.unwrap_or(begin)))
 }
 
-fn overlaps(window: &FaultWindow, (begin, end): (i64, i64)) -> bool {
-    window.begin <= end && window.end.is_none_or(|healed| begin <= healed)
+fn whole_span(operations: &[Operation]) -> Option<(i64, i64)> {
+    let spans = operations.iter().filter_map(span);
+    spans.reduce(|all, span| (all.0.min(span.0), all.1.max(span.1)))
 }
 
-/// Describes how a partition cut the operation's node off from the majority, if it did.
-fn cut_off(
-    op: &Operation,
-    window: &FaultWindow,
-    statistics: &Statistics,
-    records: &[FaultRecord],
-) -> Option<String> {
-    let fault = records
-        .iter()
-        .find(|record| u64::from(record.id) == window.fault)?;
-    let then = op.begin_ns?.min(window.end.unwrap_or(i64::MAX));
-    let is_minority = |name: &str| {
-        fault
-            .minority_side
-            .iter()
-            .any(|node| node.to_string() == name)
-    };
-    let node = op
-        .node
-        .as_deref()
-        .filter(|node| fault.family == "partition" && is_minority(node))?;
-    let leader = statistics
-        .leaders
-        .iter()
-        .rfind(|leader| leader.since <= then);
-    Some(match leader.map(|leader| leader.node.as_str()) {
-        Some(leader) if leader == node => format!("{node}, the leader, could not reach a majority"),
-        Some(leader) if !is_minority(leader) => {
-            format!("{node} was cut off from the leader {leader}")
-        }
-        _ => format!("{node} could not reach a majority of the nodes"),
-    })
+fn is_during(window: &FaultWindow, op: &Operation) -> bool {
+    span(op).is_some_and(|span| overlaps(window, span))
+}
+
+fn overlaps(window: &FaultWindow, (begin, end): (i64, i64)) -> bool {
+    window.begin <= end && window.end.is_none_or(|healed| begin <= healed)
 }
 
 fn list<'a>(mut windows: impl Iterator<Item = &'a FaultWindow>) -> Option<String> {
@@ -151,9 +183,13 @@ fn describe(window: &FaultWindow) -> String {
     if !name.contains(&window.family) {
         name = format!("{} {name}", cell(&window.family));
     }
-    let (name, begin) = (name.trim_end(), window.begin as f64 / 1e9);
+    format!("{} ({})", name.trim_end(), time(window))
+}
+
+fn time(window: &FaultWindow) -> String {
+    let begin = window.begin as f64 / 1e9;
     match window.end {
-        Some(end) => format!("{name}, {begin:.2}–{:.2} s", end as f64 / 1e9),
-        None => format!("{name}, from {begin:.2} s"),
+        Some(end) => format!("{begin:.2}–{:.2} s", end as f64 / 1e9),
+        None => format!("from {begin:.2} s"),
     }
 }

@@ -75,7 +75,8 @@ impl Operation {
 /// Formats a call, as in `write 17 to key 3`.
 fn call(f: &str, key: Option<&Value>, argument: &Value) -> String {
     let (f, value) = (cell(f), cell(argument));
-    let key = key.map_or_else(String::new, |key| format!(" key {}", cell(key)));
+    let noun = if f == "acquire" || f == "release" { "lock" } else { "key" };
+    let key = key.map_or_else(String::new, |key| format!(" {noun} {}", cell(key)));
     match (f.as_str(), argument.as_items()) {
         _ if argument.is_nil() => format!("{f}{key}"),
         ("cas", Some([old, new])) => format!("cas{key} from {} to {}", cell(old), cell(new)),

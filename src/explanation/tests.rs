@@ -92,27 +92,35 @@ fn the_fault_is_placed_in_time() {
             5,
             8,
             3,
-            "n3 was cut off from the leader n1 at the time: partition n1, 5.00–8.00 s.",
+            "During \"read\", n3 was cut off from the leader n1 (partition, 5.00–8.00 s).",
         ),
         (
             5,
             8,
             2,
-            "Fault at the time: partition n1, 5.00–8.00 s. n1 was the leader",
+            "Fault at the time: partition n1 (5.00–8.00 s). n1 was the leader",
         ),
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
-        (4, 5, 2, "Fault between these operations"),
+        (4, 5, 2, "Fault between these calls"),
         (
             0,
             1,
             3,
-            "No fault was active; the previous fault was partition",
+            "No fault was active. The previous fault was partition",
         ),
-        (8, 9, 3, "before the first fault"),
+        (8, 9, 3, "No fault had been injected"),
+        (1, 8, 1, "the leader n1 was cut off from the majority"),
     ] {
         let text = explained(begin, end, minority).text;
         assert!(text.contains(expected), "{text}");
     }
+}
+
+#[test]
+fn the_usual_cause_depends_on_which_node_was_isolated() {
+    let cause = |isolated| explained(1, 8, isolated).cause.unwrap();
+    assert!(cause(3).contains("its own copy"));
+    assert!(cause(1).contains("the other nodes never receive"));
 }
 
 #[test]

@@ -158,7 +158,7 @@ impl NodeSelector {
         };
         let named = names(&who);
         Ok(SelectedNodes {
-            links_in_words: format!("{self} ({named}) | the rest"),
+            links_in_words: format!("between {self} ({named}) and the other nodes"),
             nodes_in_words: named,
             links: border(&who, all),
             nodes: who,
@@ -172,7 +172,7 @@ impl NodeSelector {
             | NodeSelector::Leader
             | NodeSelector::Followers
             | NodeSelector::MajoritySide => {
-                format!("{self} | the rest")
+                format!("between {self} and the other nodes")
             }
             _ => self.to_string(),
         }
@@ -224,13 +224,20 @@ impl fmt::Display for NodeSelector {
             NodeSelector::Leader => f.write_str("the leader"),
             NodeSelector::Followers => f.write_str("the followers"),
             NodeSelector::MajoritySide => f.write_str("the larger side of a partition"),
-            NodeSelector::MajorityRing(ring) => write!(f, "as a majority ring {}", names(ring)),
+            NodeSelector::MajorityRing(ring) => {
+                write!(f, "between distant nodes in the ring {}", names(ring))
+            }
             NodeSelector::Bridge {
                 bridge,
                 sides: [a, b],
-            } => write!(f, "{} | {} bridged by {bridge}", names(a), names(b)),
+            } => write!(
+                f,
+                "between {} and {}, with {bridge} reaching both",
+                names(a),
+                names(b)
+            ),
             NodeSelector::OneWay { from, to } => {
-                write!(f, "one way {} ⇥ {}", names(from), names(to))
+                write!(f, "one way from {} to {}", names(from), names(to))
             }
             NodeSelector::Links(links) => {
                 let links: Vec<_> = links.iter().map(Link::to_string).collect();

@@ -9,26 +9,28 @@ const WORSE_TIMES: u64 = 2;
 const WORSE_NS: u64 = 100_000_000;
 
 /// Formats the longest outage that affected all clients. Nodes with much longer outages are listed
-/// too, as in `1.24 s (longer for clients of n1: 5.00 s)`.
+/// too, as in `1.24 s cluster-wide, 5.00 s for clients of n1`.
 pub fn longest(outages: &Outages) -> String {
     let Some(all) = &outages.all else {
         return "no requests".to_owned();
     };
     let is_worse = |outage: &Outage| outage.ns() >= (all.ns() * WORSE_TIMES).max(WORSE_NS);
     let worse = outages.nodes.iter().filter(|(_, outage)| is_worse(outage));
-    let worse: Vec<String> = worse
-        .map(|(node, outage)| format!("{node}: {}", outage.text()))
-        .collect();
-    let more = match worse.len().saturating_sub(NODES_SHOWN_MAX) {
-        0 => String::new(),
-        more => format!(" and {more} more"),
+    let Some((_, worst)) = worse.clone().max_by_key(|(_, outage)| outage.ns()) else {
+        return all.text();
     };
-    if worse.is_empty() {
-        all.text()
-    } else {
-        let shown = worse[..worse.len().min(NODES_SHOWN_MAX)].join(", ");
-        format!("{} (longer for clients of {shown}{more})", all.text())
-    }
+    let mut nodes: Vec<&str> = worse.map(|(node, _)| node.as_str()).collect();
+    nodes.sort_by_key(|node| (node.len(), *node));
+    let (bound, nodes) = match nodes.len() {
+        1 => ("", nodes.join(" ")),
+        ..=NODES_SHOWN_MAX => ("up to ", nodes.join(" ")),
+        count => ("up to ", format!("{count} nodes")),
+    };
+    format!(
+        "{} cluster-wide, {bound}{} for clients of {nodes}",
+        all.text(),
+        worst.text()
+    )
 }
 
 #[cfg(test)]
@@ -50,7 +52,7 @@ mod tests {
                 .collect(),
         };
         let shown = longest(&outages(12, &[("n1", 5000), ("n2", 30)]));
-        assert_eq!(shown, "12 ms (longer for clients of n1: 5.00 s)");
+        assert_eq!(shown, "12 ms cluster-wide, 5.00 s for clients of n1");
         assert_eq!(longest(&outages(1240, &[("n1", 1300)])), "1.24 s");
     }
 }

@@ -3,6 +3,7 @@
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
+use super::layout::counted;
 use crate::explanation::Explanation;
 use crate::plan::Setting;
 use crate::results::Results;
@@ -22,8 +23,8 @@ pub fn of_run(
         None => setting.target_name().to_owned(),
     };
     let promise = report.map_or("consistency", |report| report.promise.as_str());
-    let faults = faults_phrase(setting, facts);
-    let nodes = super::layout::counted(setting.nodes, "node");
+    let faults = faults_phrase(setting, facts, verdict.exit());
+    let nodes = counted(setting.nodes, "node");
     let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
     match verdict.exit() {
         Exit::Valid
@@ -80,12 +81,21 @@ fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
         broken = models(&setting.consistency);
     }
     let promised = broken.without(unpromised(setting));
-    match (names(promised.iter(), ", "), names(broken.iter(), ", ")) {
+    // An option such as `isolation=read-committed` may give up the target's usual promise.
+    let broke = if setting.options.is_empty() {
+        "broke its promise of"
+    } else {
+        "did not provide"
+    };
+    match (
+        names(promised.iter(), " and "),
+        names(broken.iter(), " and "),
+    ) {
         (None, Some(broken)) => {
             format!("violated {broken} consistency, which it does not promise,")
         }
-        (Some(some), _) if setting.consistency.len() > 1 => format!("broke its promise of {some}"),
-        _ => format!("broke its promise of {promise}"),
+        (Some(some), _) if setting.consistency.len() > 1 => format!("{broke} {some}"),
+        _ => format!("{broke} {promise}"),
     }
 }
 
@@ -148,10 +158,14 @@ fn still_holds(report: &Report) -> String {
             .filter_map(|name| name.as_str()),
     );
     let strongest = standing.or(claims(report, Validity::Valid)).strongest();
-    let verb = if strongest.len() == 1 { "holds" } else { "hold" };
+    let (noun, verb) = if strongest.len() == 1 {
+        ("guarantee", "holds")
+    } else {
+        ("guarantees", "hold")
+    };
     names(strongest, ",").map_or_else(String::new, |option| {
         let listed = option.replace(',', " and ");
-        format!("; {listed} still {verb} (`--consistency {option}`)")
+        format!(". The {noun} {listed} still {verb} (`--consistency {option}`)")
     })
 }
 
@@ -204,7 +218,7 @@ fn first_problem(part: &Part) -> String {
     }
 }
 
-fn faults_phrase(setting: &Setting, facts: &RunFacts) -> String {
+fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
     let cut_short = if facts.interrupted {
         format!(", interrupted after {:.1} s", facts.load.as_secs_f64())
     } else {
@@ -217,12 +231,15 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts) -> String {
         kinds.dedup();
     }
     if kinds.is_empty() {
-        return format!("without faults{cut_short}");
+        let run = if exit == Exit::Safety { "in a run " } else { "" };
+        return format!("{run}without faults{cut_short}");
     }
     let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
-    let plural = if observed == 1 { "fault" } else { "faults" };
-    format!(
-        "under {observed} observed {plural} ({}){cut_short}",
-        kinds.join(", ")
-    )
+    // A violation need not coincide with any fault. The finding says whether it did.
+    let count = if exit == Exit::Safety {
+        format!("in a run with {}", counted(observed, "fault"))
+    } else {
+        format!("under {}", counted(observed, "observed fault"))
+    };
+    format!("{count} ({}){cut_short}", kinds.join(", "))
 }

@@ -13,8 +13,8 @@ use crate::runner::faults::FaultRecord;
 /// picked first. The remaining places go to the faults with the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
-/// Lines such as `served 98.3 % of the time, 4011 of 4025 calls; p99 of read 11.7 ms`, followed by
-/// staleness statistics.
+/// Lines such as `served 98.3 % of the time, 4011 of 4025 calls; p99 latency: read 11.7 ms`,
+/// followed by staleness statistics.
 pub fn lines(statistics: &Statistics) -> Vec<String> {
     let all = &statistics.overall.availability;
     let mut text = match (all.invoked, all.client_ns) {
@@ -35,7 +35,7 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
     });
     let p99: Vec<String> = p99.collect();
     if !p99.is_empty() {
-        text += &format!("; p99 of {}", p99.join(", "));
+        text += &format!("; p99 latency: {}", p99.join(", "));
     }
     let mut lines = vec![text];
     if let Some(staleness) = &statistics.staleness {
@@ -80,9 +80,12 @@ fn line(results: &Results, fault: &FaultRecord, all: bool) -> String {
     let mut text = format!("{window}  {}", fault.what);
     if let Some((statistics, at)) = measured(results, fault) {
         let outages = &statistics.outages[at];
-        text += &format!(", longest outage {}", outage::longest(outages));
-        if let Some((before, after)) = statistics.takeover(at) {
-            text += &format!(", {after} took over from {before}");
+        text += &format!("; longest outage {}", outage::longest(outages));
+        if let Some((before, after)) = statistics.takeover(at)
+            // An election just before the fault may be noticed only after the fault has begun.
+            && !fault.what.contains(&format!("the leader ({after})"))
+        {
+            text += &format!("; {after} took over from {before}");
         }
     }
     // Always report when a fault had no observed effect.

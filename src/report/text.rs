@@ -3,7 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use faultbench_checkers::check::report::Report;
+use faultbench_checkers::check::Assume;
+use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
 
 use super::layout::{counted, field, fields};
@@ -57,6 +58,9 @@ fn summarize(results: &Results, in_full: bool) -> String {
                 .map(|name| format!("{name} passed")),
         );
         figures(&mut out, report, in_full);
+    }
+    if !results.explanations.is_empty() && !out.ends_with("\n\n") {
+        out.push('\n');
     }
     if let Some(statistics) = &results.statistics {
         measures(&mut out, statistics, in_full);
@@ -164,11 +168,7 @@ fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: b
     let mut all = Explanation::of_each(&report.findings, known);
     for (finding, explained) in all.by_ref().take(if in_full { FINDINGS_SHOWN } else { 1 }) {
         explanation::write(out, &explained);
-        fields(
-            out,
-            "usual cause",
-            finding.title().and_then(glossary::usual_cause),
-        );
+        fields(out, "usual cause", explained.cause);
         let name = finding.anomaly;
         let hint =
             glossary::anomaly(name).map(|_| format!("; `faultbench explain {name}` defines it"));
@@ -201,14 +201,26 @@ fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: b
 /// Prints the assumptions and, if several models were checked, each model's verdict.
 fn claims(out: &mut String, report: &Report) {
     if !report.assumed.is_empty() {
-        field(out, "assumed", &report.assumed.join(", "));
+        let assumed = report
+            .assumed
+            .iter()
+            .map(|name| format!("{} ({name})", Assume::meaning(name)));
+        fields(out, "assuming", assumed);
     }
     if report.claims.len() < 2 {
         return;
     }
-    for (n, claim) in report.claims.iter().enumerate() {
-        let text = format!("{} {}", claim.model, claim.validity.name());
-        field(out, if n == 0 { "claims" } else { "" }, &text);
+    for (label, validity) in [
+        ("violated", Validity::Invalid),
+        ("satisfied", Validity::Valid),
+        ("undecided", Validity::Unknown),
+    ] {
+        let claims = report
+            .claims
+            .iter()
+            .filter(|claim| claim.validity == validity);
+        let models: Vec<&str> = claims.map(|claim| claim.model).collect();
+        fields(out, label, (!models.is_empty()).then(|| models.join(", ")));
     }
 }
 

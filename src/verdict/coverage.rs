@@ -105,11 +105,9 @@ pub fn unfelt(statistics: &Statistics) -> Option<String> {
     };
     let is_felt = |at: usize| statistics.takeover(at).is_some() || waited(at);
     (!windows.is_empty() && !windows.clone().any(is_felt)).then(|| {
-        format!(
-            "none of the {} faults interrupted service or changed the leader. If you expected a \
-             failover, raise --fault-duration",
-            windows.len()
-        )
+        "no fault interrupted service or changed the leader. If you expected a failover, raise \
+         --fault-duration"
+            .to_owned()
     })
 }
 

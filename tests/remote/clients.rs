@@ -38,6 +38,15 @@ fn secured(programs: &str, server: &str, setup: &str, client: &[&str]) -> Outcom
         "for _ in 1 2; do {} 2>>output; done",
         probe(PASSWORD)
     ));
+    if client[0].contains("sql://{ip}") {
+        // The URL's host name is resolved, and the certificate is checked against that name.
+        target("ca = 'ca.pem'");
+        site.sh("echo 10.1.0.1 db1.test >hosts; sed -i 's,//{ip},//{host}.test,' site.toml");
+        let probe = probe(PASSWORD);
+        site.sh(&format!(
+            "unshare --mount sh -ec 'mount --bind hosts /etc/hosts; {probe}'"
+        ));
+    }
     site.refuses(254, &probe(""), "environment variable SECRET");
     let fails = |password: &str| format!("! {} --recovery-deadline 1s 2>>output", probe(password));
     assert!(!site.sh(&fails(&format!("{PASSWORD}2"))).contains(PASSWORD));

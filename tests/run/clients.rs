@@ -19,6 +19,7 @@ pub const TESTS: &[Test] = tests![
     a_missed_rate_is_reported,
     a_probe_shows_each_kind_of_call_with_its_answer,
     lock_holder_never_acquires_a_second_lock,
+    a_finding_names_the_node_that_the_client_reports,
 ];
 
 /// A run with a broken client must abort early. This limit leaves slack for a busy machine.
@@ -66,6 +67,25 @@ while read -r call; do
     n=$((n + 1))
 done
 "#;
+
+fn a_finding_names_the_node_that_the_client_reports() -> Outcome {
+    let lab = Lab::new()?;
+    // The client of n1 reports that n2 answers its reads. Every read lacks the first element.
+    let client = HONEST.replace(
+        "paste -sd, \"$1/set\")]",
+        r#"sed 1d "$1/set" | paste -sd,)],\"node\":\"n2\""#,
+    );
+    let run = run(&lab, &client, &["--concurrency", "1", "--time-limit", "2s"]);
+    let results = run.results();
+    let calls = &results["explanations"][0]["operations"];
+    assert_eq!(
+        [&calls[0]["node"], &calls[1]["node"]],
+        ["n1", "n2"],
+        "{run}"
+    );
+    assert!(calls[1].to_string().contains("is missing"), "{run}");
+    Ok(())
+}
 
 fn a_client_that_cannot_work_fails_the_harness_at_once() -> Outcome {
     let lab = Lab::new()?;

@@ -2,6 +2,7 @@
 //!
 //! A test whose database is not installed is ignored.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -183,6 +184,21 @@ fn redis_loses_what_a_deposed_primary_acknowledged() -> Outcome {
         let results = run.results();
         let finding = &results["report"]["findings"][0];
         assert_eq!(finding["anomaly"], "lost", "{target}: {run}");
+        let history = fs::read_to_string(lab.latest().join("history.jsonl")).unwrap();
+        let first_nodes = |kind: &str| -> BTreeSet<String> {
+            let events = history
+                .lines()
+                .map(|line| line.parse::<serde_json::Value>().unwrap());
+            let adds = events.filter(|event| event["f"] == "add" && event["type"] == kind);
+            adds.take(50)
+                .map(|event| event["node"].to_string())
+                .collect()
+        };
+        assert!(
+            first_nodes("invoke").len() > 1,
+            "clients run on several nodes"
+        );
+        assert_eq!(first_nodes("ok").len(), 1, "only the primary answers");
         let by_fault = finding["details"]["by_fault"].as_array().unwrap();
         assert!(
             by_fault.iter().any(|loss| loss["fault"].is_u64()),

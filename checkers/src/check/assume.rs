@@ -28,6 +28,17 @@ impl Assume {
         "one-order",
     ];
 
+    /// Describes one of [`Assume::NAMES`] in plain words.
+    pub fn meaning(name: &str) -> &'static str {
+        match name {
+            "sequential-keys" => "each key is sequentially consistent",
+            "linearizable-keys" => "each key is linearizable",
+            "wfr-keys" => "a transaction's write is newer than the value it read",
+            "linearizable-writes" => "a write is newer than all writes that finished before it",
+            _ => "all clients see a key's writes in the same order",
+        }
+    }
+
     /// The flags, in the order of [`Assume::NAMES`].
     fn flags(&mut self) -> [&mut bool; 5] {
         [

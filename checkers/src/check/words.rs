@@ -202,10 +202,7 @@ impl fmt::Display for Refusal {
                 write!(f, " ({text})")?
             }
         }
-        f.write_str(
-            ". Either the store applied it anyway, or the client reports `fail` when the outcome \
-             is unknown",
-        )
+        Ok(())
     }
 }
 

@@ -136,9 +136,7 @@ mod tests {
         assert_eq!(anomalies(&report), ["dirty-read"]);
         assert_eq!(
             report.findings[0].summary,
-            "a read returned 4, though the write of 4 was reported as failed (timeout). Either \
-             the store applied it anyway, or the client reports `fail` when the outcome is \
-             unknown"
+            "a read returned 4, though the write of 4 was reported as failed (timeout)"
         );
     }
 

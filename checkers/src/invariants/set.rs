@@ -283,6 +283,8 @@ impl Explainer<'_> {
             )
         };
         let details = json!({
+            "element": words::json(self.set.element(first.element)),
+            "missing_read": first.missed.end.event.index,
             "known_ns": first.known.event.time,
             "missing_read_ns": first.missed.begin.event.time,
             "last_seen_ns": first.seen.and_then(|read| read.begin.event.time),

@@ -322,10 +322,6 @@ impl Explainer<'_> {
             self.add_prefix(stuck, &mut details);
         }
         details["reason"] = reason.as_str().into();
-        Unfinished {
-            exhausted,
-            reason,
-            details,
-        }
+        Unfinished { reason, details }
     }
 }

@@ -2,7 +2,6 @@
 
 use serde_json::Value as Json;
 
-use crate::check::budget::Exhausted;
 use crate::linearizable::numbered::{Numbered, StateId};
 use crate::linearizable::search::Furthest;
 use crate::linearizable::vocabulary::Contradiction;
@@ -24,7 +23,6 @@ pub(crate) enum Verdict {
 
 /// The progress of a check that ran out of budget.
 pub(crate) struct Unfinished {
-    pub exhausted: Exhausted,
     pub reason: String,
     pub details: Json,
 }

@@ -46,8 +46,7 @@ pub(crate) fn conclude(history: &dyn CallLog, outcomes: &[SearchResult], report:
         let listed: Vec<Json> = listed.map(|key| key.details.clone()).collect();
         report.figure("unknown_keys", listed);
         report.doubt(format!(
-            "{} with {} of {} keys undecided; {}",
-            first.exhausted,
+            "{} of {} keys undecided; {}",
             unknown.len(),
             outcomes.len(),
             first.reason

@@ -297,7 +297,7 @@ impl Counter {
             };
             let (anomaly, why) = wrong(history, seen, kept, is_less);
             let others = self.placed_by(seen.txn, kept, is_less, history);
-            let what = format!(", but {why} make it {bound}");
+            let what = format!(", but {why} bring the counter to {bound}");
             inference.misread(anomaly, read, &others, &what);
             return kept != RequiredOrder::Nothing;
         }

@@ -315,7 +315,7 @@ impl<D: Datatype> History<D> {
     }
 
     fn malformed(op: &Op, item: &Value) -> OpError {
-        OpError::new(op, format!("a transaction holds {item}"), D::EXPECTED)
+        OpError::new(op, format!("a transaction contains {item}"), D::EXPECTED)
     }
 
     pub fn txn(&self, txn: TxnId) -> &Txn {

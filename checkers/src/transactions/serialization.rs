@@ -23,7 +23,7 @@ use crate::transactions::isolation::search::decide;
 const MOPS_SHORT_MAX: usize = 1 << 12;
 
 /// The step budget for unclaimed models. A short history gets a fixed budget. A longer history gets
-/// a fraction of the steps used so far.
+/// a fraction of the steps used so far. After a violation, it gets the larger of the two.
 const STEPS_UNCLAIMED_MAX: u64 = 1 << 22;
 const STEPS_UNCLAIMED_SHARE: u64 = 4;
 
@@ -223,9 +223,13 @@ pub(crate) fn search<D: Datatype>(
     let claimed = |model: &Model| evidence.claims.contains(model);
     let all = || MODELS.iter().map(|kind| kind.model);
     let history = evidence.history;
+    // After a violation, users want to know whether snapshot isolation still holds.
+    let is_violated = evidence.claims.iter().any(|claim| out.contains(*claim));
     let is_cheap = |model: &Model| {
         let is_axiom = matches!(how(history, *model), Some(How::Axiom(_)));
-        is_axiom || D::READS_SHOW == Shown::Last
+        is_axiom
+            || D::READS_SHOW == Shown::Last
+            || is_violated && *model == Model::SnapshotIsolation
     };
     let is_long = history.mops.len() > MOPS_UNCLAIMED_MAX;
     let asked = |model: &Model| !is_long && !claimed(model) && is_cheap(model);
@@ -242,6 +246,8 @@ pub(crate) fn search<D: Datatype>(
     };
     let mut unclaimed = meter.fresh(if is_short(history) {
         STEPS_UNCLAIMED_MAX
+    } else if is_violated {
+        STEPS_UNCLAIMED_MAX.max(meter.steps() / STEPS_UNCLAIMED_SHARE)
     } else {
         meter.steps() / STEPS_UNCLAIMED_SHARE
     });

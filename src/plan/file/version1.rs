@@ -133,7 +133,7 @@ mod tests {
             (
                 r#""partition","shape":"halves","sides":[["n1","n5"],["n2","n3","n4"]]"#,
                 r#"{"nodes":["n1","n5"]}"#,
-                "partition n1 n5 | the rest",
+                "partition between n1 n5 and the other nodes",
             ),
             (
                 r#""partition","shape":"halves","sides":[["n1"],["n2"]]"#,
@@ -143,27 +143,27 @@ mod tests {
             (
                 r#""partition","shape":"one","node":"n3""#,
                 r#"{"nodes":["n3"]}"#,
-                "partition n3 | the rest",
+                "partition between n3 and the other nodes",
             ),
             (
                 r#""partition","shape":"leader""#,
                 r#""leader""#,
-                "partition the leader | the rest",
+                "partition between the leader and the other nodes",
             ),
             (
                 r#""partition","shape":"majority-ring","ring":["n2","n1","n3","n4","n5"]"#,
                 r#"{"majority-ring":["n2","n1","n3","n4","n5"]}"#,
-                "partition as a majority ring n2 n1 n3 n4 n5",
+                "partition between distant nodes in the ring n2 n1 n3 n4 n5",
             ),
             (
                 r#""partition","shape":"bridge","bridge":"n2","sides":[["n1","n5"],["n3","n4"]]"#,
                 r#"{"bridge":{"bridge":"n2","sides":[["n1","n5"],["n3","n4"]]}}"#,
-                "partition n1 n5 | n3 n4 bridged by n2",
+                "partition between n1 n5 and n3 n4, with n2 reaching both",
             ),
             (
                 r#""partition","shape":"one-way","from":["n1"],"to":["n2","n3","n4","n5"]"#,
                 r#"{"one-way":{"from":["n1"],"to":["n2","n3","n4","n5"]}}"#,
-                "partition one way n1 ⇥ n2 n3 n4 n5",
+                "partition one way from n1 to n2 n3 n4 n5",
             ),
             (
                 r#""partition","shape":"grudge","cut":[{"from":"n1","to":"n2"}]"#,

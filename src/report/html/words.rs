@@ -83,7 +83,7 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
         escape(found.anomaly)
     );
     out.extend(glossary::anomaly(found.anomaly).map(|entry| definition(entry, "Example")));
-    if let Some(cause) = found.title().and_then(glossary::usual_cause) {
+    if let Some(cause) = &explanation.cause {
         let _ = writeln!(out, "<p>Usual cause: {}</p>", escape(cause));
     }
     if let Some(proof) = found.proof() {

@@ -179,8 +179,7 @@ fn a_failed_add_is_reported_with_its_error() {
     let finding = &recording.check("set").findings[0];
     assert_eq!(
         finding.summary,
-        "a read returned element 3, though its add was reported as failed (timeout). Either the \
-         store applied it anyway, or the client reports `fail` when the outcome is unknown"
+        "a read returned element 3, though its add was reported as failed (timeout)"
     );
     assert_eq!(finding.ops, [2, 3, 1]);
 }

@@ -39,9 +39,7 @@ const CASES: &[Case] = &[
         claims: &[],
         history: &[(0, "!write", "1"), (1, "read", "1")],
         title: "Dirty read",
-        summary: "process 1 read 1, though the write of 1 by process 0 was reported as failed. \
-                  Either the store applied it anyway, or the client reports `fail` when the \
-                  outcome is unknown",
+        summary: "process 1 read 1, though the write of 1 by process 0 was reported as failed",
         wrong: &[3],
     },
     Case {

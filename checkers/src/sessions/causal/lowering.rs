@@ -59,7 +59,7 @@ impl Recording for Lowering {
             }
             "txn" => {
                 let wrong = |found: &Value| {
-                    OpError::new(op, format!("a transaction holds {found}"), MICRO_OPS)
+                    OpError::new(op, format!("a transaction contains {found}"), MICRO_OPS)
                 };
                 for micro_op in op.value.as_items().ok_or_else(|| wrong(&op.value))? {
                     let Some([f, key, value]) = micro_op.as_items() else {

@@ -42,7 +42,7 @@ impl Recording for Lowering {
         match op.f.as_ref() {
             "txn" => {
                 let wrong = |found: &Value| {
-                    OpError::new(op, format!("a transaction holds {found}"), MICRO_OPS)
+                    OpError::new(op, format!("a transaction contains {found}"), MICRO_OPS)
                 };
                 let micro_ops = op.value.as_items().ok_or_else(|| wrong(&op.value))?;
                 for micro_op in micro_ops {
