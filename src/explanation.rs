@@ -184,10 +184,7 @@ fn nodes<'a>(operations: impl Iterator<Item = &'a Operation>) -> Option<String> 
     let mut nodes: Vec<&str> = operations.filter_map(|op| op.node.as_deref()).collect();
     nodes.sort_by_key(|node| (node.len(), *node));
     nodes.dedup();
-    Some(match nodes.split_last()? {
-        (only, []) => (*only).to_owned(),
-        (last, others) => format!("{} and {last}", others.join(", ")),
-    })
+    crate::names::joined(&nodes)
 }
 
 #[cfg(test)]

@@ -45,6 +45,14 @@ pub fn list(text: &str) -> impl Iterator<Item = &str> {
         .filter(|entry| !entry.is_empty())
 }
 
+/// Joins names as in "n1, n2 and n4". Returns `None` if there are none.
+pub fn joined(names: &[&str]) -> Option<String> {
+    Some(match names.split_last()? {
+        (only, []) => (*only).to_owned(),
+        (last, others) => format!("{} and {last}", others.join(", ")),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -274,7 +274,7 @@ mod tests {
         smallest("split-transfer");
         let results = smallest("lost-on-restart");
         // The fault is reported even though it was not requested by name.
-        let told = results.sentence.contains("1 observed fault (kill)");
+        let told = results.sentence.contains("1 fault (kill)");
         assert!(told, "{}", results.sentence);
     }
 

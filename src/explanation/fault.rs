@@ -45,7 +45,7 @@ impl Context<'_> {
         if let Some(faults) = list(active.clone()) {
             let leader = active
                 .into_iter()
-                .find_map(|window| self.leader_note(window));
+                .find_map(|window| self.note(window, whole.1));
             return Some(format!(
                 "Fault at the time: {faults}.{}",
                 leader.unwrap_or_default()
@@ -64,9 +64,7 @@ impl Context<'_> {
         }
         let earlier = windows.iter().filter(|window| window.begin < whole.0);
         match list(earlier.max_by_key(|window| window.end).into_iter()) {
-            Some(fault) => Some(format!(
-                "No fault was active. The previous fault was {fault}."
-            )),
+            Some(fault) => Some(format!("No fault was active. Most recent fault: {fault}.")),
             None => (!windows.is_empty()).then(|| "No fault had been injected yet.".to_owned()),
         }
     }
@@ -139,8 +137,11 @@ impl Context<'_> {
         }
     }
 
-    /// Points out the leader among the nodes that a fault names.
-    fn leader_note(&self, window: &FaultWindow) -> Option<String> {
+    /// Points out a clock reset before `until_ns`, or the leader among the fault's nodes.
+    fn note(&self, window: &FaultWindow, until_ns: i64) -> Option<String> {
+        if window.family == "clock" && window.end.is_some_and(|end| end < until_ns) {
+            return Some(" When the fault ended, the clocks jumped to the correct time.".into());
+        }
         let leader = self.leader_at(window.begin)?;
         let is_named = window.what.split(' ').any(|word| word == leader);
         is_named.then(|| format!(" {leader} was the leader when the fault began."))

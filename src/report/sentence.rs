@@ -30,7 +30,7 @@ pub fn of_run(
         Exit::Valid
             if setting.promised.is_some() && report.is_some_and(|r| !r.claims.is_empty()) =>
         {
-            match names(with(Validity::Valid).strongest(), ", ") {
+            match names(with(Validity::Valid).strongest()) {
                 Some(kept) => format!("{target} kept {kept} in this run, on {nodes} {faults}"),
                 None => format!(
                     "{target} kept no consistency model on {nodes} {faults}, and promises none"
@@ -87,10 +87,7 @@ fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
     } else {
         "did not provide"
     };
-    match (
-        names(promised.iter(), " and "),
-        names(broken.iter(), " and "),
-    ) {
+    match (names(promised.iter()), names(broken.iter())) {
         (None, Some(broken)) => {
             format!("violated {broken} consistency, which it does not promise,")
         }
@@ -125,7 +122,7 @@ pub fn of_history(report: &Report) -> String {
     let promise = &report.promise;
     match (
         report.validity,
-        names(claims(report, Validity::Invalid).iter(), ", "),
+        names(claims(report, Validity::Invalid).iter()),
     ) {
         (Validity::Valid, _) => format!("keeps the promise of {promise}"),
         (Validity::Invalid, Some(broken)) if report.claims.len() > 1 => {
@@ -163,8 +160,8 @@ fn still_holds(report: &Report) -> String {
     } else {
         ("guarantees", "hold")
     };
-    names(strongest, ",").map_or_else(String::new, |option| {
-        let listed = option.replace(',', " and ");
+    names(strongest).map_or_else(String::new, |listed| {
+        let option = listed.replace(" and ", ",").replace(' ', "");
         format!(". The {noun} {listed} still {verb} (`--consistency {option}`)")
     })
 }
@@ -203,9 +200,9 @@ fn models(names: impl IntoIterator<Item = impl AsRef<str>>) -> ModelSet {
         .collect()
 }
 
-fn names(models: impl IntoIterator<Item = Model>, separator: &str) -> Option<String> {
+fn names(models: impl IntoIterator<Item = Model>) -> Option<String> {
     let names: Vec<&str> = models.into_iter().map(Model::name).collect();
-    (!names.is_empty()).then(|| names.join(separator))
+    crate::names::joined(&names)
 }
 
 /// Formats the first line of the first problem, followed by the number of other problems.

@@ -132,6 +132,6 @@ mod tests {
         assert_eq!(recording.check("g2").validity, Validity::Unknown);
         recording.call(0, "insert", Value::Int(1));
         let why = recording.check("g2").unknown.expect("a reason");
-        assert!(why.contains("twice"), "{why}");
+        assert!(why.contains("two insert attempts"), "{why}");
     }
 }

@@ -79,15 +79,16 @@ impl LeaderPerTerm {
                 None => format!("node {node}"),
             };
             let summary = format!(
-                "{} and {} were both reported as the leader of term {term}",
-                name(&first.leader),
-                name(leader)
+                "{} was reported as the leader of term {term}, though that term already had the \
+                 leader {}",
+                name(leader),
+                name(&first.leader)
             );
             let leaders = [&first.leader, leader].map(words::json);
             let details = json!({ "term": term, "leaders": leaders });
             Finding::new(TWO_LEADERS, summary, &[first.at, at], details)
                 .with_title("Split brain")
-                .with_all_wrong()
+                .with_wrong([at.index])
         });
         Ok(())
     }

@@ -158,7 +158,7 @@ fn faults_without_effect_are_reported() {
     history.fault("begin");
     history.calls(3, 0, "read", OpType::Ok);
     history.fault("end");
-    assert!(unfelt(&history.statistics()).is_some_and(|warning| warning.contains("1 faults")));
+    assert!(unfelt(&history.statistics()).is_some_and(|warning| warning.contains("no fault")));
     history.fault("begin");
     history.calls(200, 0, "read", OpType::Info);
     history.calls(1, 0, "read", OpType::Ok);

@@ -25,14 +25,13 @@ fn diverging_logs_are_reported() {
 }
 
 #[test]
-fn invalid_positions_are_errors() {
-    let mut recording = Recording::default();
-    let from = (Value::keyword("from"), Value::Int(i64::MAX));
-    let entries = (Value::keyword("entries"), ints(&[1]));
-    recording.call(0, "read", Value::Map(vec![from, entries]));
-    assert!(
-        recording
-            .try_check("log-agreement", &Default::default())
-            .is_err()
-    );
+fn positions_may_be_huge_but_not_negative() {
+    for (position, is_accepted) in [(i64::MAX, true), (-1, false)] {
+        let mut recording = Recording::default();
+        let from = (Value::keyword("from"), Value::Int(position));
+        let entries = (Value::keyword("entries"), ints(&[1, 2]));
+        recording.call(0, "read", Value::Map(vec![from, entries]));
+        let checked = recording.try_check("log-agreement", &Default::default());
+        assert_eq!(checked.is_ok(), is_accepted);
+    }
 }

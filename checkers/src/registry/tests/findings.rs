@@ -89,8 +89,9 @@ const CASES: &[Case] = &[
             (3, "txn", r#"[["r",7,null], ["r",8,2]]"#),
         ],
         title: "Long fork",
-        summary: "two readers disagree on which write came first. T3 saw T1's write to key 7, but \
-                  not T2's write to key 8. T4 saw the opposite: T2's write, but not T1's",
+        summary: "two transactions disagree on which write came first. T3 saw T1's write to key 7, \
+                  but missed T2's write to key 8. T4 saw T2's write to key 8, \
+                  but missed T1's write to key 7",
         wrong: &[5, 7],
     },
     Case {
@@ -104,8 +105,9 @@ const CASES: &[Case] = &[
             (4, "txn", r#"[["r",8,[2,3]]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on which write came first. T3 depends on T1's write, \
-                  but missed T2's. T4 depends on T2's write, but missed T1's",
+        summary: "two transactions disagree on which write came first. T3 saw T1's write to key 7, \
+                  but missed T2's write to key 8. T4 wrote on top of T2's write to key 8, \
+                  but missed T1's write to key 7",
         wrong: &[5, 7],
     },
     Case {
@@ -113,8 +115,9 @@ const CASES: &[Case] = &[
         claims: &[],
         history: &[(0, "inspect", r#"["n1",4]"#), (1, "inspect", r#"["n2",4]"#)],
         title: "Split brain",
-        summary: "n1 and n2 were both reported as the leader of term 4",
-        wrong: &[1, 3],
+        summary: "n2 was reported as the leader of term 4, though that term already had the \
+                  leader n1",
+        wrong: &[3],
     },
     Case {
         checker: "lock-safety",

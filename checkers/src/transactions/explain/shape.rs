@@ -34,26 +34,20 @@ pub(crate) fn headline(
             "{one}. {other}. Had they run one at a time, the second would have seen the first \
              one's write"
         ),
-        ([RW, WR, RW, WR], _) => {
-            let [one, other] = [&edges[0].from, &edges[2].from];
+        ([RW, WR | WW, RW, WR | WW], _) => {
             let write = |writer: &str, edge: &Explained| match edge.reason.key {
                 Some(key) => format!("{writer}'s write to key {}", key_text(key)),
                 None => format!("{writer}'s write"),
             };
-            let (first, second) = (&edges[2].to, &edges[0].to);
+            let view = |seen: &Explained, missed: &Explained| {
+                let verb = if seen.step.kind == WR { "saw" } else { "wrote on top of" };
+                let (seen, unseen) = (write(&seen.from, seen), write(&missed.to, missed));
+                format!("{} {verb} {seen}, but missed {unseen}", missed.from)
+            };
             format!(
-                "two readers disagree on which write came first. {one} saw {}, but not {}. {other} \
-                 saw the opposite: {second}'s write, but not {first}'s",
-                write(first, edges[3]),
-                write(second, edges[0])
-            )
-        }
-        ([RW, WR | WW, RW, WR | WW], _) => {
-            let (one, other) = (edges[0], edges[2]);
-            format!(
-                "two transactions disagree on which write came first. {} depends on {}'s write, \
-                 but missed {}'s. {} depends on {}'s write, but missed {}'s",
-                one.from, other.to, one.to, other.from, one.to, other.to
+                "two transactions disagree on which write came first. {}. {}",
+                view(edges[3], edges[0]),
+                view(edges[1], edges[2])
             )
         }
         (_, [first, rest @ ..]) if why.len() > EDGES_MAX => format!(
