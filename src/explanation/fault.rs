@@ -43,12 +43,12 @@ impl Context<'_> {
             _ => wrong().any(|op| is_during(window, op)),
         });
         if let Some(faults) = list(active.clone()) {
-            let leader = active
+            let note = active
                 .into_iter()
                 .find_map(|window| self.note(window, whole.1));
             return Some(format!(
                 "Fault at the time: {faults}.{}",
-                leader.unwrap_or_default()
+                note.unwrap_or_default()
             ));
         }
         let between = windows.iter().filter(|window| overlaps(window, whole));
@@ -59,8 +59,14 @@ impl Context<'_> {
                 return Some(format!("Earlier, {cut_off} (partition, {time})."));
             }
         }
-        if let Some(faults) = list(between) {
-            return Some(format!("Fault between these calls: {faults}."));
+        if let Some(faults) = list(between.clone()) {
+            let note = between
+                .into_iter()
+                .find_map(|window| self.note(window, whole.1));
+            return Some(format!(
+                "Fault between these calls: {faults}.{}",
+                note.unwrap_or_default()
+            ));
         }
         let earlier = windows.iter().filter(|window| window.begin < whole.0);
         match list(earlier.max_by_key(|window| window.end).into_iter()) {
