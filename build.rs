@@ -17,7 +17,7 @@ fn main() {
         println!("cargo::rustc-cfg=can_run");
     }
 
-    // Debug builds omit the commit, so that committing does not recompile the tests.
+    // Debug builds omit the commit hash, so that a new commit does not recompile the tests.
     let source = if var("PROFILE") == "release" {
         packaged_commit().or_else(checked_out_commit)
     } else {

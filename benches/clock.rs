@@ -1,5 +1,5 @@
-//! Measures the overhead of a fake clock: reading the time, starting a program, and the delay until
-//! a process sees a clock change.
+//! Measures the overhead of a fake clock: the cost of reading the time, the cost of starting a
+//! program, and the delay before a process sees a clock change.
 //!
 //! Run with `cargo bench --bench clock`.
 
@@ -31,7 +31,7 @@ mod linux {
     const EXECUTION_ROUNDS: usize = 20;
     const JUMPS: usize = 500;
     const JUMP: Duration = Duration::from_secs(10);
-    /// Pause between jumps, long enough for the program to report the previous jump.
+    /// The pause between jumps, long enough for the program to report the previous jump.
     const PAUSE: Duration = Duration::from_millis(2);
 
     pub fn main() {
@@ -39,7 +39,7 @@ mod linux {
         match arguments.first().map(String::as_str) {
             Some("read") => return println!("{}", readings()),
             Some("watch") => return watch(),
-            // Only `cargo bench` passes `--bench`. `cargo test --benches` should stay fast.
+            // Exit early under `cargo test --benches`, which does not pass `--bench`.
             _ if !arguments.iter().any(|argument| argument == "--bench") => {
                 return println!("skipped: run by `cargo bench`");
             }
@@ -76,8 +76,8 @@ mod linux {
         line.trim().to_owned()
     }
 
-    /// Times reads of the wall clock and the monotonic clock. Reports the best round, which has the
-    /// least noise.
+    /// Measures the cost of reading the wall clock and the monotonic clock. Reports the best round,
+    /// which has the least noise.
     fn readings() -> String {
         let cost = |read: fn()| {
             let rounds = (0..ROUNDS).map(|_| {

@@ -1,8 +1,8 @@
 //! Measures the fabric's overhead and the accuracy of its link conditions.
 //!
 //! Latency and throughput on each backend are compared with plain loopback in the same run.
-//! Absolute numbers depend on the machine; the ratios show the overhead. Requested link conditions
-//! are then compared with measurements. Run with `cargo bench --bench fabric`.
+//! Absolute numbers depend on the machine; the ratios show the overhead. The benchmark then checks
+//! how closely links match the requested conditions. Run with `cargo bench --bench fabric`.
 
 #[cfg(target_os = "linux")]
 fn main() {
@@ -34,14 +34,14 @@ mod linux {
     const STREAM: Duration = Duration::from_secs(2);
     const CHUNK_BYTES: usize = 128 << 10;
     const BUILDS: usize = 20;
-    /// The kernel destroys namespaces in the background, holding locks that would slow the next
-    /// build.
+    /// The pause before building the next fabric. The kernel destroys old namespaces in the
+    /// background, and the locks it holds would distort the measurement.
     const CLEAN_UP: Duration = Duration::from_millis(100);
     const PARTITIONS: usize = 1_000;
     const DATAGRAMS: usize = 50;
     /// The largest datagram that fits in one packet.
     const FULL_BYTES: usize = 1472;
-    /// After this much silence, no datagram is still in flight.
+    /// If nothing arrives for this long, we assume that no datagrams are still in flight.
     const SILENCE: Duration = Duration::from_millis(500);
     const LINK: Link = Link {
         from: NodeId(0),
@@ -56,7 +56,7 @@ mod linux {
     }
 
     pub fn main() {
-        // Only `cargo bench` passes `--bench`. `cargo test --benches` should stay fast.
+        // Exit early under `cargo test --benches`, which does not pass `--bench`.
         if !std::env::args().any(|arg| arg == "--bench") {
             println!("skipped: run by `cargo bench`");
             return;
@@ -257,7 +257,7 @@ mod linux {
         median(&mut times)
     }
 
-    /// CPU time of the forwarding thread per packet, which does not depend on machine load.
+    /// The forwarding thread's CPU time per packet. CPU time does not depend on machine load.
     fn cpu_per_packet(backend: Backend, conditions: &str) -> Duration {
         let fabric = Fabric::build_on(2, SEED, FabricChoice::wanted(backend)).unwrap();
         fabric
@@ -273,12 +273,12 @@ mod linux {
         let read = |task: &Path, name: &str| std::fs::read_to_string(task.join(name)).unwrap();
         let forwards = |task: &PathBuf| read(task, "comm").trim() == "fabric";
         let task = tasks.map(|task| task.unwrap().path()).find(forwards);
-        // The first number is the time on a CPU.
+        // The first field of `schedstat` is the thread's CPU time.
         let times = read(&task.unwrap(), "schedstat");
         Duration::from_nanos(times.split(' ').next().unwrap().parse().unwrap())
     }
 
-    /// Times injecting and healing a partition of five nodes into two groups.
+    /// Measures how long it takes to inject and heal a two-way partition of five nodes.
     fn partition_times(backend: Backend) {
         let fabric = Fabric::build_on(5, SEED, FabricChoice::wanted(backend)).unwrap();
         let (few, many) = ([0, 1], [2, 3, 4]);
@@ -308,7 +308,7 @@ mod linux {
         );
     }
 
-    /// Compares requested link conditions with measurements.
+    /// Measures how closely a link matches the requested conditions.
     fn accuracy(backend: Backend) {
         let fabric = Fabric::build_on(2, SEED, FabricChoice::wanted(backend)).unwrap();
         let sockets = datagram_sockets(&fabric);

@@ -23,7 +23,7 @@ const EVERY_NS: u64 = 50_000;
 const TAKES_NS: u64 = 300_000;
 
 fn main() {
-    // Only `cargo bench` passes `--bench`. `cargo test --benches` should stay fast.
+    // Exit early under `cargo test --benches`, which does not pass `--bench`.
     if !std::env::args().any(|argument| argument == "--bench") {
         return println!("skipped: run by `cargo bench`");
     }
@@ -80,7 +80,7 @@ fn request() -> Request {
             format: Format::from_name("json-lines"),
             ..ReadOptions::default()
         },
-        // Register runs measure staleness too.
+        // Match a real run of the register workload, which also measures staleness.
         staleness: true,
         is_drawn: false,
         on_violation: Box::new(|| ()),
@@ -106,8 +106,8 @@ fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
     html::write(page, &story, details).expect("a page is written");
 }
 
-/// Writes a register history in the format of a run. Clients take turns, and each client has at
-/// most one open operation.
+/// Writes a register history in the native format. Clients take turns, and each client has at most
+/// one open operation.
 fn record(path: &Path) -> std::io::Result<()> {
     let mut file = BufWriter::new(File::create(path)?);
     let mut values = vec![Value::Nil; KEYS as usize];
@@ -134,7 +134,7 @@ fn record(path: &Path) -> std::io::Result<()> {
         }
         Ok(())
     };
-    // Each operation completes just before the sixth operation after it starts.
+    // Operation `n` completes just before operation `n + OPEN` starts.
     const OPEN: u64 = TAKES_NS / EVERY_NS;
     for n in 0..CALLS + OPEN {
         let time = n * EVERY_NS;

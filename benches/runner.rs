@@ -21,7 +21,7 @@ use faultbench::runner::{self, RunContext, RunInputs};
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
 
-/// High enough that the runner never waits for an operation to become due.
+/// This rate is so high that the runner never has to wait before the next operation.
 const RATE_PER_S: u32 = 1_000_000;
 const LOAD: Duration = Duration::from_secs(2);
 

@@ -1,8 +1,8 @@
 //! Benchmarks the weak isolation and causal consistency checkers.
 //!
 //! Run with `cargo bench -p faultbench-checkers --bench causal`. The history is serializable: 100
-//! sessions of 1000 transactions, each with 20 operations (80% reads) on 10,000 keys. The check
-//! time includes finding the writer of each read, but not recording the operations.
+//! sessions of 1000 transactions, each with 20 operations (80% reads) on 10,000 keys. The measured
+//! time includes matching reads to writes, but excludes recording the history.
 
 use std::time::Instant;
 
@@ -31,7 +31,7 @@ impl Random {
     }
 }
 
-/// Records a serial execution, assigning each unit to a random session.
+/// Records a serial execution, assigning each transaction to a random session.
 fn record(units: u64, accesses: usize) -> Recorder {
     let mut random = Random(SEED);
     let mut recorder = Recorder::new(&Value::Int(0));

@@ -19,7 +19,6 @@ use faultbench_checkers::testing::synthetic::{Container, ContainerLoad, Register
 use faultbench_checkers::{Op, OpType, Process, Value};
 
 const BYTES_MAX: u64 = 1 << 30;
-/// Time limit per check.
 const WALL_MAX: Duration = Duration::from_secs(10);
 
 const SINGLE_KEY: RegisterLoad = RegisterLoad {
@@ -115,8 +114,8 @@ fn main() {
 /// Number of sequential reads that [`exhausting`] appends.
 const LAST_READS: i64 = 2000;
 
-/// Generates an invalid history that is expensive to refute. It ends with reads that cycle through
-/// all values more often than the indefinite writes can explain.
+/// Generates an invalid history that is expensive to refute. Its final reads keep cycling through
+/// all values, and there are too few indefinite writes to explain that many changes.
 fn exhausting(load: &RegisterLoad) -> Vec<Op> {
     let mut history = load.history();
     let values = i64::from(load.values.unwrap_or(1));
@@ -246,7 +245,8 @@ fn compare_methods(load: &RegisterLoad) {
     );
 }
 
-/// Converts a single-key load to intervals. Written values are positive, so 0 can represent nil.
+/// Converts a generated single-key history to intervals. Written values are positive, so 0 can
+/// represent nil.
 fn intervals(load: &RegisterLoad) -> Vec<Interval<RegisterOp>> {
     let number = |value: &Value| value.as_int().unwrap_or(0) as u32;
     let mut open = vec![0u32; load.processes as usize];

@@ -17,7 +17,7 @@ const OPS: u64 = 400_000;
 const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 
 fn main() {
-    // Cargo passes `--bench` along.
+    // Ignore the `--bench` flag that Cargo adds.
     let files: Vec<String> = std::env::args()
         .skip(1)
         .filter(|argument| !argument.starts_with("--"))
@@ -136,7 +136,7 @@ fn rate(bytes: &[u8], time: Duration) -> f64 {
     bytes.len() as f64 / 1e6 / time.as_secs_f64()
 }
 
-/// Marsaglia's xorshift generator, which avoids a dependency.
+/// Marsaglia's xorshift generator, written out here to avoid a dependency.
 struct Random(u64);
 
 impl Random {

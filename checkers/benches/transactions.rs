@@ -1,9 +1,9 @@
-//! Benchmarks the transaction checkers, timing input and checking separately:
+//! Benchmarks the transaction checkers, with separate times for reading and checking:
 //! `cargo bench -p faultbench-checkers --bench transactions -- list-append HISTORY …`.
 //!
-//! Pass a number instead of a file to stream a generated, strictly serializable list-append history
-//! of that many transactions. Times are thread CPU time. Memory is the peak of the whole process,
-//! so measure one input per process.
+//! Pass a number N instead of a file to generate a valid list-append history of N transactions.
+//! Times are thread CPU time. Memory is the peak of the whole process, so measure one input per
+//! process.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -89,7 +89,7 @@ struct Lists {
     random: u64,
     index: u64,
     next_key: u64,
-    /// Key, appends so far, and the list as text.
+    /// For each active key: its ID, its number of appends so far, and its list as text.
     keys: Vec<(u64, u64, String)>,
     /// The completion value of each process's pending transaction.
     running: Vec<Option<String>>,

@@ -34,7 +34,7 @@ use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 pub struct Check {
     /// The functions that the model supports. An empty list allows any function.
     functions: &'static [&'static str],
-    /// Set if values are `[key value]` pairs.
+    /// Splits keys from values. Present only if values are `[key value]` pairs.
     separator: Option<Separator>,
     is_lenient: bool,
     pairing: Pairing,
@@ -145,7 +145,8 @@ impl Check {
             true if self.is_lenient => return Ok(()),
             true => "an earlier invocation; if the history has only completions, pass --lenient",
             false => {
-                "an earlier invocation: this checker needs each operation's start and arguments"
+                "an earlier invocation: this checker needs each operation's start time and \
+                 arguments"
             }
         };
         let problem = format!(
@@ -155,7 +156,7 @@ impl Check {
         Err(OpError::new(op, problem, expected))
     }
 
-    /// Whether the checker accepts the faster [`Value::Packed`](crate::Value::Packed) transactions.
+    /// Whether the checker accepts [packed](crate::Value::Packed) transactions, which parse faster.
     pub fn takes_packed(&self) -> bool {
         self.checker.takes_packed()
     }

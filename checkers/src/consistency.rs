@@ -173,8 +173,8 @@ pub fn weaker_or_equal(model: Model) -> ModelSet {
     WEAKER[model as usize]
 }
 
-/// The anomalies that `model` or a weaker model forbids directly. Unlike [`ruled_out`], this
-/// function ignores implications between anomalies.
+/// The anomalies that the table lists as forbidden for `model` or any weaker model. Unlike
+/// [`ruled_out`], this function ignores implications between anomalies.
 pub fn forbidden(model: Model) -> AnomalySet {
     FORBIDDEN[model as usize]
 }

@@ -70,7 +70,6 @@ use fields::Context;
 
 use crate::history::Op;
 
-/// A history file format.
 pub struct Format {
     /// The name that selects this format.
     pub name: &'static str,
@@ -147,7 +146,8 @@ trait Grammar {
     fn skipped_line(&mut self) {}
 
     /// Whether it is safe to drop a truncated operation at the end of the file. Formats grouped by
-    /// session return false: truncating such a file can lose operations from any point in the run.
+    /// session return false: the missing tail of such a file may hold whole sessions, not just the
+    /// latest operations.
     fn tears(&self) -> bool {
         true
     }

@@ -1,4 +1,4 @@
-//! Checkers that each test one invariant without a search.
+//! Checkers for simple invariants, which can be tested without searching for an operation order.
 
 pub mod bank;
 pub mod breaker;

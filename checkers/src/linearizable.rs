@@ -2,9 +2,10 @@
 //! objects*, TOPLAS 1990): every operation seems to take effect at one instant between its
 //! invocation and its completion.
 //!
-//! A history is linearizable if each key is (theorem 1 of the paper), so keys are checked
-//! separately and in parallel. The checker uses a polynomial-time algorithm, called a
-//! [direct method](vocabulary::Vocabulary::decide), if one applies. Otherwise it uses [`search`].
+//! A history is linearizable if each key's sub-history is linearizable (theorem 1 of the paper), so
+//! keys are checked separately and in parallel. Where possible, the checker uses a polynomial-time
+//! algorithm, called a [direct method](vocabulary::Vocabulary::decide). Otherwise it uses
+//! [`search`].
 //!
 //! [Sequential consistency](sequential) instead requires a single order of all operations that
 //! respects each process's order.
@@ -85,7 +86,7 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
         Ok(())
     }
 
-    /// Completions alone are enough to show each process's order.
+    /// Sequential consistency needs only each process's order, which the completions provide.
     fn takes_ends_alone(&self) -> bool {
         self.sequential
     }

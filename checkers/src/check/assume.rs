@@ -4,7 +4,7 @@
 /// Guarantees assumed for every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Assume {
-    /// Each key is sequentially consistent: versions follow the order of each process.
+    /// Each key is sequentially consistent: its version order agrees with each process's order.
     pub sequential_keys: bool,
     /// Each key is linearizable: versions follow real time.
     pub linearizable_keys: bool,
@@ -33,8 +33,10 @@ impl Assume {
         match name {
             "sequential-keys" => "each key is sequentially consistent",
             "linearizable-keys" => "each key is linearizable",
-            "wfr-keys" => "a transaction's write is newer than the value it read",
-            "linearizable-writes" => "a write is newer than all writes that finished before it",
+            "wfr-keys" => "a transaction that reads and then writes a key creates a newer version",
+            "linearizable-writes" => {
+                "a write is newer than all writes that finished before it began"
+            }
             _ => "all clients see a key's writes in the same order",
         }
     }

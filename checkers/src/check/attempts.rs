@@ -1,5 +1,6 @@
-//! Tracks attempted writes by value. A client may retry a failed write, so a value can have several
-//! writes. An observed value is attributed to a failed write only if no other write can explain it.
+//! Tracks attempted writes by value. A client may retry a failed write, so several writes can have
+//! the same value. An observed value is attributed to a failed write only if no other write can
+//! explain it.
 
 use std::hash::Hash;
 
@@ -55,7 +56,8 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         self.open.get(&call).map(|(value, _)| *value)
     }
 
-    /// Completes a write. If its invocation is missing, the write may have started at any time.
+    /// Records a write's completion. If its invocation is missing, the write may have started at
+    /// any time.
     pub fn end(&mut self, call: usize, op: &Op, value: K) {
         let (value, begun) = self.open.remove(&call).unwrap_or((value, 0));
         self.ended(value, begun, op);

@@ -17,7 +17,7 @@ pub struct Budget<'a> {
     pub wall: Duration,
     /// The step limit for each search. A step visits one state or follows one edge.
     pub steps: u64,
-    /// The combined memory limit for all searches. Their input does not count toward the limit.
+    /// The combined memory limit for all searches. The history itself is not counted.
     pub bytes: u64,
     /// Returns the time spent so far.
     pub clock: &'a (dyn Fn() -> Duration + Sync),
@@ -29,7 +29,8 @@ pub trait Workers: Sync {
     /// The number of threads, at least 1.
     fn count(&self) -> usize;
 
-    /// Runs `job` once on every thread and waits for all of them. `job` splits the work itself.
+    /// Runs `job` once on every thread and waits for all of them. `job` is responsible for dividing
+    /// the work among the threads.
     fn run(&self, job: &(dyn Fn() + Sync));
 
     /// Whether there is time left to shrink counterexamples. Once a checker has found a violation,
@@ -86,7 +87,6 @@ impl<'a> Budget<'a> {
     }
 }
 
-/// Which limit was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error("the time limit of {0:?} was reached")]

@@ -24,7 +24,7 @@ pub trait Checker: Send {
     /// Accepts an event from a named process, such as the nemesis or the harness.
     fn event(&mut self, _op: &Op) {}
 
-    /// Whether the checker accepts the faster [`Value::Packed`] transactions.
+    /// Whether the checker accepts [packed](Value::Packed) transactions, which parse faster.
     fn takes_packed(&self) -> bool {
         false
     }
@@ -42,7 +42,7 @@ pub struct Params {
     /// Whether an account may be overdrawn.
     pub negative_balances: bool,
     /// Whether every read of a set must include all elements acknowledged before the read started.
-    /// If false, late elements are reported but allowed.
+    /// If false, elements that appear late are reported but allowed.
     pub linearizable: bool,
     /// Whether a failed compare-and-set proves that the register did not hold the expected value.
     /// This is sound only if the store's failures are as consistent as its reads.
@@ -54,14 +54,14 @@ pub struct Params {
     /// Whether a read of nil means "result unknown", as in Knossos, rather than "the value is nil".
     pub nil_read_is_unknown: bool,
     /// Whether values are `[key value]` pairs for independent objects. `None` is treated as false.
-    /// [`keys`](super::keys) can infer this from some operations.
+    /// [`keys`](super::keys) can often infer this setting from the history.
     pub independent: Option<bool>,
     /// Whether to accept a completion without an invocation. Its start time is treated as unknown.
     pub lenient: bool,
     /// Whether the history records session order but no times. If true, every transactional model
     /// also requires session order, to match the tools that write such histories.
     pub sessions_only: bool,
-    /// Whether a valid verdict includes an order of the operations that satisfies the model.
+    /// Whether to report a witness for a valid history: an operation order that fits the model.
     pub witness: bool,
 }
 

@@ -11,7 +11,7 @@ use crate::Op;
 use crate::history::op::OpError;
 use crate::history::{CallId, json};
 
-/// The function name of these events.
+/// The `f` field of the events that record these results.
 pub const EVENT: &str = "check";
 
 /// The result of one check command, stored as the value of a `check` event.
@@ -53,14 +53,14 @@ impl CommandChecks {
 
     pub fn conclude(self, report: &mut Report) {
         if report.checker == NO_MODEL && self.0.is_empty() {
-            report.doubt("the workload has no model, and no check ran");
+            report.doubt("the workload has no model, and no `[[check]]` command ran");
         }
         let mut passed = Vec::new();
         for (name, (check, time)) in self.0 {
             let summary = format!("the check {name:?} {}", check.text);
             match check.anomaly() {
                 Some((anomaly, title)) => {
-                    // Drop the list of models that still hold: it would contradict this failure.
+                    // Do not list consistency models as satisfied next to a failed check.
                     if report.findings.is_empty() {
                         report.promise = format!("passing the check {name:?}");
                         report.claims.clear();

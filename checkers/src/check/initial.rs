@@ -27,8 +27,9 @@ impl InitialValue {
     /// Returns every value that a read of an unwritten register may return, starting with the
     /// actual initial value.
     ///
-    /// The list also contains nil, which clients return for missing keys, and zero if the user gave
-    /// no initial value. Nil and zero are left out if the history writes them.
+    /// The list also contains nil, which clients return for missing keys. If the user gave no
+    /// initial value, the list contains zero as well. Nil and zero are left out if the history
+    /// writes them.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {

@@ -3,7 +3,8 @@
 //! In some formats, Jepsen prints its key-value tuples as plain vectors. Operations without
 //! arguments resolve the ambiguity. If the history has keys, a read, dequeue or acquire is invoked
 //! with `[k nil]` instead of nil. With a key, a compare-and-set is `[k [old new]]` or `[k old
-//! new]`, and a transaction is `[k [micro-operations]]`. Writes and adds are ambiguous.
+//! new]`, and a transaction is `[k [micro-operations]]`. Writes and adds give no clue, since their
+//! argument may itself be a pair.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,4 +1,4 @@
-//! The result of a check: a verdict, its findings and some figures.
+//! The result of a check: a verdict, its findings and summary statistics.
 
 use std::collections::BTreeSet;
 
@@ -9,16 +9,15 @@ use crate::check::words::{Moment, paragraph};
 use crate::consistency::Model;
 use crate::history::Warnings;
 
-/// The `unknown` reason if no operation succeeded.
+/// The `unknown` reason to report when no operation succeeded.
 pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tested";
-/// The `unknown` reason if operations succeeded, but none could have revealed a violation.
-pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's contents were never \
-                                        observed: nothing was tested";
+/// The `unknown` reason to report when no successful operation observed the store.
+pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's contents were \
+                                              never observed: nothing was tested";
 /// The warning for a valid history that has no reads.
 pub(crate) const NO_READS: &str =
     "the history has no reads, so nothing could contradict the writes";
 
-/// The verdict of one check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Validity {
@@ -185,7 +184,6 @@ pub struct Report {
     pub witness: Vec<Witness>,
 }
 
-/// The verdict for one consistency model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Claim {
     pub model: &'static str,
@@ -286,8 +284,10 @@ impl Report {
             .extend(warnings.first.iter().map(ToString::to_string));
         let more = warnings.count() - warnings.first.len() as u64;
         if more > 0 {
-            self.warnings
-                .push(format!("{more} more operations have similar problems"));
+            self.warnings.push(match more {
+                1 => "1 more operation has a similar problem".to_owned(),
+                _ => format!("{more} more operations have similar problems"),
+            });
         }
     }
 
@@ -304,7 +304,7 @@ impl Report {
 }
 
 /// Merges two reports. If both have the same figure, the value from `one` is kept. If both checked
-/// the same claim, the verdict from `other` is used, unless `one` found a violation.
+/// the same claim, a violation found by `one` is kept; otherwise the verdict from `other` wins.
 fn join(mut one: Report, other: Report) -> Report {
     let doubted = one.unknown.take();
     let mut claims = one.claims.iter();

@@ -5,12 +5,13 @@
 //! removing a whole key, and removing a unit together with all reads of the values it wrote.
 //!
 //! Shrinking starts with the units that a finding names, plus the writers of the values they read.
-//! If this set does not reproduce the anomaly, shrinking starts with all units on the same keys,
-//! and failing that, with the whole history. Units are then removed as long as the anomaly remains.
-//! If shrinking reaches one of its limits, the counterexample may not be minimal.
+//! If this set does not reproduce the anomaly, the next candidate is the set of all units on the
+//! same keys. The last resort is the whole history. Units are then removed as long as the anomaly
+//! remains. If shrinking reaches one of its limits, the counterexample may not be minimal.
 //!
 //! Linearizability has [its own method](crate::linearizable), which makes operations optional
-//! instead of removing them. Removing an operation could make a correct result look wrong.
+//! instead of removing them. In that checker, removing an operation could make a correct result
+//! look wrong.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,6 @@ use crate::check::budget::Budget;
 use crate::history::Span;
 use crate::history::Value;
 
-/// How many findings of a report are minimized.
 pub(crate) const FINDINGS_SHRUNK_MAX: usize = 4;
 /// The maximum number of units in a starting set. Larger sets take too long to shrink.
 pub(crate) const UNITS_MAX: usize = 600;
@@ -30,7 +30,7 @@ const TRIES_MAX: usize = 300;
 /// The step limit for checking one sub-history.
 pub(crate) const STEPS_MAX: u64 = 1 << 18;
 
-/// A history whose sub-histories can be checked again.
+/// A history whose sub-histories can be checked on their own.
 pub(crate) trait Shrinkable {
     fn units(&self) -> u32;
 
@@ -182,7 +182,7 @@ fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: b
     json
 }
 
-/// Returns the sorted keys accessed by two or more units, or all keys if there is only one unit.
+/// Returns the keys that at least two units access, sorted. A lone unit keeps all its keys.
 fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
     let enough = units.len().min(2);
     let mut touches: Vec<u32> = Vec::new();

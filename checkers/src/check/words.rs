@@ -24,7 +24,7 @@ impl Moment {
     }
 }
 
-/// Uses the completion of the call.
+/// Converts a call to the moment at which it completed.
 impl From<Span> for Moment {
     fn from(span: Span) -> Moment {
         Moment {
@@ -167,7 +167,6 @@ impl Refusal {
     }
 }
 
-/// The errors of failed operations.
 #[derive(Debug, Default)]
 pub(crate) struct Errors {
     by_number: FxHashMap<usize, Value>,

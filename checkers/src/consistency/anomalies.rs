@@ -94,9 +94,8 @@ pub enum Anomaly {
 #[derive(Debug)]
 pub struct AnomalyKind {
     pub anomaly: Anomaly,
-    /// The name in reports.
     pub name: &'static str,
-    /// Every history with this anomaly also has these anomalies.
+    /// The anomalies that are always present when this one is.
     pub implies: &'static [Anomaly],
 }
 
@@ -229,7 +228,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     ),
     row(NonsnapshotRealtime, "nonsnapshot-realtime", &[]),
     row(Nonprefix, "nonprefix", &[]),
-    // The next three mean that no commit order satisfies the axioms of Biswas & Enea (OOPSLA 2019).
+    // In the next three rows, no commit order satisfies the axioms of Biswas & Enea (OOPSLA 2019).
     row(Noncausal, "noncausal", &[]),
     row(Noncommitted, "noncommitted", &[]),
     row(NonatomicView, "nonatomic-view", &[]),

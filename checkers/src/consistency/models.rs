@@ -10,7 +10,8 @@
 //! - The three causal models: Bouajjani, Enea, Guerraoui & Hamza (2017).
 //!
 //! Each row inherits the forbidden anomalies of all weaker models. The atomic visibility models
-//! ignore session order, as in the 2015 paper. `causal` and weaker models respect session order.
+//! ignore session order, as in Cerone et al. (2015). `causal` and weaker models respect session
+//! order.
 
 use super::anomalies::Anomaly::{self, *};
 use Model::*;
@@ -326,8 +327,8 @@ pub const MODELS: &[ModelKind] = &[
         Causal,
         "causal",
         &["causal-consistency", "CC"],
-        // This model lets each read of a session see the writes in a different order. It therefore
-        // implies neither PRAM nor monotonic reads.
+        // This model allows two reads in the same session to order the writes differently. It
+        // therefore implies neither PRAM nor monotonic reads.
         &[WritesFollowReads, MonotonicWrites, ReadYourWrites],
         &[CyclicCo, WriteCoInitRead, ThinAirRead, WriteCoRead],
     ),

@@ -23,7 +23,8 @@ pub(super) static AWDIT: Format = Format {
     writer: None,
 };
 
-const LINE: &str = "`r key value` or `w key value` with integers, `-----` or `=====`";
+const LINE: &str =
+    "`-----`, `=====`, `r key value` or `w key value`, where key and value are integers";
 
 #[derive(Default)]
 struct Text {
@@ -56,7 +57,7 @@ impl Grammar for Text {
                 (Some(_), _) => {}
                 (None, Some(micro_op)) => self.transaction.push(micro_op, used)?,
                 (None, None) if line.trim().is_empty() => {}
-                // Yield the pending transaction first. The next call reports the bad line.
+                // Yield the pending transaction first. The bad line is reported on the next call.
                 (None, None) if !self.transaction.is_empty() => break,
                 (None, None) if !has_end => return Err(ParseError::cut(used, LINE)),
                 (None, None) => return Err(ParseError::bad(used, LINE)),

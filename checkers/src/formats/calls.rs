@@ -6,7 +6,7 @@
 //! Porcupine's key-value model: 0 is get, 1 is put, 2 is append. The [`outcome`] module decides
 //! whether the call succeeded.
 //!
-//! Source: Porcupine's `Operation` (github.com/anishathalye/porcupine), and histories of its users.
+//! Source: Porcupine's `Operation` (github.com/anishathalye/porcupine), and its users' histories.
 
 use crate::history::{Op, OpType, Value};
 
@@ -21,7 +21,8 @@ use super::{Format, Grammar, Step, times};
 
 pub(super) static CALLS: Format = Format {
     name: "calls",
-    about: "Porcupine-style calls with start and end: `{\"ClientId\":0,\"Input\":…,\"Call\":3,…}`",
+    about: "Porcupine-style calls with start and end times: \
+            `{\"ClientId\":0,\"Input\":…,\"Call\":3,…}`",
     sessions_only: false,
     promise: None,
     detect: |text| objects::first(text).is_some_and(|object| span(&object).is_some()),

@@ -1,14 +1,14 @@
 //! Cobra's binary logs: one file per session, one directory per history.
 //!
-//! [`decode`] turns each record into a line, so a line number in an error refers to a record. The
-//! lines are `S transaction`, `W write key`, `R transaction write key` and `C transaction`. A line
-//! of `=====` separates sessions.
+//! [`decode`] turns each record into a line, so line numbers in errors are really record numbers.
+//! The lines are `S transaction`, `W write key`, `R transaction write key` and `C transaction`. A
+//! line of `=====` separates sessions.
 //!
 //! The reader uses each write's unique ID as the written value and ignores the stored hash. Reads
 //! of the initial state or of a missing key return nil. Reads of Cobra's garbage collection markers
 //! are dropped. A transaction without a `C` record has an unknown outcome (`info`).
 //!
-//! Source: Cobra (Tan et al., OSDI 2020), and PolySI, which reads its logs.
+//! Source: Cobra (Tan et al., OSDI 2020), and PolySI, which reads Cobra's logs.
 
 mod decode;
 
@@ -41,8 +41,8 @@ const MISSING: i64 = 0xdead_beef;
 /// The IDs that mark writes by Cobra's garbage collector.
 const COLLECTED: [i64; 2] = [0x2333_2333, 0x6666_6666];
 
-const START: &str = "`S` and the id of a transaction";
-const RECORD: &str = "a record of the transaction: a read R, a write W, or the commit C";
+const START: &str = "a start record: `S` followed by a transaction ID";
+const RECORD: &str = "a record of the transaction: R (read), W (write) or C (commit)";
 
 #[derive(Default)]
 struct Records {

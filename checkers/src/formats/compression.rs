@@ -14,7 +14,7 @@ const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
 /// The maximum compression ratio, enforced once the output exceeds [`UNPACKED_FREE_BYTES`].
 pub const UNPACKED_RATIO_MAX: u64 = 100;
-/// The decompressed size that is allowed regardless of the ratio.
+/// Output up to this size is allowed regardless of the compression ratio.
 pub const UNPACKED_FREE_BYTES: u64 = 512 << 20;
 
 /// Decompresses gzip or zstd input, and returns other input unchanged.
@@ -35,7 +35,6 @@ pub(super) fn unpacked(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> 
     }
 }
 
-/// Counts the bytes read from an input.
 struct Counted {
     input: Box<dyn BufRead>,
     bytes: Rc<Cell<u64>>,
@@ -80,8 +79,8 @@ impl<R: Read> Read for Bounded<R> {
         let packed = self.packed.get();
         if self.unpacked > UNPACKED_FREE_BYTES.max(packed.saturating_mul(UNPACKED_RATIO_MAX)) {
             let problem = format!(
-                "{} MiB were unpacked from {} KiB, which exceeds the compression ratio limit of \
-                 {UNPACKED_RATIO_MAX}",
+                "{} MiB were decompressed from only {} KiB; the compression ratio may be at most \
+                 {UNPACKED_RATIO_MAX}:1",
                 self.unpacked >> 20,
                 packed >> 10
             );
@@ -117,7 +116,7 @@ mod tests {
         assert!(
             error
                 .to_string()
-                .contains("MiB were unpacked from 1024 KiB"),
+                .contains("MiB were decompressed from only 1024 KiB"),
             "{error}"
         );
     }

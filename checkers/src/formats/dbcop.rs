@@ -135,18 +135,18 @@ impl Grammar for Sessions {
 
 fn expected(place: Place) -> &'static str {
     match place {
-        Place::Opening => "`[` or `{`, which opens the session list or the object that contains it",
+        Place::Opening => "an array of sessions, or an object with that array in `data`",
         Place::Description { .. } => "a member such as `\"data\":[…]`",
         Place::Sessions { .. } => "a session: an array of transactions",
         Place::Transactions { .. } => TRANSACTION,
-        Place::Tail => "`}`, the end of the top-level object",
+        Place::Tail => "`}` to close the top-level object",
         Place::End => "nothing after the sessions",
     }
 }
 
 impl Sessions {
     fn end(&mut self) -> Parsed<Step> {
-        // Report the error only once, or a reader that skips errors would loop forever.
+        // Report the error only once. Otherwise, `--skip-bad-lines` would loop forever.
         match std::mem::replace(&mut self.place, Place::End) {
             Place::End => Ok(Step::End),
             place => Err(ParseError::cut(0, expected(place))),
@@ -162,7 +162,7 @@ impl Sessions {
         } else if json.cursor.peek() == Some(b'[') {
             json.cursor.at += 1;
         } else {
-            return Err(json.cursor.unexpected("`[`, the beginning of the sessions"));
+            return Err(json.cursor.unexpected("`[` to open the array of sessions"));
         }
         let used = json.cursor.at;
         self.place = match self.place {

@@ -32,8 +32,8 @@ pub(super) static DBCOP_YAML: Format = Format {
 };
 
 const BEGIN: &str = "`- - events:` or `- events:` to start a transaction";
-const EVENT: &str = "`write:`, `variable:`, `value:` and `success:` of every event";
-const LINE: &str = "`write:`, `variable:`, `value:` or `success:` of an event, or of a transaction";
+const EVENT: &str = "every event to have `write:`, `variable:`, `value:` and `success:`";
+const LINE: &str = "one of the fields `write:`, `variable:`, `value:` or `success:`";
 
 #[derive(Default)]
 struct Text {

@@ -42,7 +42,7 @@ pub(super) fn history() -> Box<dyn Grammar> {
 
 fn detect(text: &str) -> bool {
     match text.as_bytes() {
-        // `#` may start an EDN tag or discard (`#_`). Reject Markdown headings.
+        // Accept an EDN tag or a discarded form (`#_`), but not a Markdown heading.
         [b'#', next, ..] => !next.is_ascii_whitespace() && *next != b'#',
         [b'{' | b'(' | b'[' | b';' | b'^' | b',', ..] => true,
         _ => false,
@@ -124,7 +124,7 @@ impl History {
     fn end(&mut self) -> Parsed<Step> {
         match self.opening {
             Opening::Inside(close) => {
-                // Report the error only once, or a reader that skips errors would loop forever.
+                // Report the error only once. Otherwise, `--skip-bad-lines` would loop forever.
                 self.opening = Opening::Closed;
                 Err(ParseError::cut(
                     0,

@@ -42,7 +42,6 @@ pub enum ReadError {
     UnknownFormat {
         file: String,
         found: String,
-        /// The names of all formats.
         known: String,
         advice: &'static str,
     },
@@ -120,7 +119,6 @@ impl ParseError {
     }
 }
 
-/// The maximum number of characters to quote in an error.
 const EXCERPT_CHARS_MAX: usize = 32;
 
 /// Quotes the token at the start of `text`, escaped and shortened.

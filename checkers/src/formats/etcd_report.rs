@@ -3,7 +3,8 @@
 //! one object per line. These files are concatenated into one history.
 //!
 //! Requests become operations such as `etcd/txn`, in the compact forms described in [`value`]. Each
-//! watch becomes an event of the process `watch`: `[[revision [:put key value]] …]`.
+//! watch becomes an event with the process name `watch` and the value
+//! `[[revision [:put key value]] …]`.
 //!
 //! Source: `tests/robustness` in etcd (github.com/etcd-io/etcd). Older versions write `range`
 //! instead of `range-operation`, and store the arguments in the same object as `Type`.
@@ -24,7 +25,7 @@ use super::{Format, Grammar, Step};
 
 pub(super) static ETCD_REPORT: Format = Format {
     name: "etcd-report",
-    about: "an etcd robustness test report directory: `client-N/operations.json`, `watch.json`",
+    about: "a report from etcd's robustness tests: `client-N/operations.json`, `watch.json`",
     sessions_only: false,
     promise: None,
     detect,
@@ -37,7 +38,8 @@ const WATCH: Process = Process::Named(Cow::Borrowed("watch"));
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
 fn detect(text: &str) -> bool {
-    /// How many characters to inspect. Excludes whitespace, since newer reports are pretty-printed.
+    /// How many characters format detection inspects. Whitespace is not counted, since newer
+    /// reports are pretty-printed.
     const BEGINNING_CHARS: usize = 100;
     let non_blank = text.chars().filter(|c| !c.is_ascii_whitespace());
     let beginning: String = non_blank.take(BEGINNING_CHARS).collect();
@@ -81,7 +83,7 @@ impl Grammar for Report {
         })?;
         let used = json.cursor.at;
         if let Some((seen, hashes)) = seen {
-            // Record the hashes only after a full parse, since a partial line is parsed again.
+            // Record the hashes only after a full parse, since an incomplete line will be retried.
             self.watched.extend(hashes);
             *op = Op {
                 index: context.position,

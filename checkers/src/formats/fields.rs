@@ -140,7 +140,7 @@ const TUPLE_TAG: &str = "jepsen.independent.Tuple";
 /// In lenient mode, operations without a process are assigned to this process.
 pub const MISSING_PROCESS: Process = Process::Client(-1);
 
-/// A placeholder for a completion's missing function. No real function has this name.
+/// The placeholder for a completion without a function name. It cannot clash with a real name.
 pub(super) const UNNAMED: &str = "\0unnamed";
 
 #[derive(Debug, Clone, Copy)]
@@ -155,7 +155,7 @@ pub(super) struct Context {
     pub packs: bool,
 }
 
-/// The operation being parsed. Data left by the previous operation is overwritten or cleared.
+/// The operation being parsed. Leftovers from the previous operation are overwritten or cleared.
 pub(super) struct Fields<'o> {
     op: &'o mut Op,
     seen: FieldSet,
@@ -195,7 +195,6 @@ impl<'o> Fields<'o> {
         }
     }
 
-    /// Whether the value of a field may be packed.
     #[inline]
     pub fn packs(&self, field: Field) -> bool {
         self.packs && field == Field::Value
@@ -308,7 +307,6 @@ impl<'o> Fields<'o> {
         self.set_int(field, number, at)
     }
 
-    /// Sets a [scalar](Field::is_scalar) field.
     pub fn set_scalar(&mut self, field: Field, scalar: Value, at: usize) -> Parsed<()> {
         match (field, &scalar) {
             (Field::Time | Field::Index | Field::Node, Value::Nil) => Ok(()),
@@ -389,7 +387,7 @@ impl<'o> Fields<'o> {
             self.op.process = MISSING_PROCESS;
         }
         if !self.has(Field::F) {
-            // Elle's histories may omit `:f`. A list of micro-operations implies `txn`.
+            // Elle's histories may omit `:f`. Infer `txn` from a list of micro-operations.
             self.op.f = match is_transaction(&self.op.value) {
                 true => Cow::Borrowed("txn"),
                 false if self.op.kind.is_completion() => Cow::Borrowed(UNNAMED),
@@ -411,7 +409,9 @@ fn missing(at: usize, name: &str, field: Field) -> Box<ParseError> {
         expectation(field),
     );
     if field == Field::Process {
-        fault.advice = Some("add it, or pass --lenient to assign such operations to one process");
+        fault.advice = Some(
+            "add the field, or pass --lenient to assign all such operations to a single process",
+        );
     }
     fault
 }

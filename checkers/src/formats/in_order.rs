@@ -3,7 +3,8 @@
 //!
 //! At equal timestamps, invocations sort before completions. The operations then count as
 //! concurrent, so a tie cannot cause a false violation. If a client's operations overlap, the later
-//! operation gets a new process ID. Jepsen also assigns a new ID after an unknown outcome.
+//! operation gets a new process ID. As in Jepsen, a client also gets a new ID after an unknown
+//! outcome.
 
 use std::borrow::Cow;
 
@@ -19,7 +20,7 @@ pub(super) const CALLS_MAX: usize = 1 << 24;
 
 pub(super) fn too_many() -> Box<ParseError> {
     let found = format!("more than {CALLS_MAX} calls");
-    const EXPECTED: &str = "fewer, because this format is sorted in memory";
+    const EXPECTED: &str = "fewer calls, because files in this format must be sorted in memory";
     let mut fault = ParseError::found(0, found, EXPECTED);
     fault.advice = Some("check only part of the file");
     fault

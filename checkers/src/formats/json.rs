@@ -53,7 +53,6 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Parses one key and value of an operation.
     fn entry(&mut self, fields: &mut Fields<'_>) -> Parsed<()> {
         let key_at = self.cursor.at;
         let field = match Field::at_start::<b'"'>(self.rest_after_quote()) {
@@ -158,7 +157,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Calls `take` to parse each item of the array at the cursor. Null is an empty array.
+    /// Calls `take` to parse each item of the array at the cursor. Null counts as `[]`.
     pub fn items(&mut self, mut take: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
         if self.is_null()? {
             return Ok(());
@@ -400,12 +399,11 @@ fn ends_number(byte: u8) -> bool {
     !matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-')
 }
 
-/// Whether [`Json`] can parse the text as a number.
 pub(super) fn is_number(text: &str) -> bool {
     number(text).is_ok()
 }
 
-/// Parses a numeric token. The error describes the expected syntax.
+/// Parses a numeric token. On failure, returns a description of the expected syntax.
 fn number(token: &str) -> Result<Value, &'static str> {
     const EXPECTED: &str = "a JSON number such as 3, -1.5 or 2e10";
     let magnitude = token.strip_prefix('-').unwrap_or(token);

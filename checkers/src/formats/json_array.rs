@@ -90,7 +90,7 @@ impl Array {
         if self.place == Place::End {
             return Ok(Step::End);
         }
-        // Report the error only once, or a reader that skips errors would loop forever.
+        // Report the error only once. Otherwise, `--skip-bad-lines` would loop forever.
         self.place = Place::End;
         Err(ParseError::cut(0, "`]`, the end of the array"))
     }

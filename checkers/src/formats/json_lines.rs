@@ -1,8 +1,8 @@
 //! The native format: one JSON object per line, appended during the run.
 //!
 //! `{"index":0,"time":12,"type":"invoke","process":0,"f":"read","value":null,"key":…,"node":…,
-//! "error":…}`; absent fields are omitted. A killed run can truncate only the last line. The reader
-//! also accepts operations that span several lines, as `jq` prints them.
+//! "error":…}`; absent fields are omitted. If a run is killed, only the last line can be truncated.
+//! The reader also accepts operations that span several lines, as `jq` prints them.
 
 mod write;
 

@@ -30,7 +30,7 @@ impl Objects {
     pub fn next(&mut self, text: &str, context: Context) -> Parsed<Found> {
         match text.bytes().next() {
             None if self.open > 0 && context.at_end => {
-                // Report the error only once, or a reader that skips errors would loop forever.
+                // Report the error only once. Otherwise, `--skip-bad-lines` would loop forever.
                 self.open = 0;
                 Err(ParseError::cut(0, "`]`, the end of the array"))
             }

@@ -59,7 +59,7 @@ pub(super) fn named<'v>(object: &'v Value, names: &[&str]) -> Option<&'v Value> 
     named.map(|(_, value)| value)
 }
 
-/// Parses a function given as a name, a Porcupine key-value opcode, or an "is write" flag.
+/// Parses the `f` field, which may be a name, a Porcupine key-value opcode, or an "is write" flag.
 pub(super) fn function(f: &Value) -> Option<Cow<'static, str>> {
     const BY_NUMBER: [&str; 3] = ["get", "put", "append"];
     match f {

@@ -12,10 +12,10 @@ use super::other_names::{self, plain};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct OutcomeClues {
     is_unknown: bool,
-    /// A flag such as `Unknown: false` says that the outcome is known.
+    /// Whether a flag such as `Unknown: false` says that the outcome is known.
     is_known: bool,
     has_failed: bool,
-    /// A success flag is false.
+    /// Whether the operation has a flag such as `ok: false`.
     is_refused: bool,
     /// There was an error, so the operation may or may not have taken effect.
     has_error: bool,
@@ -117,7 +117,7 @@ impl OutcomeClues {
         if ERRORS.contains(&name) {
             self.has_error |= !is_no_error(value);
         }
-        // An integer here is a timeout duration or a failure count, not a flag.
+        // `timeout: 500` is a duration and `failed: 3` is a count, so neither is a flag.
         let is_amount = value.as_int().is_some() && (name == "timeout" || FAILED.contains(&name));
         let Some(is_so) = truth(value).filter(|_| !is_amount) else {
             return;
@@ -162,7 +162,7 @@ impl OutcomeClues {
         }
     }
 
-    /// Returns the actual outcome of a call to `f` that was recorded with the type `kind`.
+    /// Corrects the recorded event type `kind` of a call to `f`, using the collected evidence.
     pub fn kind(self, kind: OpType, f: &str) -> OpType {
         let is_answer = self.is_known || CONDITIONAL.contains(&&*plain(f));
         match kind {

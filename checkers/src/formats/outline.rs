@@ -1,7 +1,7 @@
 //! A fast path that predicts an operation's keys from an earlier operation.
 //!
-//! Writers rarely change their key order, and checking a predicted key takes one comparison. On a
-//! mismatch, the full parser takes over. This module never reports errors itself.
+//! The order of map keys rarely changes within a file, and checking a predicted key takes one
+//! comparison. On a mismatch, the full parser takes over. This module never reports errors itself.
 
 use crate::history::{Op, OpType, Value};
 
@@ -60,7 +60,6 @@ pub(super) struct Outline {
     missed: u64,
 }
 
-/// The maximum number of cached function names.
 const FUNCTIONS_MAX: usize = 8;
 
 /// Up to 16 bytes of text, stored as an integer for fast comparison.

@@ -76,7 +76,7 @@ impl Cursor<'_> {
         let at = self.at;
         let mut into = self.scratch_packed();
         into.keywords = N::KEYWORDS;
-        // Every value takes at least two bytes, so the length bounds the number of values.
+        // Every value takes at least two bytes, so limiting the length also limits the value count.
         if self.micro_ops::<N>(&mut into).is_some() && self.at - at <= OP_VALUES_MAX {
             return Some(Value::Packed(into));
         }

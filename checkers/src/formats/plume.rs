@@ -1,7 +1,7 @@
 //! Plume's text format: one `r(key,value,session,transaction)` or `w(…)` per line.
 //!
 //! Each session's transactions are listed in execution order. A transaction ID of -1 marks an
-//! aborted transaction. Consecutive aborted lines of a session form one transaction. The
+//! aborted transaction. Within a session, consecutive lines with this ID form one transaction. The
 //! [`gathered`] module regroups interleaved lines, and [`transaction`](super::transaction) converts
 //! transactions to operations.
 //!
@@ -31,12 +31,12 @@ pub(super) static PLUME: Format = Format {
     writer: Some(|| Box::new(write::Lines::default())),
 };
 
-/// The ID of all aborted transactions.
+/// The ID that all aborted transactions share.
 const ABORTED: i64 = -1;
 
 const LINE: &str = "a line such as `w(key,value,session,transaction)`, with four integers";
-const TOGETHER: &str = "each transaction's lines to be consecutive, as at the start of the file \
-                        (`sort -s -t, -k3,3n -k4,4n` groups them)";
+const TOGETHER: &str = "each transaction's lines to be consecutive, as they are earlier in the \
+                        file (group them with `sort -s -t, -k3,3n -k4,4n`)";
 const LINE_END: &str = "the rest of a line such as `w(1,2,0,7)`";
 
 #[derive(Default)]
@@ -128,7 +128,7 @@ impl Grammar for Text {
             match line(text, after, context) {
                 Ok(line) => next = line,
                 Err(fault) if fault.incomplete && !context.at_end => return Err(fault),
-                // A bad line ends the transaction. The next call reports the error.
+                // A bad line ends the transaction. It is reported on the next call.
                 Err(_) => break,
             }
             next.length += after - used;

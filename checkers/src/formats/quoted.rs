@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use super::error::{ParseError, Parsed};
 use super::scan::Cursor;
 
-/// A format's string syntax.
 pub(super) trait Quoting {
     /// The list of valid escapes, for error messages.
     const ESCAPES: &'static str;

@@ -107,7 +107,7 @@ pub fn open(
         && let Some(known) = wrapped::find(window.text(), options.format)
     {
         format = Ok(known);
-        notes.push("a JSON log with one history line per record".to_owned());
+        notes.push("a JSON log in which each record wraps one line of the history".to_owned());
         window = open_window(wrapped::strip(window.into_input())).map_err(start_error)?;
         beginning = beginning_of(&format, &window);
     }
@@ -145,7 +145,8 @@ fn open_window(input: Box<dyn BufRead>) -> io::Result<Window> {
     Ok(window)
 }
 
-/// Checks that the first operations parse. Jepsen logs are exempt, as they can start with any text.
+/// Checks that the first operations can be parsed. Jepsen logs are exempt, as they can start with
+/// any text.
 fn beginning_of(format: &Result<&Format, ReadError>, window: &Window) -> Beginning {
     match format {
         Ok(format) if format.name == JEPSEN_LOG.name => Beginning::Readable,
@@ -188,7 +189,7 @@ fn advice_on(cause: &io::Error) -> &'static str {
     }
 }
 
-/// Treats trailing NUL bytes as truncation. After a power loss, unwritten data reads as NULs.
+/// Treats trailing NUL bytes as truncation. After a power loss, a file may end in zeroed blocks.
 #[cold]
 fn zeroed(text: &str, fault: Box<ParseError>) -> Box<ParseError> {
     let written = text.trim_end_matches('\0');

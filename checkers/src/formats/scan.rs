@@ -32,7 +32,6 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Keeps a value's allocations for reuse.
     #[inline]
     pub fn recycle(&mut self, value: Value) {
         self.scratch.recycle(value);
@@ -96,7 +95,7 @@ impl<'t> Cursor<'t> {
     #[cold]
     fn too_many(&self) -> Box<ParseError> {
         let found = format!("an operation of more than {OP_VALUES_MAX} values");
-        ParseError::found(self.at, found, "fewer")
+        ParseError::found(self.at, found, "fewer values")
     }
 
     /// Pairs up alternating keys and values.
@@ -251,7 +250,7 @@ const HIGH_BITS: u64 = LOW_BITS << 7;
 #[inline]
 pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
     let word = u64::from_le_bytes(bytes) ^ (LOW_BITS * u64::from(b'0'));
-    // Set the high bit of each non-digit byte (10 or more). Carries affect only later bytes.
+    // Digits are now 0–9, so flag each byte of 10 or more. Carries affect only later bytes.
     let others = (word.wrapping_add(LOW_BITS * (0x80 - 10)) | word) & HIGH_BITS;
     let length = others.trailing_zeros() as usize / 8;
     // Shift the last digit into the top byte, which pads the number with leading zeros.
@@ -277,7 +276,7 @@ pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     (more < 8).then(|| (first * 10i64.pow(more as u32) + second, length + more))
 }
 
-/// Marks the first occurrence of `byte` in `word` with a high bit. Earlier bytes are unmarked.
+/// Sets the high bit of the first byte in `word` that equals `byte`, and of no earlier byte.
 #[inline]
 fn equal(word: u64, byte: u8) -> u64 {
     let zero_where_equal = word ^ (LOW_BITS * u64::from(byte));

@@ -24,7 +24,6 @@ impl Scratch {
         self.spare.pop().unwrap_or_default()
     }
 
-    /// Keeps an empty list for reuse.
     #[inline]
     pub fn keep(&mut self, list: Vec<Value>) {
         let few = self.spare.len() < SPARE_LISTS_MAX;
@@ -63,7 +62,7 @@ impl Scratch {
     }
 
     fn recycle_list(&mut self, mut members: Vec<Value>) {
-        // Skip the destructor for integers, because calling it costs more than parsing them.
+        // Integers need no destructor, and calling `drop` would cost more than parsing.
         while let Some(last) = members.last() {
             let is_number = matches!(last, Value::Int(_));
             match members.pop() {

@@ -2,17 +2,16 @@
 
 use super::window::Ending;
 
-/// A description of the file, and advice for the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct NotAHistory {
     pub what: &'static str,
     pub advice: &'static str,
 }
 
-const ADVICE: &str = "pass its directory instead, or history.edn, history.txt or jepsen.log";
+const ADVICE: &str = "pass the run's directory, or its history.edn, history.txt or jepsen.log";
 
 const RESULTS: NotAHistory = NotAHistory {
-    what: "the results of a Jepsen run",
+    what: "the results file of a Jepsen run",
     advice: ADVICE,
 };
 const STORE: NotAHistory = NotAHistory {

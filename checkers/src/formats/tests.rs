@@ -13,7 +13,6 @@ use std::io::Cursor;
 use super::{OpReader, ReadError, ReadOptions, open};
 use crate::history::Op;
 
-/// Opens the bytes as a file named `history`.
 fn reader(bytes: impl Into<Vec<u8>>, options: ReadOptions) -> Result<OpReader, ReadError> {
     open(Box::new(Cursor::new(bytes.into())), "history", options)
 }
@@ -26,7 +25,6 @@ fn read(bytes: impl Into<Vec<u8>>) -> Result<Vec<Op>, ReadError> {
     read_with(bytes, ReadOptions::default())
 }
 
-/// Reads an input that must contain exactly one operation.
 fn read_one(bytes: impl Into<Vec<u8>>) -> Op {
     let mut ops = read(bytes).expect("a readable input");
     assert_eq!(ops.len(), 1);

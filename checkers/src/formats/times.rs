@@ -4,9 +4,9 @@ use chrono::{DateTime, NaiveDateTime};
 
 use crate::history::Value;
 
-/// The number of seconds in a day. Used to guess the unit of a whole-number float such as `12.0`:
-/// below this limit or within [`DATES`], the unit is seconds. Otherwise, the value is assumed to be
-/// nanoseconds, written by a language that has no integer type.
+/// The number of seconds in a day. A whole-number float such as `12.0` is read as seconds if it is
+/// below this limit or within [`DATES`]. Otherwise it is read as nanoseconds, because some
+/// languages write all numbers as floats.
 const SECONDS_MAX: f64 = 86_400.0;
 /// The range of Unix timestamps from 2010 to 2050, in seconds.
 const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;

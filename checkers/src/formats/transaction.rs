@@ -5,7 +5,7 @@
 //! becomes the process.
 //!
 //! These formats often record a read of an unwritten key as 0, but a transaction may also write 0.
-//! The reader passes the value through, and the checker resolves the ambiguity.
+//! The reader leaves the 0 unchanged, and the checker resolves the ambiguity.
 
 use std::borrow::Cow;
 use std::mem;
@@ -62,7 +62,7 @@ impl Transaction {
     pub fn push(&mut self, micro_op: MicroOp, at: usize) -> Parsed<()> {
         if self.micro_ops.len() >= OP_VALUES_MAX / VALUES_PER_MICRO_OP {
             let found = format!("a transaction of more than {OP_VALUES_MAX} values");
-            return Err(ParseError::found(at, found, "fewer"));
+            return Err(ParseError::found(at, found, "fewer values"));
         }
         self.micro_ops.push(micro_op);
         Ok(())
@@ -102,7 +102,7 @@ impl Transaction {
             process: Process::Client(self.session),
             f: Cow::Borrowed("txn"),
             value: match context.packs {
-                // Skip the value: callers that request packing read it from the `ok` that follows.
+                // Omit the invocation's value: with packing, callers use the value of the `ok`.
                 true if kind == OpType::Invoke && self.completion == Some(OpType::Ok) => Value::Nil,
                 true => self.packed(kind),
                 false => self.list(kind),
@@ -139,7 +139,6 @@ impl Transaction {
     }
 }
 
-/// How a transaction ended.
 pub(super) struct End {
     pub session: i64,
     /// Committed, aborted or unknown.

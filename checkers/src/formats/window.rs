@@ -12,7 +12,7 @@ use std::mem;
 /// The maximum size of an operation in a file. The largest real operations are reads of whole sets.
 pub const OP_BYTES_MAX: usize = 64 << 20;
 
-/// The read size, small enough that the bytes are still in the CPU cache when parsed.
+/// The number of bytes per read. A chunk is small enough to stay in the CPU cache until parsed.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The state of the input just past the end of the window.

@@ -17,7 +17,6 @@ pub(super) fn find(text: &str, asked: Option<&'static Format>) -> Option<&'stati
     beginning::recognised(&lines, asked)
 }
 
-/// Unwraps every line of the input.
 pub(super) fn strip(input: Box<dyn BufRead>) -> Box<dyn BufRead> {
     edited(input, unwrapped)
 }

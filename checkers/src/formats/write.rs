@@ -4,7 +4,6 @@ use thiserror::Error;
 
 use crate::history::Op;
 
-/// Writes the operations of one history.
 pub trait OpWriter {
     /// Appends an operation to `out`. Fails if the format cannot represent the operation. After an
     /// error, the caller must discard the output.
@@ -22,8 +21,8 @@ impl<W: FnMut(&Op, &mut Vec<u8>)> OpWriter for W {
 /// An operation that a format cannot express.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
-    "operation {index} cannot be written as {format}: {what}; json-lines and edn support any \
-     history"
+    "operation {index} cannot be written as {format}: {what}; use json-lines or edn, which can \
+     represent any history"
 )]
 pub struct Unwritable {
     pub format: &'static str,

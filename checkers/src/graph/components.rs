@@ -53,7 +53,7 @@ pub(crate) fn components(
     let mut stack: Vec<Node> = Vec::new();
     let mut path: Vec<(Node, u32, u32)> = Vec::new();
     let mut next = 0;
-    // A node on the stack may be on the path, too.
+    // For the memory estimate, assume that every node in `stack` is also in `path`.
     let per_open_node = size_of::<Node>() + size_of::<(Node, u32, u32)>();
     let held = graph.bytes() + 2 * (nodes * size_of::<u32>()) as u64;
     for root in 0..nodes as u32 {

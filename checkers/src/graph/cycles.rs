@@ -33,7 +33,8 @@ impl Rule {
     }
 }
 
-/// Computes the state's bit after an edge of this kind. Leaving a waypoint keeps the bit unchanged.
+/// Returns the "reached by an anti-dependency" bit after following an edge of this kind. An edge
+/// out of a waypoint leaves the bit unchanged.
 #[inline]
 fn after(kind: Kinds, before: bool) -> bool {
     match kind {
@@ -120,7 +121,7 @@ impl<'g> CycleSearch<'g> {
                     continue;
                 }
                 let next_by_rw = rule.nonadjacent && after(kind, by_rw);
-                // The closing edge is adjacent to `first`, so the rule applies to that pair too.
+                // The closing edge and `first` also count as consecutive edges.
                 if to == first.from && !(next_by_rw && first.kind == RW) {
                     return Ok(Some(self.path(first, state, kind)));
                 }
@@ -159,7 +160,8 @@ impl<'g> CycleSearch<'g> {
     }
 }
 
-/// Finds the lowest node in `0..nodes` that lies on a cycle, and returns a short cycle through it.
+/// Finds the lowest-numbered node in `0..nodes` that lies on a cycle, and returns a short cycle
+/// through it.
 pub(crate) fn shortest_of_any(
     graph: &Graph,
     nodes: u32,

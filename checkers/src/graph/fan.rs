@@ -1,9 +1,9 @@
 //! Connects every source to every target in linear space.
 //!
-//! A transaction that reads and overwrites a value is both a source and a target. With a single
-//! waypoint, that transaction would depend on itself. The list of targets therefore gets two chains
-//! of waypoints, one for prefixes and one for suffixes. The transaction uses these chains to reach
-//! the targets on either side of its own position.
+//! A transaction that reads and overwrites a value is both a source and a target. If all edges went
+//! through one waypoint, that transaction would depend on itself. The list of targets therefore
+//! gets two chains of waypoints, one for prefixes and one for suffixes. The transaction uses these
+//! chains to reach the targets before and after it in the list, skipping itself.
 
 use rustc_hash::FxHashMap;
 
@@ -12,7 +12,7 @@ use super::{GraphBuilder, Kinds, Node, THROUGH};
 /// Up to this many pairs, direct edges are cheaper than waypoints.
 const DIRECT_PAIRS_MAX: usize = 16;
 
-/// Connects each source to all targets with the source's edge kind. Targets must be distinct.
+/// Connects each source to all targets, using that source's edge kind. Targets must be distinct.
 pub(crate) fn fan(builder: &mut GraphBuilder, sources: &[(Node, Kinds)], targets: &[Node]) {
     let few = targets.len() == 1 || sources.len() == 1;
     if few || sources.len() * targets.len() <= DIRECT_PAIRS_MAX {

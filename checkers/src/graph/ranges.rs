@@ -1,7 +1,7 @@
-//! Connects each source to all targets whose value is below its own, in O(n log n) space.
+//! Connects each source to all targets that have a smaller value, in O(n log n) space.
 //!
 //! The sorted targets are the leaves of a segment tree of waypoints. A source that is also a target
-//! skips its own leaves.
+//! is not connected to itself.
 
 use rustc_hash::FxHashMap;
 

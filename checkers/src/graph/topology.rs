@@ -1,9 +1,10 @@
 //! An incrementally maintained topological order (Pearce & Kelly, *A dynamic topological sort
 //! algorithm for directed acyclic graphs*, JEA 2007).
 //!
-//! Inserting an edge that agrees with the order takes constant time. Any other edge either reorders
-//! the nodes between its endpoints or closes a cycle, which is returned. Edges are removed in
-//! reverse order of insertion, and a removal never invalidates the order.
+//! Inserting an edge that agrees with the order takes constant time. For any other edge, the nodes
+//! between its endpoints are reordered. If the edge would close a cycle, the cycle is returned
+//! instead. Edges are removed in reverse order of insertion, and a removal never invalidates the
+//! order.
 
 use super::Node;
 use super::rows::Rows;
@@ -191,7 +192,8 @@ impl Topology {
         }
     }
 
-    /// Finds a cycle after `sort` failed. Every unplaced node has an unplaced predecessor.
+    /// Finds a cycle after `sort` failed. Every unsorted node has an unsorted predecessor, so
+    /// walking backward must eventually revisit a node.
     fn cycle(&mut self) -> Vec<Tagged> {
         let lost = |node: &Node| self.place[*node as usize] == u32::MAX;
         let mut walk: Vec<Node> = Vec::new();

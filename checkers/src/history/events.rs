@@ -17,8 +17,9 @@
 //! that the order of operations is known only within each session.
 //!
 //! [`Timeline`] also supports Jepsen's convention, in which each nemesis operation is recorded as
-//! two `info` events. A fault starts when `start`, `start-partition`, `kill` or `pause` completes.
-//! It ends when `stop`, `stop-partition`, `start` or `resume`, respectively, completes.
+//! two `info` events. A fault lasts from the completion of one operation to the completion of its
+//! counterpart: `start` to `stop`, `start-partition` to `stop-partition`, `kill` to `start`, or
+//! `pause` to `resume`.
 
 mod timeline;
 
@@ -95,7 +96,6 @@ pub struct FaultWindow {
     pub fault: u64,
     /// The family: `partition`, `kill`, `pause`.
     pub family: String,
-    /// A description of the fault.
     pub what: String,
     /// Nanoseconds since the start of the run.
     pub begin: i64,

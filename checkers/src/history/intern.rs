@@ -14,7 +14,7 @@ pub(crate) const NIL: ValueId = 0;
 #[derive(Debug)]
 pub(crate) struct Interner {
     values: Vec<Value>,
-    /// [`NIL`] marks an integer that has no id yet.
+    /// The ids of integer values. An entry of [`NIL`] means that the integer has no id yet.
     ints: ByInt<ValueId>,
     /// The ids of non-integer values, keyed by canonical text. Such values are rare.
     others: FxHashMap<String, ValueId>,

@@ -24,7 +24,6 @@ impl Names {
         self.fixed_id(name).unwrap_or_else(|| self.add(name))
     }
 
-    /// Whether the id belongs to the given name.
     #[inline]
     pub fn is(&self, id: NameId, name: &Name) -> bool {
         self.fixed_id(name) == Some(id) || *self.name(id) == **name

@@ -91,7 +91,8 @@ pub struct Op {
     pub value: Value,
     /// The key of the object being accessed, if the history has several independent objects.
     pub key: Option<Value>,
-    /// For an invocation, the client's node. For a completion, the node that received the call.
+    /// For an invocation, the node that the client is assigned to. For a completion, the node that
+    /// received the call.
     pub node: Option<Cow<'static, str>>,
     /// The reason for a `fail` or `info`.
     pub error: Option<Value>,
@@ -117,7 +118,6 @@ impl Default for Op {
     }
 }
 
-/// An error caused by an invalid event.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("operation {index}: {problem}; expected {expected}")]
 pub struct OpError {
@@ -135,7 +135,6 @@ impl OpError {
         }
     }
 
-    /// The error for a function that the checker does not support.
     pub fn unknown_function(op: &Op, vocabulary: &[&str]) -> OpError {
         OpError::new(
             op,

@@ -18,7 +18,6 @@ use crate::history::names::{NameId, Names};
 use crate::history::op::OpError;
 use crate::history::{Op, OpType, Process};
 
-/// Identifies a call within a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CallId {
     /// The number of calls that started earlier.
@@ -62,7 +61,7 @@ pub enum HistoryWarning {
     },
     #[error("operation {index}: time goes back from {before} ns to {time} ns; using file order")]
     TimeBackwards { index: u64, before: i64, time: i64 },
-    #[error("operation {index} comes after operation {before}; using file order")]
+    #[error("operation {index} is listed after operation {before}; using file order")]
     IndexBackwards { index: u64, before: u64 },
 }
 
@@ -137,10 +136,10 @@ impl Pairing {
             return Err(OpError::new(
                 op,
                 format!(
-                    "process {process} invokes `{}` while its operation {index} is open",
+                    "process {process} invokes `{}` while its operation {index} is still pending",
                     op.f
                 ),
-                "a completion first; is an operation missing between the two?",
+                "that operation to complete first; is its completion missing?",
             ));
         }
         if !self.functions.is(f, &op.f) {
@@ -149,8 +148,8 @@ impl Pairing {
                 op,
                 format!("process {process} completes `{}`", op.f),
                 format!(
-                    "the `{invoked}` it invoked in operation {index}; are operations missing \
-                     between the two?"
+                    "it to complete the `{invoked}` that it invoked in operation {index}; are \
+                     operations missing between the two?"
                 ),
             ));
         }

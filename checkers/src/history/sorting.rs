@@ -1,7 +1,8 @@
 //! Sorts by integer keys, sharing the compiled sort code between element types.
 //!
-//! Instantiating a sort for every element type would account for an eighth of the compiled code.
-//! Instead, each key is packed with its index into one integer, which is also faster to compare.
+//! If the sort were instantiated for every element type, the copies would make up an eighth of the
+//! compiled code. Instead, each key is packed with its index into one integer, which is also faster
+//! to compare.
 
 /// A stable sort by an integer key.
 pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {

@@ -61,7 +61,7 @@ impl Value {
         }
     }
 
-    /// The text of a string, keyword or symbol: JSON writes all three as strings.
+    /// The text of a string, keyword or symbol, which JSON does not distinguish.
     pub fn as_name(&self) -> Option<&str> {
         match self {
             Value::Str(s) | Value::Keyword(s) | Value::Symbol(s) => Some(s),

@@ -2,7 +2,7 @@
 //!
 //! Based on Jepsen's `bank` test. Each transfer is one transaction, as is each read of all
 //! accounts. Under snapshot isolation or a stronger model, every read therefore sees the initial
-//! total. The check takes one pass and constant memory per call.
+//! total. The check makes one pass over the history and needs constant memory per call.
 
 mod balances;
 pub mod order;
@@ -193,7 +193,7 @@ impl Bank {
             .filter(|(_, balance)| balance.is_some_and(|b| b < 0))
             .map(|(account, _)| *account)
             .collect();
-        // Missing or unexpected accounts already explain a wrong total.
+        // Skip the total if accounts are missing or unexpected: those are reported instead.
         let is_whole = missing.is_empty() && unexpected.is_empty();
         if is_whole {
             self.judge_total(op, call, balances);
@@ -322,7 +322,8 @@ impl Checker for Bank {
         findings.sort_by_key(severity);
         report.add_violations(findings);
         if self.reads.ok == self.reads_before_opening {
-            report.doubt("no read of the open accounts succeeded, so their total was never seen");
+            report
+                .doubt("no read succeeded once the accounts existed, so the total was not checked");
         }
         report
     }
@@ -338,7 +339,6 @@ impl TotalFrom {
     }
 }
 
-/// The account that a transfer moves money to.
 fn receiver(op: &Op) -> Result<i64, OpError> {
     let account = |name| op.value.get(name).and_then(account_number);
     let amount = op.value.get("amount").and_then(Value::as_int);
@@ -353,7 +353,6 @@ fn receiver(op: &Op) -> Result<i64, OpError> {
     ))
 }
 
-/// The maximum number of accounts that an `open` may create.
 const ACCOUNTS_MAX: i64 = 1 << 20;
 
 /// Parses an `open` operation into the number of accounts and the balance per account.
@@ -362,7 +361,7 @@ fn opening(op: &Op) -> Result<(i64, i64), OpError> {
     match (field("accounts"), field("balance")) {
         (Some(accounts @ 0..=ACCOUNTS_MAX), Some(balance)) => Ok((accounts, balance)),
         _ => {
-            let problem = format!("the arguments of an open are {}", op.value);
+            let problem = format!("the arguments of `open` are {}", op.value);
             let expected =
                 format!("{{:accounts n, :balance b}}, where n is at most {ACCOUNTS_MAX}");
             Err(OpError::new(op, problem, expected))

@@ -34,8 +34,8 @@ const STUCK: &str = "stuck-breaker";
 /// How long a breaker may keep rejecting calls after its cool-down ends. The margin allows for
 /// breakers that only read the clock periodically.
 const MARGIN_NS: i64 = 200_000_000;
-/// An open breaker must reject writes immediately. A write counts as hung if it is still pending
-/// this long after the node has answered a later query.
+/// An open breaker must reject writes immediately. Once the node has answered a query that began
+/// after a write, the write must complete within this time or it counts as hung.
 const AT_ONCE_NS: i64 = 500_000_000;
 
 /// A successful `breaker` query returns `{:rest_ms n :states [[state since] …]}`, with the current
@@ -55,7 +55,7 @@ pub struct Breaker {
 #[derive(Default)]
 struct Node {
     seen: Option<KnownState>,
-    /// Maps each pending write to the time at which the node first answered a later query.
+    /// For each pending write, when the node first answered a query that began after the write.
     waiting: BTreeMap<usize, Option<Moment>>,
     /// For each anomaly, the first write that contradicts the state in `seen`.
     suspects: BTreeMap<&'static str, Suspect>,
@@ -131,7 +131,6 @@ impl Breaker {
 }
 
 impl Node {
-    /// Processes the completion of a write.
     fn written(&mut self, number: usize, kind: OpType, begin: Moment, end: Moment) {
         let passed_over = self.waiting.remove(&number).flatten();
         let met = self.seen.filter(|seen| seen.at.index < begin.index);
@@ -200,7 +199,8 @@ fn write_finding(
         );
     }
     let proof = format!(
-        "the breaker was {state} {} and had not changed {last}. The write ran in between",
+        "the breaker was {state} {} and still {state} {last}, with no state change. The write ran \
+         in between",
         seen.at
     );
     let details = json!({ "node": name, "state": state, "rest_ns": seen.rest_ns });
@@ -253,8 +253,8 @@ impl Checker for Breaker {
         if self.answers == 0 {
             report.doubt("no node ever reported the state of its breaker");
         } else if self.opened == 0 {
-            let calm = "no breaker was ever seen open; to open one, cut nodes off from the \
-                        backend service";
+            let calm = "no breaker was ever seen open; to trip a breaker, partition its node from \
+                        the backend service";
             report.warnings.push(calm.to_owned());
         }
         report

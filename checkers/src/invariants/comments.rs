@@ -3,7 +3,8 @@
 //! Based on Jepsen's `comments` and `causal-reverse` tests. Each row is inserted by its own
 //! transaction, often on a different node, and a read returns all rows. If insert A was
 //! acknowledged before insert B began, every read that sees B must also see A. Plain
-//! serializability does not guarantee this. To detect stale reads, use the `set` model.
+//! serializability does not guarantee this. The checker does not detect stale reads; the `set`
+//! model does.
 //!
 //! Of the rows that a read returned, the checker picks the row whose insert started last. The read
 //! must contain every row that was acknowledged before that insert started. The check takes
@@ -22,7 +23,6 @@ use crate::{Op, OpType};
 
 pub const FUNCTIONS: &[&str] = &["write", "insert", "read"];
 
-/// The maximum number of missing rows listed in one finding.
 const MISSING_NAMED_MAX: usize = 6;
 
 const NEVER: u32 = u32::MAX;
@@ -152,8 +152,8 @@ impl Comments {
         let named = missing.iter().take(MISSING_NAMED_MAX);
         let named: Vec<String> = named.map(|row| self.rows.value(*row).to_string()).collect();
         let summary = format!(
-            "a read saw row {seen} but not row {missed}, though {missed} was acknowledged before \
-             the insert of {seen} began",
+            "a read saw row {seen} but not row {missed}, though row {missed} was acknowledged \
+             before the insert of row {seen} began",
             seen = self.rows.value(last),
             missed = named[0]
         );
@@ -193,7 +193,8 @@ impl Checker for Comments {
         }
         if let Some(row) = self.repeated {
             report.doubt(format!(
-                "{} was inserted more than once, so its writer is unknown; insert unique rows",
+                "row {} was inserted more than once, so its writer is ambiguous; insert unique \
+                 rows",
                 self.rows.value(row)
             ));
             return report;

@@ -2,9 +2,10 @@
 //!
 //! Based on Jepsen's `counter` checker. The lower bound is the sum of the increments acknowledged
 //! before the read began. The upper bound is the sum of the increments attempted before the read
-//! ended. For decrements, it is the other way around. Failed operations are ignored. The check is
-//! O(n). It is weaker than linearizability because each read is checked separately. If some reads
-//! are marked final, only those reads are checked, so the counter only has to converge.
+//! ended. Decrements count toward the lower bound once attempted, and toward the upper bound once
+//! acknowledged. Failed operations are ignored. The check is O(n). It is weaker than
+//! linearizability because each read is checked separately. If some reads are marked final, only
+//! those reads are checked. This suits eventually consistent counters.
 
 use serde_json::{Value as Json, json};
 
@@ -88,7 +89,10 @@ impl Checker for CounterBounds {
     }
 
     fn finish(mut self: Box<Self>, _budget: &Budget) -> Report {
-        let mut report = Report::new("counter-bounds", "a counter that matches its adds");
+        let mut report = Report::new(
+            "counter-bounds",
+            "a counter that equals the sum of its increments",
+        );
         // The acknowledged and attempted sums of each key.
         let mut sums = vec![[Sums::default(); 2]; self.keys.len()];
         let (mut reads, mut errors) = (0u64, 0u64);

@@ -2,8 +2,8 @@
 //!
 //! Based on Jepsen's `dirty-reads` tests. Each `write` sets all rows to one unique value in a
 //! transaction, and a `read` returns all rows. No read may contain a value whose write failed (Adya
-//! 1999, G1a). If a read returns rows with different values, it saw only part of a transaction. The
-//! read committed model allows such reads, so the checker only counts them.
+//! 1999, G1a). If a read returns rows with different values, it saw only part of a transaction.
+//! Read committed isolation allows this, so such reads are counted but are not violations.
 
 use serde_json::json;
 

@@ -8,8 +8,8 @@
 //! - every watched change comes from a request with that revision, or from an unanswered request;
 //! - no answer has an older revision than one that a client saw before the request began.
 //!
-//! The check takes O(n log n) for n requests and changes. For a read of a past revision, only the
-//! content is checked, because any server may answer such a read locally.
+//! The check takes O(n log n) for n requests and changes. Reads at a past revision are exempt from
+//! the last rule, because a lagging server may answer them locally.
 
 mod replay;
 mod request;
@@ -55,7 +55,6 @@ pub struct Etcd {
     events: u32,
 }
 
-/// A request and its answer, if any.
 #[derive(Debug)]
 struct Call {
     process: i64,
@@ -69,7 +68,7 @@ struct Call {
 }
 
 impl Call {
-    /// The sort key of the request. A write precedes the reads of its revision.
+    /// The sort key of the request. Within a revision, the write sorts before the reads.
     fn rank(&self) -> Option<(i64, bool)> {
         let answer = self.answer.as_ref()?;
         self.request
@@ -149,8 +148,8 @@ impl Etcd {
         let [one, other] = [same, &change].map(|change| change.describe(&self.values));
         self.found.add(WATCHES_DISAGREE, || {
             let summary = format!(
-                "one watch reported revision {revision} as {one}, but another reported it as \
-                 {other}"
+                "two watches disagree about revision {revision}: one reported {one}, and the \
+                 other reported {other}"
             );
             let details = json!({ "revision": revision });
             Finding::new(WATCHES_DISAGREE, summary, &[Moment::of(op)], details)

@@ -3,8 +3,8 @@
 //! Based on Jepsen's `adya` test. For each key, two transactions search two tables for rows that
 //! match a predicate. Each transaction inserts a row if it finds no match. Under serializability,
 //! at most one transaction can insert. If both insert, each missed the other's row. The result is a
-//! cycle of two anti-dependencies (Adya 1999, G2), which snapshot isolation allows. The reads need
-//! not be recorded.
+//! cycle of two anti-dependencies (Adya 1999, G2), which snapshot isolation allows. The checker
+//! looks only at the inserts, so the history may omit the reads.
 
 use rustc_hash::FxHashMap;
 use serde_json::json;
@@ -78,8 +78,8 @@ impl Checker for GuardedInserts {
             .map(|(key, inserts)| {
                 let key = self.keys.value(**key);
                 let summary = format!(
-                    "{} transactions each found no row for key {key} and inserted one. Had they \
-                     run one at a time, only the first would have inserted",
+                    "{} transactions each found no row for key {key} and inserted one. If they \
+                     had run one at a time, only the first would have inserted a row",
                     inserts.len()
                 );
                 let details = json!({ "key": words::json(key), "inserts": inserts.len() });

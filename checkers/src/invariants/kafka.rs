@@ -15,9 +15,9 @@
 //! - transactions that read each other's messages (`G1c`).
 //!
 //! Three things are counted but allowed: gaps between the sends of one operation (`int-send-skip`),
-//! messages not yet polled (`unseen`), and jumps between two polls of a subscribed consumer. A
-//! group rebalance can cause such a jump, so Jepsen's `allowed-error-types` allows it too.
-//! Consumers with assigned keys must not jump.
+//! messages not yet polled (`unseen`), and a consumer's position jumping between polls after
+//! `subscribe`. A group rebalance can cause such a jump, so Jepsen's `allowed-error-types` allows
+//! it too. A consumer that uses `assign` is never rebalanced, so its jumps are violations.
 
 mod consumers;
 mod cycles;

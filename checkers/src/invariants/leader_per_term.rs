@@ -79,8 +79,8 @@ impl LeaderPerTerm {
                 None => format!("node {node}"),
             };
             let summary = format!(
-                "{} was reported as the leader of term {term}, though that term already had the \
-                 leader {}",
+                "{} was reported as the leader of term {term}, though {} had already been \
+                 reported as its leader",
                 name(leader),
                 name(&first.leader)
             );

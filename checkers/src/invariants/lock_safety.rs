@@ -5,10 +5,11 @@
 //! with an unknown outcome does not start a hold.
 //!
 //! A lock with a lease cannot prevent overlaps, because a paused holder does not know that its
-//! lease has expired. Such locks issue *fencing tokens* for the resource to check (Kleppmann, *How
-//! to do distributed locking*, 2016). If acquires return tokens, holds may overlap. Each acquire
-//! must then return a unique token that exceeds all tokens issued before the acquire began. As an
-//! exception, a holder that re-enters its lock may get the same token again.
+//! lease has expired. Such locks issue *fencing tokens* so that the protected resource can reject
+//! stale holders (Kleppmann, *How to do distributed locking*, 2016). If acquires return tokens,
+//! holds may overlap. Each acquire must then return a unique token that exceeds all tokens issued
+//! before the acquire began. As an exception, a holder that re-enters its lock may get the same
+//! token again.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +57,6 @@ struct Hold {
     at: Moment,
 }
 
-/// A fencing token and its recipient.
 #[derive(Debug, Clone, Copy)]
 struct Token {
     number: i64,

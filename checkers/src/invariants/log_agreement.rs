@@ -25,7 +25,7 @@ const DIVERGING: &str = "diverging-log";
 pub struct LogAgreement {
     keys: Interner,
     entries: Interner,
-    /// Indexed by key and position. A map, because partial reads can leave huge gaps.
+    /// Indexed by key and position. Not a vector, because partial reads can leave huge gaps.
     logs: FxHashMap<(u32, usize), Entry>,
     reads: u64,
     compared: u64,

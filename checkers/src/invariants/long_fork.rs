@@ -5,7 +5,8 @@
 //! a group contains every write in an earlier snapshot. Parallel snapshot isolation allows forks
 //! (Sovran et al., *Transactional storage for geo-replicated systems*, SOSP 2011).
 //!
-//! The O(n log n) check sorts reads by size. Each read must be a superset of the previous read.
+//! The check sorts reads by the number of writes they saw, in O(n log n) time. Each read must then
+//! include every write that the previous read saw.
 
 use std::collections::BTreeMap;
 
@@ -154,14 +155,15 @@ impl Checker for LongFork {
         report.figure("forks", forks.count_of(()));
         if let Some(key) = self.rewritten {
             report.doubt(format!(
-                "key {} had several values: each key must be written once",
+                "key {} had several values, but this checker requires each key to be written only \
+                 once",
                 self.keys.value(key)
             ));
             return report;
         }
         report.add_violations(forks.into_first());
         if reads == 0 {
-            report.doubt("no read of a group succeeded, so the order of writes was not checked");
+            report.doubt("no read succeeded, so the order of writes was not checked");
         }
         report
     }

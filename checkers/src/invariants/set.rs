@@ -30,10 +30,10 @@ pub const FUNCTIONS: &[&str] = &["add", "broadcast", "read"];
 /// An add that only has to reach all nodes eventually, so stale reads are allowed.
 const BROADCAST: &str = "broadcast";
 
-/// The maximum number of elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
-/// The position assigned to a missing invocation. Such a call may have started at any time.
+/// The position assigned to a missing invocation. A call without an invocation may have started at
+/// any time.
 const BEFORE_ALL: u32 = 0;
 
 /// Checks one set per key. `add` and `broadcast` take an element, and `read` returns all elements.
@@ -218,8 +218,7 @@ impl Checker for Set {
         if self.reads_ok == 0 {
             report.doubt("no read of the set succeeded, so its contents were never observed");
         } else if counts["stable"] == 0 {
-            report
-                .doubt("no element was confirmed by a read that began after the element was added");
+            report.doubt("no successful add was confirmed by a later read");
         }
         report
     }
@@ -234,7 +233,6 @@ fn severity(anomaly: &str) -> usize {
         .unwrap_or(ANOMALIES.len())
 }
 
-/// Explains what is wrong with one set.
 struct Explainer<'a> {
     set: &'a OneSet,
     key: &'a Value,

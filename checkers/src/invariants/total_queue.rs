@@ -1,8 +1,8 @@
 //! Checks that everything enqueued is dequeued, in any order.
 //!
-//! Based on Jepsen's `total-queue` checker. Every successfully enqueued element must be dequeued by
-//! the end. Every dequeued element must come from an enqueue that may have succeeded. Duplicates
-//! are counted but allowed, because at-least-once queues produce them.
+//! Based on Jepsen's `total-queue` checker. Every successfully enqueued element must be dequeued
+//! before the history ends. Every dequeued element must come from an enqueue that may have
+//! succeeded. Duplicates are counted but allowed, because at-least-once queues produce them.
 //!
 //! The verdict is `unknown` if dequeues with unknown outcomes could account for all missing
 //! elements, or if every drain failed.
@@ -19,7 +19,6 @@ use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
 
-/// The maximum number of elements listed in one finding.
 const ELEMENTS_LISTED_MAX: usize = 20;
 
 /// Checks a queue. `enqueue` takes an element. `dequeue` returns the removed element or nil, and

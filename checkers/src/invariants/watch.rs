@@ -177,7 +177,8 @@ impl Watch {
         }
     }
 
-    /// Builds a finding. `events` is either `[offending]` or `[contradicted, offending]`.
+    /// Builds a finding. The last of `events` is the offending event. It may be preceded by an
+    /// event that it contradicts.
     fn finding(
         &self,
         anomaly: &'static str,

@@ -3,8 +3,9 @@
 //! Under high concurrency, the depth-first [search](super::search) notices a bad choice only after
 //! exploring the whole subtree. Beam search instead advances many candidate orders in lockstep.
 //! When an operation completes, each candidate is extended until it includes that operation. The
-//! beam prefers candidates that have already placed the operations that complete next. It also
-//! prefers candidates that can still either apply or hide many of their pending writes.
+//! beam prefers candidates that already include the next operations to complete. It also prefers
+//! candidates with many *absorbable* writes. Such a write can either take effect later or be
+//! treated as already overwritten.
 //!
 //! Beam search can miss a valid order, so it can never prove a violation.
 
@@ -20,7 +21,7 @@ const PENDING_MAX: usize = u128::BITS as usize;
 /// The maximum number of candidates extended per completion, as a multiple of the beam width.
 const EXTENDED_SHARE: usize = 8;
 
-/// Candidates are ranked by their progress on the next `URGENT` operations to complete.
+/// Candidates are ranked by how many of the next `URGENT` completions they have linearized.
 const URGENT: usize = 8;
 
 const NONE: u32 = u32::MAX;
@@ -30,7 +31,7 @@ struct Candidate<S> {
     state: S,
     /// Slots of the operations that are invoked but not yet linearized.
     pending: u128,
-    /// Pending blind writes that can be hidden by placing them just before the latest blind write.
+    /// Pending blind writes that may be treated as overwritten by the latest blind write.
     absorbable: u128,
     /// Index of this candidate's last step in `Beam::steps`.
     last: u32,
@@ -117,7 +118,7 @@ impl<'a, M: Model> Beam<'a, M> {
         &self.ops[self.slots[slot] as usize]
     }
 
-    /// Makes `op` pending in all candidates. Returns false if no slot is left for a definite `op`.
+    /// Makes `op` pending in all candidates. Returns false if `op` is definite and no slot is free.
     fn begin(&mut self, op: u32) -> bool {
         let begun = &self.ops[op as usize];
         if self.free == 0 {
@@ -159,7 +160,6 @@ impl<'a, M: Model> Beam<'a, M> {
         true
     }
 
-    /// Frees a slot and removes its operation from all candidates.
     fn leave(&mut self, slot: usize) {
         let bit = 1 << slot;
         self.free |= bit;

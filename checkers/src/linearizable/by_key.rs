@@ -36,7 +36,7 @@ pub(crate) trait Objects: Sync {
 
     fn operations(&self, keys: &[u32]) -> Operations<'_>;
 
-    /// Returns each operation's deadline for taking effect, keyed by its start position.
+    /// Maps each operation's start position to the position by which it must have taken effect.
     fn taken(&self, keys: &[u32]) -> FxHashMap<u32, u32>;
 
     /// Describes the states that `order` passes through. Returns `None` if `order` is not a

@@ -1,4 +1,4 @@
-//! The calls of a history as packed columns.
+//! Compact storage for the calls of a history.
 
 use crate::check::words::{Errors, Moment, Refusal};
 use crate::check::{OpError, keys};
@@ -64,7 +64,7 @@ impl<V: Vocabulary> Calls<V> {
             return Err(OpError::new(op, "the history is too long", expected));
         }
         if op.kind == OpType::Invoke {
-            // A call with this number may already exist if another checker rejected it. Drop it.
+            // If another checker rejected the last call, its number is reused. Drop that call.
             self.calls.truncate(call.number);
             return self.begin(call, op);
         }

@@ -43,8 +43,8 @@ use crate::history::{CallId, json};
 /// The behavior of one object. Each key of a history is a separate object.
 pub trait Specification: Send {
     /// Returns the states that `op` can lead to: usually one, or none if its result is impossible.
-    /// The initial state is null. Answers are cached, so they must depend only on the arguments.
-    /// An error makes the verdict `unknown`.
+    /// The initial state is null. Return values are cached, so they must depend only on the
+    /// arguments. An error makes the verdict `unknown`.
     fn step(&mut self, state: &Json, op: &Operation) -> Result<Vec<Json>, String>;
 }
 
@@ -81,7 +81,7 @@ pub fn check(object: &str, specification: Box<dyn Specification>, params: &Param
     Check::new(&[], params, Box::new(checker))
 }
 
-/// With at least this many successful operations, a model that rejects nothing is assumed broken.
+/// A model that rejects nothing is assumed to be broken if at least this many operations succeeded.
 const REFUSAL_NEEDED_FROM_OPS: u64 = 30;
 /// The number of operations, and of states, to sample when testing whether a model rejects
 /// anything.
@@ -128,7 +128,7 @@ impl Cache {
         let mut next = Vec::new();
         for before in &self.states[state] {
             match self.specification.step(before, op) {
-                // Keep the old state. A read may return an equivalent one, such as 0 for null.
+                // Reads never change the state, even if the model returns, say, 0 in place of null.
                 Ok(after) if op.f == "read" => next.extend(after.first().map(|_| before.clone())),
                 Ok(after) => next.extend(after),
                 Err(error) => {
@@ -304,7 +304,7 @@ mod tests {
         })
     });
 
-    /// Each event starts a call of its process, or completes the open call.
+    /// Each event completes its process's pending call, or starts a call if none is pending.
     fn verdict(mut check: Check, events: &[(i64, bool, i64)]) -> Report {
         let mut open = FxHashMap::default();
         for (index, &(process, is_write, number)) in (0..).zip(events) {

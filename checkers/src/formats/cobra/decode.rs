@@ -16,8 +16,8 @@ const INT_BYTES: usize = 8;
 
 /// Decodes the input if it is a Cobra log, and returns it unchanged otherwise.
 ///
-/// A log starts with `S` and a transaction ID, whose high byte is zero in practice. This
-/// distinguishes a log from a text file, whose second byte is never zero.
+/// A log starts with `S` and a transaction ID, whose high byte is zero in practice. A Cobra log
+/// therefore has a zero as its second byte, which a text file never does.
 pub(in crate::formats) fn decoded(input: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let (head, whole) = peeked(input, 2)?;
     let is_log = <[u8; 2]>::try_from(head).is_ok_and(begins);
@@ -62,7 +62,7 @@ fn next_line(log: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     }
     let record = RECORDS.iter().find(|(known, ..)| *known == letter[0]);
     let Some((_, ints, kept)) = record else {
-        // There is no way to find the start of the next record.
+        // Stop decoding, because we cannot know where the next record starts.
         writeln!(line, "the byte 0x{:02x}", letter[0])?;
         return Ok(false);
     };

@@ -69,7 +69,7 @@ impl Pieces for Sessions {
             Place::End => Ok(()),
         };
         match made {
-            // Truncated input becomes truncated JSON, which the grammar reports.
+            // Truncated input becomes truncated JSON, so the grammar reports the error.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
                 self.place = Place::End;
                 Ok(())

@@ -9,7 +9,7 @@ use crate::history::Value;
 /// The number of decimal digits that an `f64` always preserves (C's `DBL_DIG`).
 const FLOAT_DIGITS: usize = 15;
 
-/// Parses a numeric token. The error describes the expected syntax.
+/// Parses a numeric token. On failure, returns a description of the expected syntax.
 pub(super) fn number(token: &str) -> Result<Value, &'static str> {
     let token = token.strip_prefix('+').unwrap_or(token);
     let (negative, magnitude) = match token.strip_prefix('-') {

@@ -21,7 +21,7 @@ pub(in crate::formats) struct Edn<'t> {
 
 const VALUE: &str = "a value";
 const KEYWORD: &str = "a keyword";
-const TAG: &str = "a tag such as #inst, a set or a discard after `#`";
+const TAG: &str = "`#` to start a tag (#inst), a set (#{) or a discarded form (#_)";
 const OPERATION: &str = "an operation: a map such as {:type :invoke, :process 0, :f :read}";
 
 impl<'t> Edn<'t> {
@@ -80,7 +80,6 @@ impl<'t> Edn<'t> {
         self.space()
     }
 
-    /// Parses one key and value of an operation.
     fn entry(&mut self, fields: &mut Fields<'_>) -> Parsed<()> {
         let key_at = self.cursor.at;
         let field = match self.cursor.peek() {
@@ -96,7 +95,6 @@ impl<'t> Edn<'t> {
         self.member(field, fields)
     }
 
-    /// Moves from a key to its value.
     #[inline]
     fn value_of_key(&mut self) -> Parsed<()> {
         self.space()?;
@@ -204,14 +202,12 @@ impl<'t> Edn<'t> {
         Ok(())
     }
 
-    /// Skips `#_` and the value after it.
     pub fn discard(&mut self) -> Parsed<()> {
         self.cursor.at += "#_".len();
         self.nested()?;
         Ok(())
     }
 
-    /// Skips `^` and the metadata after it.
     fn metadata(&mut self) -> Parsed<()> {
         self.cursor.at += 1;
         self.nested()?;

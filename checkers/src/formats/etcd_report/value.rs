@@ -95,8 +95,8 @@ pub(super) fn request(json: &mut Json<'_>) -> Parsed<(Cow<'static, str>, Value)>
         "defragment" => "etcd/defragment",
         "compact" => "etcd/compact",
         _ => {
-            const KINDS: &str = "a request of type txn, range, leaseGrant, leaseRevoke, defragment or \
-                                 compact";
+            const KINDS: &str = "a request of type txn, range, leaseGrant, leaseRevoke, defragment \
+                                 or compact";
             return Err(ParseError::bad(0, KINDS));
         }
     };

@@ -100,8 +100,8 @@ fn is_envelope(name: &str, value: &Value) -> bool {
 }
 
 impl Fields<'_> {
-    /// Treats a non-standard member name as a possible field alias. If the field is already set or
-    /// the value has the wrong type, ignores the member, since it may hold unrelated data.
+    /// Treats a non-standard member name as a possible field alias. The member is ignored as
+    /// unrelated data if the field is already set or the value has the wrong type.
     #[cold]
     pub fn guess(&mut self, name: &str, value: Value, at: usize) {
         let name = other_names::plain(name);
@@ -117,8 +117,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Handles the members of a nested object. In an object that describes the function, such as
-    /// `"op": {"type": "write"}`, `type` holds the function name.
+    /// Handles the members of a nested object. In `"op": {"type": "write"}`, for example, `type`
+    /// holds the function name rather than the event type.
     fn guess_parts(&mut self, parts: Vec<(Value, Value)>, is_function: bool, at: usize) {
         let names_one = |(name, _): &(Value, Value)| {
             name.as_name().and_then(Field::from_other_name) == Some(Field::F)
@@ -184,8 +184,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Sets the event type from `word`. An event that is marked both as an invocation and with an
-    /// outcome is an invocation, because some tools record the outcome on both events.
+    /// Sets the event type from `word`. Some tools record the outcome on the invocation too, so an
+    /// event marked as an invocation remains one even if it has an outcome.
     fn guess_kind(&mut self, word: &str) {
         let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
             return;

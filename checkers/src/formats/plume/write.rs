@@ -1,9 +1,9 @@
 //! Writes Plume's text format, which PolySI, AWDIT and dbcop also accept.
 //!
-//! The format supports only integer keys and values, and every transaction must commit or abort. A
-//! single read or write of a keyed register becomes its own transaction. Nil (the initial state) is
-//! encoded as 0. A history that both reads nil and writes 0 is therefore rejected as ambiguous.
-//! Invocations and non-client operations are omitted.
+//! The format supports only integer keys and values, and cannot express unknown outcomes. A plain
+//! register read or write becomes a one-operation transaction. Nil (the initial state) is encoded
+//! as 0. A history that both reads nil and writes 0 is therefore rejected as ambiguous. Invocations
+//! and non-client operations are omitted.
 
 use std::io::Write as _;
 
@@ -23,7 +23,8 @@ pub(super) struct Lines {
 
 const INDEFINITE: &str = "the transaction may or may not have happened";
 const FOREIGN: &str = "the format supports only reads and writes of integers";
-const AMBIGUOUS: &str = "the history has a read of nil and a write of 0, but nil is written as 0";
+const AMBIGUOUS: &str =
+    "the history has a read of nil and a write of 0, but this format encodes both as 0";
 
 impl OpWriter for Lines {
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable> {

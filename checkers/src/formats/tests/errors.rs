@@ -81,7 +81,8 @@ fn wrong_fields() {
     check(
         "{:type :ok, :f :r}",
         "history:1:1: an operation without `process`, expected `process` to be an integer or a \
-         name such as nemesis; add it, or pass --lenient to assign such operations to one process",
+         name such as nemesis; add the field, or pass --lenient to assign all such operations to \
+         a single process",
     );
 }
 
@@ -140,7 +141,8 @@ fn wrong_edn() {
         ),
         (
             ":value #\"regex\"",
-            "history:2:39: `#\"regex\"}`, expected a tag such as #inst, a set or a discard after `#`",
+            "history:2:39: `#\"regex\"}`, expected `#` to start a tag (#inst), a set (#{) or a \
+             discarded form (#_)",
         ),
         (
             ":value #jepsen.independent.Tuple[1]",

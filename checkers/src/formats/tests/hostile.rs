@@ -114,7 +114,7 @@ fn a_torn_tail_is_dropped_and_reported() {
         assert_eq!(reader.by_ref().map(Result::unwrap).count(), ops, "{sample}");
         assert!(reader.torn_line().is_some(), "{sample}");
     }
-    // A power loss leaves NUL bytes.
+    // After a power loss, a file may end in NUL bytes.
     for sample in [EDN_SAMPLE, JSON_SAMPLE, PLUME_SAMPLE, CALLS_SAMPLE] {
         let whole = sample.trim_end();
         for written in [whole.len(), whole.len() - 3] {

@@ -1,5 +1,5 @@
-//! The key prediction fast path must agree with the full parser. CRLF line endings disable the fast
-//! path, so the test compares LF input with CRLF input.
+//! The fast path that predicts map keys must agree with the full parser. CRLF line endings disable
+//! the fast path, so the test compares LF input with CRLF input.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -91,7 +91,6 @@ const MEMBERS: [(&str, &[&str]); 12] = [
     ("final?", &["true", "false", "1"]),
 ];
 
-/// How operations are written as maps.
 #[derive(Debug, Clone, Copy)]
 struct Notation {
     format: &'static str,

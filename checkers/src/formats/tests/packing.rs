@@ -161,7 +161,6 @@ fn pieces(json: bool) -> impl Strategy<Value = String> {
     prop::collection::vec(piece, 0..9).prop_map(|pieces| pieces.concat())
 }
 
-/// Generates micro-operations with arbitrary functions, keys and values.
 fn micro_op() -> impl Strategy<Value = Value> {
     let name = proptest::sample::select(vec!["r", "w", "append", "x"]);
     let number = || {

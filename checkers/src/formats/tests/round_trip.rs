@@ -15,7 +15,7 @@ fn written(ops: &[Op], write: fn(&Op, &mut Vec<u8>)) -> Vec<u8> {
     bytes
 }
 
-/// Compares as text, in which NaN equals itself and 0.0 differs from -0.0.
+/// Formats operations for comparison. As text, NaN equals itself and 0.0 differs from -0.0.
 fn debug(ops: &[Op]) -> String {
     format!("{ops:#?}")
 }
@@ -84,7 +84,7 @@ fn name() -> impl Strategy<Value = Cow<'static, str>> {
     ]
 }
 
-/// Names of non-client processes. A name that ends in a digit could be read as a client.
+/// Names of non-client processes. None ends in a digit, or it could be mistaken for a client.
 fn worker() -> impl Strategy<Value = Cow<'static, str>> {
     name().prop_filter("a client", |name| {
         !name.ends_with(|c: char| c.is_ascii_digit())

@@ -181,8 +181,8 @@ fn errors_have_a_position_and_advice() {
         ),
         (
             "w 1 0\nw 1\n",
-            "history:2:1: `w 1`, expected `r key value` or `w key value` with integers, `-----` \
-             or `=====`"
+            "history:2:1: `w 1`, expected `-----`, `=====`, `r key value` or `w key value`, where \
+             key and value are integers"
                 .to_owned(),
         ),
         (
@@ -219,9 +219,9 @@ fn transactions_may_be_interleaved() {
                  r(2,7,100,-1)\nw(3,7,200,3)\nr(1,5,100,-1)";
     let (ops, read_apart) = (read(together).unwrap(), read(apart).unwrap());
     assert_eq!(read_apart[..ops.len()], ops);
-    // Consecutive aborted lines of a session form one transaction.
+    // The two aborted reads of session 100 form one transaction, which adds two events.
     assert_eq!(read_apart.len(), ops.len() + 2);
-    // Interleaving that starts after the first window is an error.
+    // Interleaving is detected only near the start of the file. Later on, it is an error.
     let many: String = (0..20_000).map(|n| format!("w(1,{n},0,{n})\n")).collect();
     let late = read(format!("{many}w(1,3,0,3)\n")).unwrap_err().to_string();
     assert!(late.contains("transaction 3 of session 0 again"), "{late}");

@@ -4,7 +4,7 @@ use crate::history::events::{FaultWindow, HARNESS, LEADER, Leader, NEMESIS, Phas
 use crate::{Op, OpType, Process, Value};
 
 /// Jepsen's nemesis functions, as `(inject, heal, family)`. `start-F` and `stop-F` also work for
-/// any family F. `start` restarts killed nodes if there are any, and otherwise begins a new fault.
+/// any family F. `start` is ambiguous: it heals an active `kill`, and otherwise begins a fault.
 const JEPSEN_PAIRS: [(&str, &str, &str); 7] = [
     ("kill", "start", "kill"),
     ("kill", "restart", "kill"),
@@ -112,7 +112,6 @@ impl Timeline {
         self.skipped
     }
 
-    /// The number of events without a time.
     pub fn untimed(&self) -> u64 {
         self.untimed
     }

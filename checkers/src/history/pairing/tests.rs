@@ -77,14 +77,14 @@ fn names_each_contradiction() {
     let second = pairing.place(&client(2, 1, OpType::Invoke, "write"));
     assert_eq!(
         second.unwrap_err().to_string(),
-        "operation 2: process 1 invokes `write` while its operation 1 is open; expected a \
-         completion first; is an operation missing between the two?"
+        "operation 2: process 1 invokes `write` while its operation 1 is still pending; expected \
+         that operation to complete first; is its completion missing?"
     );
     let other = pairing.place(&client(3, 1, OpType::Ok, "write"));
     assert_eq!(
         other.unwrap_err().to_string(),
-        "operation 3: process 1 completes `write`; expected the `read` it invoked in operation 1; \
-         are operations missing between the two?"
+        "operation 3: process 1 completes `write`; expected it to complete the `read` that it \
+         invoked in operation 1; are operations missing between the two?"
     );
     let done = push(&mut pairing, &client(4, 1, OpType::Ok, "read"));
     assert_eq!(done, Ok(Paired::Completed(call(0, 1))));
@@ -115,7 +115,7 @@ fn warns_of_reuse_and_of_order_and_keeps_only_the_first() {
     );
     assert_eq!(
         shown[4],
-        "operation 5 comes after operation 19; using file order"
+        "operation 5 is listed after operation 19; using file order"
     );
     assert_eq!(
         shown[5],

@@ -1,7 +1,7 @@
 //! A compact representation of transactions.
 //!
 //! Storing a transaction as nested lists takes dozens of small allocations. This module stores all
-//! micro-operations in one vector and keeps the lists returned by reads as unparsed text. A checker
+//! micro-operations in one vector. A list that a read returned is kept as unparsed text. A checker
 //! can compare that text with an earlier read of the key and parse only the new elements.
 
 use crate::history::Value;
@@ -78,7 +78,7 @@ impl MicroOps {
         self.ops.push(op);
     }
 
-    /// Stores the text of a list, which must have single separators and no leading zeros.
+    /// Stores the text of a list, which must not have repeated separators or leading zeros.
     #[inline]
     pub fn list(&mut self, numbers: &[u8], separator: u8) -> MicroValue {
         let begin = self.digits.len();
@@ -108,7 +108,6 @@ impl MicroOps {
         Value::List(self.ops.iter().map(|op| self.unpacked_op(op)).collect())
     }
 
-    /// Converts one micro-operation to a list.
     pub fn unpacked_op(&self, op: &MicroOp) -> Value {
         let name = if self.keywords {
             Value::keyword(op.f.name())

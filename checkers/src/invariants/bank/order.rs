@@ -15,8 +15,8 @@ use crate::history::CallId;
 use crate::transactions::{Counter, Transactions};
 use crate::{Op, OpType, Value};
 
-const BALANCES_UNKNOWN: &str =
-    "cannot check the order: no read shows the balances before the first transfer began";
+const BALANCES_UNKNOWN: &str = "cannot check the order of operations: the initial balances \
+                                were not read before the first transfer began";
 
 /// Checks both the balances of a bank and the order of its operations.
 pub struct OrderedBank {
@@ -28,7 +28,6 @@ pub struct OrderedBank {
     asked: HashMap<usize, Value>,
 }
 
-/// Whether the initial balances are known.
 enum Opening {
     /// Calls are buffered until the first read.
     Awaited(Vec<(CallId, Op)>),
@@ -39,7 +38,7 @@ enum Opening {
 impl OrderedBank {
     pub fn new(params: &Params) -> OrderedBank {
         let strict = |claim: &Model| match claim {
-            // The whole bank is a single object, so these two models are equivalent.
+            // The whole bank is a single object, so linearizability is strict serializability.
             Model::Linearizable => Model::StrictSerializable,
             claim => *claim,
         };

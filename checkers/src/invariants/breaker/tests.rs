@@ -1,4 +1,4 @@
-//! Compares the checker with a brute-force oracle on correct and faulty simulated breakers.
+//! Tests the checker against a brute-force oracle, using correct and faulty simulated breakers.
 
 use proptest::prelude::*;
 

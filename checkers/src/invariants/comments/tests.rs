@@ -19,7 +19,8 @@ fn a_read_must_include_earlier_rows() {
     assert_eq!(report.findings[0].ops, [1, 3, 11]);
     assert_eq!(
         report.findings[0].summary,
-        "a read saw row 2 but not row 1, though 1 was acknowledged before the insert of 2 began"
+        "a read saw row 2 but not row 1, though row 1 was acknowledged before the insert of row 2 \
+         began"
     );
 }
 

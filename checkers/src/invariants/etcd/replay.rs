@@ -136,7 +136,6 @@ impl Store {
         }
     }
 
-    /// Undoes the last request.
     fn undo(&mut self) {
         while let Some((key, before)) = self.before.pop() {
             self.put(key, before);
@@ -162,7 +161,7 @@ pub(super) struct Replay<'a> {
     unanswered: FxHashMap<Text, Vec<u32>>,
     /// Lease revocations, which delete keys without naming them.
     revocations: Vec<u32>,
-    /// Maps each revision to the first event that reported it or a later one. Sorted by revision.
+    /// For each revision, in order: the first event that reported at least that revision.
     first_known: Vec<(i64, u32)>,
 }
 
@@ -242,8 +241,8 @@ impl<'a> Replay<'a> {
             let is_made = !at.writers.is_empty() || seen.is_some();
             if revision > last + 1 || (revision > last && !is_made) {
                 return Some(format!(
-                    "cannot check answers after revision {}: the request that created it got no \
-                     answer, and no watch reported the change",
+                    "cannot check responses after revision {}, because neither a response nor a \
+                     watch shows what changed in that revision",
                     last + 1
                 ));
             }
@@ -291,7 +290,7 @@ impl<'a> Replay<'a> {
         if self.explain(revision, seen) {
             return;
         }
-        // Leases also expire without a request.
+        // A delete needs no request if the key's lease may have expired.
         let is_expiry = seen.iter().all(|change| {
             let held = self.store.keys.get(&change.key);
             change.value.is_none() && held.is_some_and(|held| held.lease != 0)
@@ -348,8 +347,8 @@ impl<'a> Replay<'a> {
         found.add(UNASKED, || {
             let change = change.describe(self.values);
             let summary = format!(
-                "a watch reported revision {revision} as {change}, but no pending request asked \
-                 for that"
+                "a watch reported {change} at revision {revision}, but no pending request could \
+                 have made that change"
             );
             Finding::new(UNASKED, summary, &[], json!({ "revision": revision }))
                 .with_title("Unrequested change")

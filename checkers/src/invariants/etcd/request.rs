@@ -5,7 +5,6 @@ use crate::history::intern::{Interner, ValueId};
 use crate::history::value::Text;
 use crate::{Op, Value};
 
-/// A put or delete of one key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Change {
     pub key: Text,

@@ -1,8 +1,9 @@
 //! Checks that each consumer's polls and each producer's sends follow the order of the log.
 //!
 //! Positions are tracked per process and key. A poll that failed or has an unknown outcome is
-//! checked, but does not advance the position. Unsubscribing from a key discards its position.
-//! Jumps that a group rebalance can explain are counted but allowed.
+//! checked, but does not advance the position. When a consumer unsubscribes from a key, its
+//! position for that key is discarded. Jumps that a group rebalance can explain are counted but
+//! allowed.
 
 use std::cmp::Ordering;
 
@@ -80,7 +81,6 @@ struct Operation<'a> {
     history: &'a History,
     orders: &'a Orders,
     number: u32,
-    /// Whether the process belongs to a consumer group.
     in_group: bool,
 }
 
@@ -151,7 +151,7 @@ impl Operation<'_> {
                     "Skipped message",
                     format!("skipping {}", words::list(&skipped)),
                 ),
-                Ordering::Equal => ("Duplicate message", "the same message twice".to_owned()),
+                Ordering::Equal => ("Duplicate message", "which is the same message".to_owned()),
                 Ordering::Less => (
                     "Messages out of order",
                     "but the log has them in the opposite order".to_owned(),

@@ -52,7 +52,7 @@ pub(super) fn judge(
         });
         let reasons: Vec<String> = reasons.collect();
         let summary = format!(
-            "{}, so one of them saw an uncommitted message",
+            "{}, so one of these transactions saw an uncommitted message",
             words::list(&reasons)
         );
         Finding::new("G1c", summary, &ends, json!({ "cycle": reasons }))

@@ -12,7 +12,7 @@ const KEYS: usize = 2;
 const CONSUMERS: usize = 3;
 const FIRST_CONSUMER: i64 = 10;
 
-/// Three random numbers. They select the action, the key and consumer, and the outcome.
+/// Three random numbers: one selects the action, one the key and consumer, and one the outcome.
 type Step = (u8, u8, u8);
 
 struct Simulated {
@@ -113,7 +113,7 @@ impl Simulated {
         store
     }
 
-    /// Returns a message from the last poll that returned any messages.
+    /// Returns a message from the last non-empty poll.
     fn last_shown(&mut self) -> Option<&mut Value> {
         let mut ops = self.recording.ops.iter_mut().rev();
         ops.find_map(|op| match &mut op.value {

@@ -12,7 +12,6 @@ use crate::{Op, OpType, Value};
 const MICRO_OPS: &str = "micro-operations [:send key value], [:send key [offset value]] and \
                          [:poll {key [[offset value] …]}]";
 
-/// A message from a send or a poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Message {
     pub key: ValueId,

@@ -136,7 +136,7 @@ impl Orders {
         }
     }
 
-    /// Finds committed messages that every consumer skipped on the way to a later message.
+    /// Finds committed messages that were never polled, although a later message was.
     pub fn lost(
         &self,
         history: &History,

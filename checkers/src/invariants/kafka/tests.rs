@@ -161,7 +161,7 @@ fn a_message_may_be_sent_again() {
     assert_eq!(found(&lost.check("kafka")), ["lost-write"]);
 }
 
-/// A group may move a key between consumers, but an assigned key never moves.
+/// A group may move a key between consumers, but a key taken with `assign` never moves.
 #[test]
 fn group_members_may_jump_between_polls() {
     for (function, expected) in [("subscribe", &[][..]), ("assign", &["poll-skip"])] {

@@ -1,4 +1,4 @@
-//! Compares the checker with a test of every pair of reads.
+//! Tests the checker against a brute-force comparison of every pair of reads.
 
 use proptest::prelude::*;
 

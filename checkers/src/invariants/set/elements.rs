@@ -30,7 +30,6 @@ pub(super) struct Read {
 }
 
 impl Read {
-    /// The number of elements that the read returned.
     pub fn count(&self) -> u32 {
         self.shown.iter().map(|word| word.count_ones()).sum()
     }
@@ -83,8 +82,8 @@ pub(super) struct Fate {
     /// The last read that returned the element.
     pub seen: Option<ReadOf>,
     /// A time at which the element was present. `missed` is a later read that lacks the element.
-    /// For a lost element, the two are as close together as possible. For a stale element, they are
-    /// as far apart as possible.
+    /// For a lost element, the gap between the two is minimized to pinpoint the loss. For a stale
+    /// element, the gap is maximized to show the worst lag.
     pub there: Moment,
     pub missed: ReadOf,
 }
@@ -103,7 +102,7 @@ pub(super) struct Verdicts {
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
-    /// How long reads kept missing each stable element after it became known, in nanoseconds.
+    /// For each stable element, how long it took from becoming known to appearing reliably, in ns.
     pub stable_latencies: Vec<i64>,
 }
 

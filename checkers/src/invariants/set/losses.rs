@@ -1,9 +1,9 @@
 //! Groups lost elements by when they disappeared, and relates each group to faults.
 //!
 //! Each loss has a time window. The window opens when the element was last known to be present, and
-//! closes at the end of the next read. Elements that went missing before the same read form a
-//! group. Each group is attributed to the faults active during its window. If no fault was active,
-//! the group is attributed to the previous fault, whose effects may linger.
+//! closes at the end of the next read. Elements form a group if the same read first found them
+//! missing. Each group is attributed to the faults active during its window. If no fault was
+//! active, the group is attributed to the previous fault, whose effects may linger.
 
 use serde_json::{Value as Json, json};
 
@@ -12,7 +12,6 @@ use crate::check::words::{self, seconds};
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::sorting::sort_by_number;
 
-/// The maximum number of groups listed in a proof.
 const GROUPS_LISTED_MAX: usize = 4;
 
 /// Elements that may have gone missing together.
@@ -40,7 +39,7 @@ impl<'a> Losses<'a> {
     pub fn of(fates: &[Fate], timeline: &'a Timeline) -> Losses<'a> {
         let mut times: Vec<(i64, i64, Fate)> = fates
             .iter()
-            // Grouping is pointless without faults.
+            // Groups serve only to attribute losses to faults, so skip them if there were none.
             .filter(|_| !timeline.windows().is_empty())
             .filter_map(|fate| {
                 let (there, gone) = (fate.there.event.time, fate.missed.end.event.time);
@@ -87,7 +86,9 @@ impl<'a> Losses<'a> {
             let (first, last) = (set.element(loss.first.1), set.element(loss.last.1));
             let elements = match loss.count {
                 1 => format!("element {first} was"),
-                count => format!("{count} elements (first {first}, last {last}) were"),
+                count => {
+                    format!("{count} elements (starting with {first} and ending with {last}) were")
+                }
             };
             format!(
                 "{elements} lost between {} and {}{}",
@@ -121,7 +122,7 @@ impl<'a> Losses<'a> {
             )
         } else {
             format!(
-                ", {when} one of the faults {} to {} ({begin} to {end})",
+                ", {when} one of faults {}–{}, which together span {begin} to {end}",
                 first.fault, last.fault
             )
         }

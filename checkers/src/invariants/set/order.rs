@@ -1,6 +1,7 @@
 //! Checks that a single order of all adds and reads explains the results. This check can fail even
-//! if no element is lost or stale. Each read must contain all elements of every smaller read, so
-//! the reads divide the operations into [layers](crate::linearizable::layers).
+//! if no element is lost or stale. Because the set only grows, each result must be a superset of
+//! every smaller result. The reads therefore divide the operations into
+//! [layers](crate::linearizable::layers).
 
 use serde_json::json;
 
@@ -49,7 +50,7 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     for add in adds {
         let is_again = std::mem::replace(&mut is_added[add.element as usize], true);
         let layers = match first_shown[add.element as usize] {
-            // Assume that the earliest add made the element visible. This choice is always safe.
+            // If an element was added twice, it is always safe to credit the earliest add.
             Some(first) => [first, if is_again { LAST } else { first }],
             None => [layer + 1, LAST],
         };
@@ -63,7 +64,8 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let ops: Vec<Interval<Layers>> = calls.iter().map(|(of, _)| *of).collect();
     let [late, early] = layers::contradiction(&ops)?.map(|at| calls[at as usize].1);
     let summary = format!(
-        "the results require {} to take effect ahead of {}, which had already finished",
+        "the results imply that {} took effect before {}, but the latter finished before the \
+         former began",
         late.describe(set),
         early.describe(set)
     );

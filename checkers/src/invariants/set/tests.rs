@@ -70,8 +70,8 @@ fn losses_are_grouped_by_fault() {
     let report = recording.check("set");
     assert_eq!(
         first_proof(&recording),
-        "3 elements (first 2, last 4) were lost between 0.009 s and 0.011 s, after fault 1 \
-         (partition n1 | the rest, 0.002 s to 0.007 s)."
+        "3 elements (starting with 2 and ending with 4) were lost between 0.009 s and 0.011 s, \
+         after fault 1 (partition n1 | the rest, 0.002 s to 0.007 s)."
     );
     assert_eq!(report.findings[0].details["by_fault"][0]["count"], 3);
 }
@@ -91,16 +91,16 @@ fn a_loss_is_not_blamed_on_an_earlier_fault() {
     recording.call(0, "read", ints(&[]));
     let proof = first_proof(&recording);
     let expected = "Element 1 was lost between 0.001 s and 0.007 s, during fault 1 (partition n1 \
-                    | the rest, 0.004 s to 0.005 s). 2 elements (first 2, last 3) were lost \
-                    between 0.009 s and 0.013 s, during fault 2 (partition n1 | the rest, 0.010 s \
-                    to 0.011 s).";
+                    | the rest, 0.004 s to 0.005 s). 2 elements (starting with 2 and ending with \
+                    3) were lost between 0.009 s and 0.013 s, during fault 2 (partition n1 | the \
+                    rest, 0.010 s to 0.011 s).";
     assert!(proof.ends_with(expected), "{proof}");
     // Without a read between two faults, either fault may have caused the loss.
     fault(&mut unread, 3, "begin");
     unread.call(0, "read", ints(&[]));
     let proof = first_proof(&unread);
-    let expected = "2 elements (first 2, last 3) were lost between 0.009 s and 0.014 s, during \
-                    one of the faults 2 to 3 (0.010 s to the end).";
+    let expected = "2 elements (starting with 2 and ending with 3) were lost between 0.009 s and \
+                    0.014 s, during one of faults 2–3, which together span 0.010 s to the end.";
     assert!(proof.ends_with(expected), "{proof}");
 }
 
@@ -394,7 +394,7 @@ fn has_order(calls: &[Timed], done: u32, held: &BTreeSet<i64>) -> bool {
 }
 
 proptest! {
-    /// Compares the checker with brute force, for two concurrent adders and two readers.
+    /// Tests the checker against brute force, with two concurrent adders and two readers.
     #[test]
     fn sets_are_linearizable_if_some_order_explains_them(
         steps in prop::collection::vec((0..4i64, 1..5i64, 0..16u8, 0..9u8), 2..16),
@@ -424,7 +424,7 @@ proptest! {
                     calls[call].end = Some(at);
                 }
                 None => {
-                    // Usually return a prefix of the adds.
+                    // Most reads return a prefix of the adds, so that many histories are valid.
                     let bits = if luck > 1 { [0, 1, 3, 7, 15][usize::from(bits % 5)] } else { bits };
                     let shown = (1..5).filter(|element| bits >> (element - 1) & 1 == 1);
                     calls[call].shown = shown.collect();
