@@ -67,14 +67,27 @@ use crate::verdict::Exit;
 #[derive(Parser)]
 #[command(name = "faultbench", version = crate::version::LONG, about)]
 #[command(max_term_width = 100)]
-#[command(after_help = format!("{EXAMPLES}\n\n{}", Exit::help()))]
+#[command(after_help = format!("Examples:{}\n\n{}", examples(), Exit::help()))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
 }
 
-const EXAMPLES: &str = "\
-Examples:
+/// The examples for the commands in this build.
+fn examples() -> String {
+    let is_built = |line: &&str| {
+        line.split_whitespace()
+            .nth(1)
+            .is_some_and(Command::has_subcommand)
+    };
+    EXAMPLES
+        .lines()
+        .filter(is_built)
+        .flat_map(|line| ["\n", line])
+        .collect()
+}
+
+const EXAMPLES: &str = "
   faultbench run --workload bank --nemesis partition
   faultbench run --workload register --nemesis partition,kill,pause --time-limit 60s --seed 7
   faultbench run --workload bank --bug split-transfer
