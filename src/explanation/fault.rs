@@ -45,7 +45,7 @@ impl Context<'_> {
         if let Some(faults) = list(active.clone()) {
             let note = active
                 .into_iter()
-                .find_map(|window| self.note(window, whole.1));
+                .find_map(|window| self.note(window, operations));
             return Some(format!(
                 "Fault at the time: {faults}.{}",
                 note.unwrap_or_default()
@@ -62,7 +62,7 @@ impl Context<'_> {
         if let Some(faults) = list(between.clone()) {
             let note = between
                 .into_iter()
-                .find_map(|window| self.note(window, whole.1));
+                .find_map(|window| self.note(window, operations));
             return Some(format!(
                 "Fault between these calls: {faults}.{}",
                 note.unwrap_or_default()
@@ -143,14 +143,25 @@ impl Context<'_> {
         }
     }
 
-    /// Points out a clock reset before `until_ns`, or the leader among the fault's nodes.
-    fn note(&self, window: &FaultWindow, until_ns: i64) -> Option<String> {
-        if window.family == "clock" && window.end.is_some_and(|end| end < until_ns) {
-            return Some(" When the fault ended, the clocks jumped to the correct time.".into());
+    /// Connects a fault to the operations, if the fault's name does not make the connection clear.
+    fn note(&self, window: &FaultWindow, operations: &[Operation]) -> Option<String> {
+        let wrong = operations.iter().rfind(|op| op.wrong)?;
+        if window.family == "clock" && window.end.is_some() && window.end < wrong.end_ns {
+            let way = if window.what.contains("jump=-") { "forward " } else { "" };
+            return Some(format!(
+                " When the fault ended, the clocks jumped {way}to the correct time."
+            ));
         }
-        let leader = self.leader_at(window.begin)?;
-        let is_named = window.what.split(' ').any(|word| word == leader);
-        is_named.then(|| format!(" {leader} was the leader when the fault began."))
+        let leader = self.leader_at(wrong.begin_ns?)?;
+        let node = wrong.node.as_deref()?;
+        let is_write = wrong.steps.iter().all(|(_, answer)| answer == "ok");
+        Some(if is_write && node != leader {
+            format!(
+                " {node} may only have forwarded the call to {leader}, the leader at that time."
+            )
+        } else {
+            format!(" {leader} was the leader at the time of the wrong answer.")
+        })
     }
 }
 

@@ -225,7 +225,8 @@ impl fmt::Display for NodeSelector {
             NodeSelector::Followers => f.write_str("the followers"),
             NodeSelector::MajoritySide => f.write_str("the larger side of a partition"),
             NodeSelector::MajorityRing(ring) => {
-                write!(f, "between distant nodes in the ring {}", names(ring))
+                let pairs = if ring.len() <= 5 { "non-neighbours" } else { "distant nodes" };
+                write!(f, "between {pairs} in the ring {}", names(ring))
             }
             NodeSelector::Bridge {
                 bridge,

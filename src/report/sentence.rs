@@ -46,7 +46,8 @@ pub fn of_run(
             format!("{target} failed a check {faults}")
         }
         Exit::Safety => format!(
-            "{target} {} {faults}",
+            "{target}{} {} {faults}",
+            options(setting),
             violation(setting, with(Validity::Invalid), promise)
         ),
         Exit::Unknown => {
@@ -72,6 +73,19 @@ pub fn of_run(
             "{target} is not judged: {}",
             first_problem(&verdict.harness)
         ),
+    }
+}
+
+/// Formats the target options that the user chose, as in ` (isolation=read-committed)`.
+fn options(setting: &Setting) -> String {
+    let chosen = setting.options.iter();
+    let chosen: Vec<String> = chosen
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    if chosen.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", chosen.join(", "))
     }
 }
 

@@ -13,8 +13,7 @@ use crate::runner::faults::FaultRecord;
 /// picked first. The remaining places go to the faults with the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
-/// Lines such as `served 98.3 % of the time, 4011 of 4025 calls; p99 latency: read 11.7 ms`,
-/// followed by staleness statistics.
+/// One line on availability and latency, followed by staleness statistics.
 pub fn lines(statistics: &Statistics) -> Vec<String> {
     let all = &statistics.overall.availability;
     let mut text = match (all.invoked, all.client_ns) {
@@ -23,9 +22,9 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
         (invoked, 0) => format!("{} of {invoked} calls served", all.served),
         // Never round up to 100 %.
         (invoked, _) => format!(
-            "served {:.1} % of the time, {} of {invoked} calls",
+            "served {:.1} % of the time, with {} of {invoked} calls failing or timing out",
             (100.0 * all.share()).min(99.9),
-            all.served
+            invoked - all.served
         ),
     };
     let functions = statistics.overall.functions.iter();

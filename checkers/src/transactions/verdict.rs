@@ -13,6 +13,7 @@ use crate::check::report::{Claim, Finding, Report, Validity};
 use crate::consistency::{
     Anomaly, AnomalySet, MODELS, Model, ModelSet, breaks, ruled_out, weaker_or_equal,
 };
+use crate::graph::WW;
 use crate::history::sorting::sort_by_number;
 
 const NO_DEPENDENCY: &str = "no transaction read or replaced another's write: nothing was tested";
@@ -68,7 +69,19 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             (*anomaly, case.finding(self.history, *anomaly, count))
         });
         let mut findings: Vec<(Anomaly, Finding)> = cases.collect();
-        for witness in &self.phenomena.witnesses {
+        // For each anomaly, list the cycle that is easiest to follow first. Readers cannot see a
+        // write-write edge in the answers, so such an edge counts twice.
+        let all = &self.phenomena.witnesses;
+        let mut witnesses = Vec::from_iter(all);
+        sort_by_number(&mut witnesses, |witness| {
+            let group = all
+                .iter()
+                .take_while(|other| other.anomaly != witness.anomaly)
+                .count();
+            let hidden = witness.cycle.iter().filter(|edge| edge.kind == WW).count();
+            (group as u64) << 32 | (witness.cycle.len() + hidden) as u64
+        });
+        for witness in witnesses {
             findings.push((
                 witness.anomaly,
                 self.history.cycle(witness.anomaly, &witness.cycle),

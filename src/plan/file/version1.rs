@@ -153,7 +153,7 @@ mod tests {
             (
                 r#""partition","shape":"majority-ring","ring":["n2","n1","n3","n4","n5"]"#,
                 r#"{"majority-ring":["n2","n1","n3","n4","n5"]}"#,
-                "partition between distant nodes in the ring n2 n1 n3 n4 n5",
+                "partition between non-neighbours in the ring n2 n1 n3 n4 n5",
             ),
             (
                 r#""partition","shape":"bridge","bridge":"n2","sides":[["n1","n5"],["n3","n4"]]"#,

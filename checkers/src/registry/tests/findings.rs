@@ -106,7 +106,7 @@ const CASES: &[Case] = &[
         ],
         title: "Long fork",
         summary: "two transactions disagree on which write came first. T3 saw T1's write to key 7, \
-                  but missed T2's write to key 8. T4 wrote on top of T2's write to key 8, \
+                  but missed T2's write to key 8. T4 came after T2's write to key 8, \
                   but missed T1's write to key 7",
         wrong: &[5, 7],
     },
@@ -115,8 +115,8 @@ const CASES: &[Case] = &[
         claims: &[],
         history: &[(0, "inspect", r#"["n1",4]"#), (1, "inspect", r#"["n2",4]"#)],
         title: "Split brain",
-        summary: "n2 was reported as the leader of term 4, though that term already had the \
-                  leader n1",
+        summary: "n2 was reported as the leader of term 4, though n1 had already been reported as \
+                  its leader",
         wrong: &[3],
     },
     Case {

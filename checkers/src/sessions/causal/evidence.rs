@@ -86,11 +86,15 @@ impl History {
             self.who_and_when(found.unit),
             self.value(found.newer, found.key)
         ));
-        let summary = format!(
+        let mut summary = format!(
             "{} read {}, though {why}",
             self.who(found.unit),
             self.old_value(found.source, found.key),
         );
+        if order.len() > 2 {
+            let older = self.value(found.source, found.key);
+            summary += &format!(". The calls between the two writes prove that {older} came first");
+        }
         units.push(found.unit);
         let details = json!({
             "key": words::json(self.data.keys.value(found.key)),

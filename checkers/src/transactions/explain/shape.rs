@@ -40,7 +40,7 @@ pub(crate) fn headline(
                 None => format!("{writer}'s write"),
             };
             let view = |seen: &Explained, missed: &Explained| {
-                let verb = if seen.step.kind == WR { "saw" } else { "wrote on top of" };
+                let verb = if seen.step.kind == WR { "saw" } else { "came after" };
                 let (seen, unseen) = (write(&seen.from, seen), write(&missed.to, missed));
                 format!("{} {verb} {seen}, but missed {unseen}", missed.from)
             };
