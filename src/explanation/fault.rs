@@ -159,8 +159,10 @@ impl Context<'_> {
             format!(
                 " {node} may only have forwarded the call to {leader}, the leader at that time."
             )
+        } else if self.leader_at(window.begin) == Some(leader) {
+            format!(" {leader} was the leader.")
         } else {
-            format!(" {leader} was the leader at the time of the wrong answer.")
+            format!(" {leader} had taken over as the leader.")
         })
     }
 }
