@@ -137,7 +137,7 @@ impl Cluster {
         if !self.is_member(node) || self.members[node.0].lock().runs(process) {
             return Ok(());
         }
-        // Let other threads keep running clients while this one blocks.
+        // Let the clients continue on other threads while this thread blocks.
         block_in_place(|| self.start_stopped(node, process))
     }
 

@@ -46,8 +46,8 @@ pub struct Calls {
     pub functions: Vec<FunctionStatistics>,
 }
 
-/// How faults affected a node when a call to it was invoked. A call is left out of the statistics
-/// if faults were active but had no observed effect.
+/// How faults were affecting a call's node at the start of the call. A call is left out of the
+/// statistics if faults were active but had no observed effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Situation {
@@ -203,7 +203,7 @@ impl Service<'_> {
         }
     }
 
-    /// Records an invocation. Returns the start of the interval by which the call is weighted.
+    /// Records an invocation. Returns the time from which the call's weight is measured.
     fn begin(&mut self, op: &Op, process: i64) -> i64 {
         let time = op.time.unwrap_or_default();
         self.clients.begin(process, time, node_index(op))

@@ -93,8 +93,8 @@ pub fn make(
     let shown = Signature::of(&whole);
     if shown.validity != Validity::Invalid {
         return Err(format!(
-            "{} has no violation to minimize: its history is {}; use `faultbench convert` to save \
-             the whole history",
+            "{} has no violation to minimize: its verdict is `{}`; use `faultbench convert` to \
+             save the whole history",
             run.path().display(),
             shown.validity.name()
         ));

@@ -9,13 +9,14 @@ use crate::names;
 const PAGE: &str = include_str!("../docs/glossary.md");
 
 /// How to read an example.
-pub const NOTATION: &str = "Capital letters are clients, and keys start at 0. Steps joined by \
-    commas form one transaction. \"then\" means that everything above has finished.";
+pub const NOTATION: &str = "Capital letters are clients, and keys initially hold 0. Steps joined \
+    by commas form one transaction. \"then\" means that everything above has finished.";
 
 #[derive(Debug, Clone, Copy)]
 pub struct Entry {
     pub name: &'static str,
-    /// The anomaly's common name, such as "Stale read". A model uses the anomaly in its example.
+    /// The anomaly's common name, such as "Stale read". For a model, this names the anomaly that
+    /// its example shows.
     pub title: &'static str,
     pub definition: &'static str,
     example: &'static str,

@@ -17,8 +17,8 @@ use crate::verdict::Exit;
 
 /// Send one operation of each kind, without faults, and show the responses
 ///
-/// For each workload the target supports, starts a fresh cluster and sends the operations in order
-/// from one client. Run this first when you write your own target file.
+/// Each workload that the target supports gets a fresh cluster, and a single client sends the
+/// operations in order. Run this first when you write your own target file.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -11,7 +11,7 @@ use super::{CommandResult, Failure, sim};
 use crate::plan::Plan;
 use crate::store::RunDir;
 
-/// Repeat an earlier run with the same operations and faults at the same times
+/// Repeat an earlier run with the same schedule of operations and faults
 ///
 /// Process scheduling is not part of the plan, so results can differ between runs. Use --times to
 /// see how often a result reproduces. A run in virtual time repeats exactly.

@@ -66,8 +66,8 @@ pub struct Series {
     #[arg(long)]
     until_fails: bool,
 
-    /// Stop at the first safety violation and minimize its plan, as `faultbench shrink` does, for
-    /// at most TIME (3m if omitted)
+    /// Stop at the first safety violation, then spend up to TIME (3m if omitted) minimizing that
+    /// run's plan, as `faultbench shrink` does
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse,
           num_args = 0..=1, require_equals = true, default_missing_value = "3m")]
     shrink: Option<Duration>,
@@ -232,7 +232,7 @@ pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
 }
 
 impl Series {
-    /// Whether the series stops after a run with this result.
+    /// Whether this result ends the series of runs.
     pub fn ends_with(&self, exit: Exit) -> bool {
         match exit {
             Exit::Safety => self.until_fails || self.shrink.is_some(),

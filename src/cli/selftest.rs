@@ -13,9 +13,9 @@ use crate::report::selftest as text;
 
 /// Verify that faultbench catches known bugs on this machine
 ///
-/// First runs the embedded stores with each planted bug. Every bug must be caught. Then runs every
-/// supported workload on the bug-free stores while injecting partitions, kills and pauses. These
-/// runs must pass.
+/// The self-test first runs the embedded stores with each planted bug, and must catch them all. It
+/// then runs every supported workload on the bug-free stores while injecting partitions, kills and
+/// pauses. These runs must pass.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -32,7 +32,7 @@ pub fn main(args: &ServeArgs) -> CommandResult {
     if !args.store.is_dir() {
         let store = args.store.display();
         return Err(Failure::usage(format!(
-            "there is no store at {store}: create one with `faultbench run`, or pass --store"
+            "there are no saved runs in {store}: create one with `faultbench run`, or pass --store"
         )));
     }
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::harness)?;

@@ -28,8 +28,8 @@ const RUNS_PER_CORE: usize = 2;
 ///
 /// Reruns the target with fewer operations, faults and nodes, and with shorter and milder faults.
 /// Timing varies between runs, so each candidate plan is repeated to test whether it fails
-/// reliably. The smallest plan's failure rate is then measured. Ctrl-C stops the search and keeps
-/// the smallest plan found so far.
+/// reliably. Finally, faultbench measures how often the smallest plan fails. Ctrl-C stops the
+/// search and keeps the smallest plan found so far.
 ///
 /// The plan is written to smallest.json in the run's directory.
 #[derive(Args)]

@@ -270,7 +270,7 @@ mod tests {
             assert_eq!(results.verdict.exit(), Exit::Safety, "{}", results.sentence);
             results
         };
-        // This bug exercises the setup phase, which opens the accounts just as the load starts.
+        // This case also tests the setup phase, which opens the accounts just as the load starts.
         smallest("split-transfer");
         let results = smallest("lost-on-restart");
         // The fault is reported even though it was not requested by name.

@@ -107,7 +107,6 @@ pub fn consistency_name(typed: &str) -> Result<String, String> {
     consistency(typed).map(|model| model.name().to_owned())
 }
 
-/// Finds an option by its long name.
 fn long<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let mut args = command.get_arguments();
     args.find(|arg| arg.get_long() == Some(name))

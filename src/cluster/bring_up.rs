@@ -12,7 +12,7 @@ use crate::targets::description::Start;
 
 const READY_POLL_MAX: Duration = Duration::from_millis(500);
 
-/// Timeout for a request to create the resources that clients need. After a timeout we retry,
+/// Timeout for one request that creates client resources, such as tables. After a timeout we retry,
 /// because the server may have lost the request.
 const PREPARED_WITHIN: Duration = Duration::from_secs(5);
 

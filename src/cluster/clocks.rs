@@ -18,7 +18,7 @@ impl Clocks {
     /// Creates fake clocks only if `wanted` is true, because they slow down program startup.
     pub fn new(nodes: usize, wanted: bool) -> Clocks {
         if !wanted {
-            return Clocks(Err("the nodes in this run use the host's clock".to_owned()));
+            return Clocks(Err("the nodes in this run have no fake clocks".to_owned()));
         }
         let made = Keeper::new().and_then(|keeper| {
             let clocks = (0..nodes).map(|_| Clock::new(&keeper));

@@ -24,7 +24,7 @@ impl Disks {
     pub fn new(members: &[Member], needs: Needs) -> Disks {
         if !needs.disks {
             return Disks(Err(
-                "the nodes of this run write to the host's disk".to_owned()
+                "the nodes in this run write to the host's disk, not to virtual disks".to_owned(),
             ));
         }
         let mount = |member: &Member| {
@@ -76,7 +76,7 @@ impl Disks {
     }
 }
 
-/// Deletes a directory's contents. Counts the deleted files and bytes in `removed`.
+/// Deletes a directory's contents. Adds the deleted files and bytes to `removed`.
 pub(super) fn empty(dir: &Path, removed: &mut Contents) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;

@@ -46,7 +46,7 @@ use links::Table;
 use processes::Store;
 use survey::Survey;
 
-/// The margin added to the duration of the plan's longest fault to get `Hosts::lifetime`.
+/// `Hosts::lifetime` is the duration of the plan's longest fault plus this margin.
 const LIFETIME_MARGIN: Duration = Duration::from_secs(15);
 
 /// The hosts of one run. All vectors are indexed by node.
@@ -91,8 +91,8 @@ impl Hosts {
         let mut surveys = on_each(&hosts, |host| {
             let survey = Survey::of(host).map_err(|problem| {
                 format!(
-                    "cannot open a root shell on {problem}\n  logging in and `sudo -n` must work \
-                     without a prompt; check your SSH keys and known hosts, or set `shell`"
+                    "cannot open a root shell on {problem}\n  both the login and `sudo -n` must \
+                     work without a prompt; check your SSH keys and known hosts, or set `shell`"
                 )
             })?;
             survey
@@ -150,7 +150,7 @@ impl Hosts {
     }
 }
 
-/// Takes a lock without stalling the clients. The holder may be waiting for a host.
+/// Takes a lock without stalling the clients, even if the lock's holder is waiting for a host.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     tokio::task::block_in_place(|| mutex.lock().expect("no holder of this lock panics"))
 }

@@ -66,7 +66,7 @@ impl Member {
         self.state.lock().expect("no holder of this lock panics")
     }
 
-    /// Sends SIGTERM, then SIGKILL if the node outlasts the timeout `within`. Releases the mutex
+    /// Sends SIGTERM, then SIGKILL if the node has not exited after `within`. Releases the mutex
     /// while waiting. Returns `None` if the node was already down or another fault killed it first.
     pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
         let cannot = |error| format!("cannot stop {node}: {error}");

@@ -30,7 +30,7 @@ pub(super) trait Nodes: System {
 
     fn target(&self) -> &Target;
 
-    /// A location that reaches the node regardless of partitions.
+    /// A network location from which the node is reachable regardless of partitions.
     fn monitor(&self, node: NodeId) -> ClientLocation;
 
     /// Runs one of the target's commands on a node. On failure, the error quotes its output.

@@ -64,7 +64,7 @@ impl Cluster {
         let server = server.map_err(|_| "the URL's host must be {ip}:port".to_owned())?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let mut seat = self.seat(node, &self.watch);
-        // A store that uses TLS may report its health on a plain port.
+        // A store that uses TLS may report its health on a port without TLS.
         if seat.access.tls.is_some() && uri.scheme_str() != Some("https") {
             seat.access = Default::default();
         }

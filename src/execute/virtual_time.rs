@@ -166,7 +166,7 @@ impl Kernel {
                 .zip(other.lines())
                 .take_while(|(one, other)| one == other);
             format!(
-                "not repeatable: the second run's history differs from line {} on; see {}",
+                "not repeatable: the second run's history first differs at line {}; see {}",
                 same.count() + 1,
                 second.display()
             )
@@ -175,7 +175,7 @@ impl Kernel {
     }
 }
 
-/// Relays progress and interrupts until the guest ends. Returns `None` if it sent no result.
+/// Relays progress and interrupts until the guest ends. Returns `None` if the guest sent no result.
 async fn follow(
     mut guest: Guest,
     run: &RunDir,

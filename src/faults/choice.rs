@@ -76,7 +76,7 @@ pub const CHOICES: &[NodeChoice] = &[
     },
     NodeChoice {
         name: MAJORITY_SIDE,
-        about: "the larger side of a partition, once it has a leader; use with --overlap",
+        about: "the larger side of a partition, once that side has a leader; use with --overlap",
         nodes_min: 3,
         victims: Victims::Role(NodeSelector::MajoritySide),
     },
@@ -161,7 +161,7 @@ impl NodeChoice {
             (Victims::Some(count), Scope::Nodes) => {
                 let count = count(all.len());
                 // The planner cannot know which nodes a fault like `kill:leader` has stopped.
-                // Choose enough nodes that at least one is running.
+                // Choose extra nodes, so that at least one of them is running.
                 let stopped = in_place.stopped_by_role();
                 let running = in_place.running();
                 let enough = running.len() >= count + stopped && count > stopped;

@@ -62,7 +62,7 @@ pub const FAMILY: Family = Family {
         },
         Mode {
             name: "strobe",
-            about: "the clock jumps and resets 100 times per second",
+            about: "the clock jumps and then jumps back, 100 times per second",
             strength: Strength::Drawn {
                 example: "200ms",
                 draw: |rng| Arc::new(ClockFault::Strobe(signed(rng, MS, 60 * SECOND))),
@@ -205,7 +205,7 @@ impl SkewedClocks {
         let mut unseen = Vec::new();
         for &node in &self.nodes {
             match self.testbed.read_clock(node) {
-                // Usually another fault has taken the node down.
+                // This usually means that another fault has taken the node down.
                 Ok(seen) if seen.processes == 0 => {
                     unseen.push(format!("no process on {node} was using the fake clock"));
                 }

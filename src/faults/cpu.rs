@@ -37,7 +37,6 @@ pub const FAMILY: Family = Family {
 
 /// The quota period. The kernel and container engines use the same value by default.
 const PERIOD: Duration = Duration::from_millis(100);
-/// The minimum interval between CPU usage polls.
 const POLL_MIN: Duration = Duration::from_millis(2);
 
 /// The share of one CPU that a node may use.

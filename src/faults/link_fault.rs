@@ -152,8 +152,8 @@ impl Injected for ActiveFault {
                 spares_none,
             } = self.effect;
             let node_traffic: LinkCounters = self.counted().into_iter().sum();
-            // Send probes if the nodes sent nothing over these links. For example, the links
-            // between two sides stay idle when the bridge node is the leader.
+            // Send probes if the nodes sent nothing over these links. For example, in a bridge
+            // partition, the cut links stay idle if the bridge node is the leader.
             let probed = if affected(&node_traffic) == 0 && *spares_none {
                 self.probe().await
             } else {
@@ -181,7 +181,7 @@ impl Injected for ActiveFault {
                     sum.packets
                 )),
                 Err(error) => Evidence::indeterminate(format!(
-                    "the nodes used none of the {all} links: {error}"
+                    "the nodes used none of the {all} links, and {error}"
                 )),
             }
         })

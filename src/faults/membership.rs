@@ -1,7 +1,8 @@
 //! Membership changes. A node always joins as a new member with an empty disk.
 //!
 //! A store must tolerate these faults, because the other nodes know that the new member is empty.
-//! [`lose_disk`](super::lose_disk) empties a member without their knowledge.
+//! [`lose_disk`](super::lose_disk) differs in that it wipes a member without notifying the other
+//! nodes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,7 +40,7 @@ pub const SHRINK: Family = Family {
 
 pub const GROW: Family = Family {
     name: "grow",
-    about: "keep the last node out of the cluster, and add it while the fault lasts",
+    about: "keep the last node as a spare that joins the cluster only during the fault",
     modes: &[Mode::plain(Outage::Nothing, |testbed, on| {
         inject("grow", testbed, on, grow)
     })],

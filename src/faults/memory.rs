@@ -15,7 +15,7 @@ use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "memory",
-    about: "cap memory at current usage, then restart any process that exited",
+    about: "cap memory at current usage, then lift the cap and restart any process that exited",
     strikes: Scope::Nodes,
     modes: &[Mode::plain(Outage::Nothing, inject)],
     bearable: false,

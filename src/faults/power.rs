@@ -25,7 +25,7 @@ pub const FAMILY: Family = Family {
         },
         Mode {
             name: "torn",
-            about: "only some unsynced sectors and part of the appended data survive",
+            about: "unsynced writes partly survive: some sectors, and part of the appended data",
             strength: Strength::Drawn {
                 example: "7 (a seed that selects the surviving data)",
                 draw: |rng| {
@@ -101,7 +101,8 @@ impl Action for Cut {
         };
         let mut stopped = Vec::new();
         let mut cut_all = || {
-            // Pause all nodes first. A node that saw a peer die might otherwise sync its data.
+            // Pause all nodes first, so that no node can react to a peer's death by syncing its
+            // data.
             if selected.nodes.len() > 1 {
                 for &node in &selected.nodes {
                     stopped.extend(testbed.pause(node)?.map(|pause| (node, pause)));

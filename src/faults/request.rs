@@ -164,8 +164,8 @@ impl Request {
             }
             None | Some(Asked::Choice(_)) if self.is_of(&GROW) => {
                 return Err(
-                    "grow needs a spare node; use at least two nodes, and write plain `grow` \
-                    or name the spares, as in `grow:n4+n5`"
+                    "grow needs a spare node; in a cluster of two or more nodes, write `grow` to \
+                     use the last node, or name the spares, as in `grow:n4+n5`"
                         .to_owned(),
                 );
             }

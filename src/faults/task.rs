@@ -9,7 +9,6 @@ use tokio::time::timeout;
 
 use super::evidence::{Evidence, Injected};
 
-/// A task that runs until the fault ends.
 pub struct FaultTask<T> {
     /// Dropping this sender stops the task.
     lasts: oneshot::Sender<()>,

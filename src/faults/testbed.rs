@@ -145,7 +145,7 @@ pub trait Testbed: Send + Sync {
     /// running. Safe to call at any time.
     fn heal_all(&self) -> Result<(), String>;
 
-    /// Sends a probe packet over each link. Read the link counters to see what happened to it.
+    /// Sends a probe packet over each link. Read the link counters to see whether it arrived.
     fn probe(&self, links: &[Link]) -> io::Result<()>;
 }
 
@@ -173,7 +173,6 @@ pub enum FaultStep {
     End,
 }
 
-/// The start or end of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Moment {
@@ -181,7 +180,6 @@ pub enum Moment {
     End,
 }
 
-/// The amount of data on a disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Contents {
     pub files: u64,

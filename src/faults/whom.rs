@@ -9,7 +9,7 @@ use super::testbed::Testbed;
 use crate::link::{Link, between, largest_side, one_way};
 use crate::node::{NodeId, names};
 
-/// Selects nodes or links. If a link fault selects nodes, it targets their links to the rest.
+/// Selects nodes or links. If a link fault selects nodes, it targets their links to other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeSelector {
@@ -18,7 +18,7 @@ pub enum NodeSelector {
     Leader,
     /// All but the leader.
     Followers,
-    /// The larger side of the active partition, once it has a leader.
+    /// The larger side of the active partition, once that side has a leader.
     MajoritySide,
     /// Links between distant nodes on a ring. Each node still reaches a different majority.
     MajorityRing(Vec<NodeId>),

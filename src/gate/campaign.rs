@@ -115,7 +115,7 @@ impl Matrix {
                         case,
                         runs: Vec::new(),
                     };
-                    // Weight the fault's rank double, to vary workloads and settings first.
+                    // The fault's rank counts double, so workloads and settings vary first.
                     ranked.push((2 * f + w + usize::from(setting.is_some()), combination));
                 }
             }
@@ -171,7 +171,7 @@ impl Campaign {
             })
     }
 
-    /// The first run with each kind of finding.
+    /// For each kind of finding, the first run that showed it.
     pub fn findings(&self) -> Vec<&Record> {
         let mut kinds = BTreeSet::new();
         self.runs()

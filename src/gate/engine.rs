@@ -12,7 +12,6 @@ use std::process::{Command, Output, Stdio};
 use super::journal::Folder;
 use super::resources::Resources;
 
-/// A gate to submit to an engine.
 pub struct Job {
     pub name: String,
     /// The gate file's path and contents.
@@ -49,7 +48,6 @@ pub trait Engine {
     /// The output of a shard's workers, including retries. Shards are numbered from 1.
     fn log(&self, id: &str, folder: &Folder, part: usize) -> Result<String, String>;
 
-    /// The command that cancels the job.
     fn cancel(&self, id: &str) -> String;
 }
 

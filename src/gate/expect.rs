@@ -34,7 +34,7 @@ pub struct Minimum {
     /// Leader changes.
     #[serde(default, deserialize_with = "whole")]
     pub failovers: u64,
-    /// Served operations that were invoked during a fault.
+    /// Operations that started during a fault and were served.
     #[serde(default, deserialize_with = "whole", alias = "served_under_faults")]
     pub served_under_faults: u64,
 }
@@ -74,7 +74,6 @@ impl Expectation {
         versions.is_some_and(|(fixed, version)| parts(version) >= parts(fixed))
     }
 
-    /// Checks a single run against the expectation.
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
         let known = |anomaly: &&String| self.anomalies.contains(anomaly);
         let exit = run.exit();

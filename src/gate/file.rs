@@ -73,7 +73,6 @@ pub enum GateFileError {
     TooMany,
 }
 
-/// A parsed and expanded gate file.
 #[derive(Debug)]
 pub struct Gate {
     pub cases: Vec<Case>,
@@ -187,7 +186,7 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
     let shown_min = match (at_least, anomalies.is_empty()) {
         (Some(_), true) => {
             return Err(
-                "`at-least` counts seeds that show an expected anomaly, but `expect` names none"
+                "`at-least` counts seeds that show an anomaly, but `expect` names no anomalies"
                     .to_owned(),
             );
         }
@@ -215,7 +214,6 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
     })
 }
 
-/// An option and its alternative values.
 type Axis = (String, Vec<Setting>);
 
 #[derive(Debug, Clone)]
@@ -223,7 +221,8 @@ enum Setting {
     /// A switch that is on.
     On,
     Value(String),
-    /// An option given once for each pair, such as `--with wait=1 --with min-replicas=1`.
+    /// An option that is repeated per key-value pair, such as `--with wait=1 --with
+    /// min-replicas=1`.
     Pairs(Vec<String>),
 }
 

@@ -24,7 +24,7 @@ const CASES: &str = "cases.json";
 /// This file records the path of the gate file that owns the directory.
 const OWNER: &str = "gate-file";
 
-/// The shard label in the journal names of an unsharded gate.
+/// Replaces the shard label in journal file names if the gate is not sharded.
 const ALL: &str = "all";
 
 /// The directory with a gate's journals.
@@ -44,8 +44,8 @@ impl Folder {
         let mut folder = Folder::of(store, &name);
         for next in 2_u64.. {
             let owner = fs::read_to_string(folder.0.join(OWNER)).map(PathBuf::from);
-            // A directory can be reused if it records no owner (older versions did not), or if the
-            // owner no longer exists, for example because the checkout was moved.
+            // A directory can be reused if its gate file no longer exists, as when the checkout has
+            // moved, or if an older version created it without recording the gate file.
             match owner.ok().filter(|owner| owner.exists()) {
                 None if !folder.0.exists() => break,
                 None => free = free.or(Some(folder)),
@@ -91,7 +91,6 @@ impl Folder {
         }
     }
 
-    /// The directories of all gates in a store.
     pub fn all(store: &Path) -> io::Result<Vec<Folder>> {
         let mut all = Vec::new();
         for entry in fs::read_dir(store.join("gate"))? {
@@ -179,7 +178,6 @@ impl Folder {
     }
 }
 
-/// Lists the `.jsonl` files in a directory.
 fn jsonl(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path()));
     let is_journal = |path: &PathBuf| path.extension() == Some(OsStr::new("jsonl"));

@@ -34,7 +34,7 @@ impl Part {
         let gates = Folder::all(&real).unwrap_or_default();
         match &gates[..] {
             [] => Err(format!(
-                "{shown} has no gate; expected the --store directory of `faultbench gate`"
+                "{shown} has no gate results; expected the --store directory of `faultbench gate`"
             )),
             [folder] => Ok(Part {
                 folder: folder.clone(),

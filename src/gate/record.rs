@@ -173,7 +173,6 @@ impl Record {
         all.into_iter().next().unwrap_or(&self.sentence).clone()
     }
 
-    /// The command that repeats the run.
     pub fn command(&self) -> String {
         format!("{} --seed {}", command(&self.args), self.seed)
     }

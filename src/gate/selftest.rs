@@ -42,7 +42,7 @@ fn is_of(case: &Case, target: &str, bug: &str) -> bool {
     case.option("target") == Some(target) && case.option("bug") == Some(bug)
 }
 
-/// Creates a bug-free case for each store and each workload for which it promises consistency.
+/// Creates bug-free cases, skipping workloads for which a store promises no consistency.
 pub fn right() -> Vec<Case> {
     let cases = STORES.iter().flat_map(|store| {
         let description = targets::describe(store.name).expect("embedded stores are built in");

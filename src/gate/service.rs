@@ -1,4 +1,4 @@
-//! A run's availability statistics. Gates report them and compare them with a case's `minimum`.
+//! A run's availability statistics, which a gate reports and checks against a case's `minimum`.
 
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};

@@ -12,7 +12,6 @@ use crate::shell::quote;
 use crate::store::RunDir;
 use crate::verdict::Exit;
 
-/// A run and its unexpected result, if any.
 #[derive(Debug, Clone, Serialize)]
 pub struct RunOutcome {
     #[serde(flatten)]
@@ -61,7 +60,8 @@ impl RunOutcome {
 impl CaseOutcome {
     pub fn of(case: &Case, records: &Records) -> CaseOutcome {
         let records = records.of(case);
-        // An open-ended case needs at least one run. In a sharded gate, any shard may supply it.
+        // An open-ended case needs at least one run. In a sharded gate, that run may be in any
+        // shard.
         let least = usize::from(!case.is_part);
         let planned = case.seeds.count().unwrap_or(records.len().max(least));
         let cut_short = records.len() < planned || case.is_part;

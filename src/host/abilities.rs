@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use crate::host::fabric::{Backend, FabricChoice};
 use crate::host::sandbox::{SandboxError, require_single_thread};
 
-/// A feature that a host may support.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ability {
     /// A short, stable name, such as `user-namespaces`.

@@ -6,9 +6,10 @@
 //! the real clock and applies the skew stored in a shared memory page. Changing the clock therefore
 //! takes only one write to that page.
 //!
-//! Some system calls also read the time or wait for a wall clock deadline. We trap these calls to a
-//! SIGSYS handler in the copy. The `image` and `shim` modules build the copy, and `filter` selects
-//! the calls to trap. The `watch` and `execution` modules intercept every exec.
+//! Some system calls also read the time or wait for a wall clock deadline. A seccomp filter
+//! redirects these calls to a SIGSYS handler in the copy. The `image` and `shim` modules build the
+//! copy, and `filter` selects the calls to trap. The `watch` and `execution` modules intercept
+//! every exec.
 //!
 //! The fake clock does not apply to file timestamps, the CPU's time stamp counter, CLOCK_MONOTONIC,
 //! `adjtimex(2)` or 32-bit programs. It also does not apply to deadlines in io_uring and POSIX

@@ -15,8 +15,8 @@ pub(super) struct TimingOptions {
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     fault_gap: Option<Duration>,
 
-    /// How long clients send operations [default: 30s, extended for slow targets so that each kind
-    /// of fault can occur once]
+    /// How long clients send operations [default: 30s, or longer if a slow target needs more time
+    /// for one fault of each kind]
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     time_limit: Option<Duration>,
 }
@@ -36,7 +36,8 @@ const USUAL: Times = Times {
 
 impl TimingOptions {
     /// Chooses the durations. `in_turn` is the number of fault kinds that take turns. `notices` is
-    /// the time that the target needs to detect a failure. A shorter fault would go unnoticed.
+    /// the time that the target needs to detect a failure. Faults must last at least that long, or
+    /// the target would not notice them.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
         // Generated durations differ from their mean by up to 40%.

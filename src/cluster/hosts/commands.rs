@@ -54,8 +54,8 @@ impl Host {
         ))
     }
 
-    /// Runs a scheduled command now. If the command fails, the host still runs it on schedule. If
-    /// the host has already run it, the status is 1.
+    /// Runs a scheduled command now. If the command fails, the host runs it again at the scheduled
+    /// time. If the host has already run it, the status is 1.
     pub fn end(&self, end: &PendingEnd, within: Duration) -> Result<Output, String> {
         let PendingEnd { timer, command } = end;
         let script = format!(

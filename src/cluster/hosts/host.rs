@@ -31,7 +31,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// `opener` opens a root shell on the host. It does not run until the first command.
+    /// Connects lazily: `opener` opens a root shell on the host when the first command is sent.
     pub fn new(node: NodeId, name: &str, opener: NodeCommand, run: &str, port: u16) -> Host {
         let functions = quote(&format!("fb_run={run} fb_port={port}\n{FUNCTIONS}"));
         Host {

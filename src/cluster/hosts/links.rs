@@ -13,7 +13,7 @@ use crate::link::impositions::{ActiveConditions, Imposed};
 use crate::node::NodeId;
 use crate::shell::quote;
 
-/// How long the output of `nft list` is cached. Faults read the counters one link at a time.
+/// How long the output of `nft list` is cached, to avoid running the command once per link.
 const LISTING_FRESH_FOR: Duration = Duration::from_millis(50);
 
 /// The state of one host's nftables table.
@@ -59,7 +59,7 @@ impl Hosts {
         let imposed = active.impose(links, conditions);
         self.install(&active).map(|()| imposed).inspect_err(|_| {
             active.lift(imposed);
-            // A host that does not answer removes its rules by itself.
+            // If a host does not answer, its rules expire anyway.
             let _ = self.install(&active);
         })
     }

@@ -127,7 +127,7 @@ impl Hosts {
         self.start_store(host.node)
     }
 
-    /// Waits for a store that this run has restarted to open its port.
+    /// If this run has restarted the store, waits until the store opens its port.
     pub(super) fn until_listens(&self, host: &Host) -> Result<(), String> {
         if lock(&self.stores[host.node.0]).incarnation == 0 {
             return Ok(());
@@ -151,9 +151,9 @@ impl Hosts {
         }
         let Some(process) = self.target.description.process.first() else {
             return Err(format!(
-                "{}: faultbench could not restart the store, which is not the main process of a \
-                 systemd service; set `unit`, add a [[process]] whose `command` starts the store, \
-                 or remove kills and restarts from `allow`",
+                "{}: faultbench would be unable to restart the store, because it is not the main \
+                 process of a systemd service; set `unit`, add a [[process]] whose `command` \
+                 starts the store, or remove kills and restarts from `allow`",
                 self.hosts[node.0]
             ));
         };

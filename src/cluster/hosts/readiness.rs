@@ -44,14 +44,15 @@ impl Hosts {
         let prepared = timeout(CALL_WITHIN, prepare).await;
         prepared.map_err(|_| format!("no response within {CALL_WITHIN:?}"))??;
         let probe = self.workload.probe();
-        // A workload with setup calls may be unable to read yet.
+        // Reads may fail until the workload's setup calls have run.
         if probe.is_read() && self.workload.setup().is_empty() {
             call(&mut *self.connect(node), &probe).await?;
         }
         Ok(())
     }
 
-    /// Fails if the workload's first keys hold old data. A checker would report it as an anomaly.
+    /// Fails if the workload's first keys hold old data, which a checker would report as an
+    /// anomaly.
     pub(super) async fn check_keys_unused(&self) -> Result<(), String> {
         let mut client = self.connect(NodeId(0));
         let reads = [self.workload.probe()]

@@ -78,7 +78,7 @@ fn lost(Loss { share, burst }: Loss) -> String {
     }
 }
 
-/// Whether a listing shows this run's table with time left.
+/// Whether the output of `nft list` shows that this run's rules have not yet expired.
 pub fn is_active(listing: &str, run: &str) -> bool {
     listing.contains(&format!("run_{run}")) && listing.contains("expires")
 }

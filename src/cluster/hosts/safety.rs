@@ -78,11 +78,12 @@ impl Hosts {
         match answer.as_str() {
             "" => Ok(()),
             "killed" => Err(format!(
-                "{host}: background processes do not survive a logout, so faults could not end by \
-                 themselves; add the login user to KillExcludeUsers in logind.conf"
+                "{host}: background processes do not survive a logout, so the host cannot end \
+                 faults by itself; add the login user to KillExcludeUsers in logind.conf"
             )),
             _ => Err(format!(
-                "{host}: nftables rules did not expire; remove partition and loss from `allow`"
+                "{host}: nftables rules did not expire when tested, so the host cannot end network \
+                 faults by itself; remove partition and loss from `allow`"
             )),
         }
     }
@@ -93,7 +94,7 @@ impl Hosts {
         let survey = survey.map_err(|problem| {
             format!(
                 "cannot confirm that a host has healed. Its faults end by themselves within {:?}; \
-                 check it with `faultbench probe`. {problem}",
+                 after that, check the host with `faultbench probe`. {problem}",
                 self.lifetime
             )
         })?;

@@ -12,7 +12,7 @@ pub use crate::shell::Output;
 use crate::shell::quote;
 use crate::targets::NodeCommand;
 
-/// A command that prints more than this on one stream fails.
+/// A command fails if it prints more than this to either stream.
 const OUTPUT_BYTES_MAX: usize = 16 << 20;
 /// How long to wait for the error output of a shell that has failed.
 const STDERR_WITHIN: Duration = Duration::from_millis(300);

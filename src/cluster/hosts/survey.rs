@@ -71,8 +71,8 @@ impl Survey {
         } else if let Some(tool) = values(&self.facts, "missing").find(is_needed) {
             format!("`{tool}` is missing; install the package {}", package(tool))
         } else if self.get("busy").is_some() {
-            "another faultbench run has a fault in place; wait until that run ends. The faults of \
-             a killed run expire by themselves"
+            "another faultbench run has a fault in place; wait until that run ends. If that run \
+             was killed, its faults will expire by themselves"
                 .into()
         } else if self.get("socket").is_none() {
             format!("no process listens on port {port}; start the store, or correct `port`")
@@ -83,7 +83,10 @@ impl Survey {
              only the container's network namespace, or allow only partition and loss"
                 .into()
         } else if signals && self.get("shell").is_some_and(has_pid) {
-            format!("the process on port {port} runs faultbench's own shell; correct `port`")
+            format!(
+                "the process on port {port} runs faultbench's own shell, so faults would also \
+                 stop that shell; correct `port`"
+            )
         } else if self.get("stopped").is_some() {
             format!(
                 "the store is paused; resume it with `kill -CONT {}`",

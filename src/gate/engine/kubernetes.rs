@@ -1,7 +1,8 @@
 //! Kubernetes: an Indexed Job with one pod per shard.
 //!
-//! Pods share no directory with this machine. Each pod prints its journal as it grows, and again
-//! before it exits. We copy the records from the pod's log, so they survive the pod.
+//! Pods share no directory with this machine. Each pod prints each new journal record, and the
+//! whole journal before exiting. We copy the records from the pod's log, so that they outlive the
+//! pod.
 
 use std::collections::BTreeSet;
 use std::path::Path;

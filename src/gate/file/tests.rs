@@ -101,7 +101,7 @@ fn errors_name_the_problem_and_its_location() {
         ("[[case]]\nseeds = -1", "expected seeds such as"),
         ("[[case]]\nseeds = '0-18446744073709551615'", "100000 runs"),
         ("[[case]]\nexpect = ['valid', 'lost']", "not both"),
-        ("[[case]]\nat-least = 1", "names none"),
+        ("[[case]]\nat-least = 1", "names no anomalies"),
         ("[[case]]\nexpect = 'lost'\nat-least = 2", "and at most 1"),
         ("[[case]]\nminimum = { okay = 1 }", "unknown field `okay`"),
         ("[[case]]\nnodes = []", "empty list"),

@@ -98,23 +98,23 @@ const TRIALS: [Trial; 10] = [
     },
     Trial {
         name: FABRIC_TUN,
-        about: "--fabric user over TUN devices (faster): all link faults",
+        about: "--fabric user over TUN devices (faster): supports all link faults",
         run: || fabric(Backend::Tun).map(drop),
     },
     Trial {
         name: FABRIC_PACKET,
-        about: "all link faults, with --fabric user (using packet sockets on veth pairs)",
+        about: "--fabric user over packet sockets and veth pairs: supports all link faults",
         run: || fabric(Backend::PacketSocket).map(drop),
     },
     Trial {
         name: FABRIC_KERNEL,
-        about: "--fabric kernel (fastest): only partition, loss, rate and mtu; no --pcap",
+        about: "--fabric kernel (fastest): supports only partition, loss, rate and mtu; no --pcap",
         run: kernel,
     },
     Trial {
         name: FABRIC_LOOPBACK,
-        about: "--fabric loopback (needs no namespaces): no loss, duplicate, reorder, corrupt, mtu \
-                or --pcap",
+        about: "--fabric loopback (needs no namespaces): does not support loss, duplicate, \
+                reorder, corrupt, mtu or --pcap",
         run: loopback,
     },
     Trial {

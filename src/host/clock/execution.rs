@@ -35,7 +35,7 @@ pub(super) enum Executed {
 
 /// Traces one exec, or several attempts if the tracee is searching `PATH`. Sets `has_begun` when an
 /// exec completes; the whole process tree shares that flag. Call this function from a thread that
-/// has no children and exits afterwards.
+/// has no children and that exits after the call.
 ///
 /// Fails if the clock cannot be installed. The exec is then denied, or the process is killed.
 pub(super) fn follow(
@@ -94,9 +94,9 @@ fn is_followed(thread: i32) -> bool {
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
 /// before the new program starts.
 ///
-/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
-/// is the root process before its first exec. Another of our threads is waiting for that process
-/// and would mistake the stop for an exit. If every exec fails, the root exits soon anyway.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. We do not
+/// interrupt the root process before its first exec, because another of our threads is waiting for
+/// it and would mistake the stop for an exit. If every exec fails, the root exits soon anyway.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;

@@ -2,7 +2,7 @@
 //! exec, because the new program needs the clock installed again. It also turns wall clock system
 //! calls into SIGSYS for the shim to handle.
 //!
-//! The filter allows all other calls based on their number alone. The kernel caches these
+//! All other calls are allowed without inspecting their arguments. The kernel caches these
 //! decisions, so the calls have no overhead.
 
 use libc::{
@@ -23,7 +23,7 @@ const X86_64: u32 = 0xc000_003e;
 const I386: u32 = 0x4000_0003;
 /// The 32-bit `execve` and `execveat`. A 32-bit program can use them to start a 64-bit program.
 const I386_EXEC: [u32; 2] = [11, 358];
-/// Start of the x32 system call numbers, which would bypass the rules below.
+/// The lowest x32 system call number. The rules below do not match x32 calls.
 const X32: u32 = 0x4000_0000;
 
 /// Redirects a system call to the shim if the call's arguments meet all the conditions.

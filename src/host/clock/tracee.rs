@@ -11,7 +11,7 @@ const PTRACE_EVENT_STOP: i32 = 128;
 #[derive(Debug)]
 pub(super) struct Tracee {
     pid: i32,
-    /// Whether our thread has no other tracee, so `wait` finds this one even if its id changes.
+    /// True if this is our thread's only tracee. `wait` then finds it even if its id changes.
     is_alone: bool,
 }
 

@@ -34,7 +34,7 @@ use tree::Tree;
 const POLL_AFTER_MIN: Duration = Duration::from_micros(30);
 const POLL_AFTER_MAX: Duration = Duration::from_millis(2);
 
-/// How long `run_until_idle` runs a tree that stays busy before it returns.
+/// If a tree stays busy, `run_until_idle` returns after this long.
 const BUSY_SLICE: Duration = Duration::from_micros(500);
 
 /// Runs process trees on one shared clock. A tree is identified by the pid of its root. Use a
@@ -43,7 +43,7 @@ pub struct Timekeeper {
     counter: Counter,
     image: Image,
     trees: BTreeMap<i32, Tree>,
-    /// Ptrace stops of new threads that arrived before the parent's fork or clone event.
+    /// Holds a new thread's ptrace stop if it arrives before the parent's fork or clone event.
     unclaimed: Vec<(i32, i32)>,
 }
 
@@ -51,7 +51,7 @@ impl Timekeeper {
     /// Starts the clock at zero. Fails if the host does not support fast-forwarding.
     pub fn new() -> Result<Timekeeper, Refused> {
         let (counter, image) = (Counter::new()?, counter::image()?);
-        // Each traced thread needs descriptors. A shortage is reported when it occurs.
+        // Try to raise the limit, because each traced thread needs file descriptors.
         if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
             let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
         }
@@ -82,7 +82,7 @@ impl Timekeeper {
         Ok(())
     }
 
-    /// Kills a tree. The caller must then reap the root, which cannot be reaped any earlier.
+    /// Kills a tree. The caller must reap the root process after this call, not before.
     pub fn kill(&mut self, root: i32) {
         self.trees.remove(&root);
     }
@@ -115,7 +115,7 @@ impl Timekeeper {
         self.counter.advance_to(time);
     }
 
-    /// When the next wait times out.
+    /// The earliest deadline of any waiting thread.
     pub fn next_deadline(&self) -> Option<Duration> {
         self.trees.values().filter_map(Tree::next_deadline).min()
     }

@@ -148,7 +148,7 @@ impl Tree {
         }
     }
 
-    /// Sends the result to `first_program`. For later programs, logs any error instead.
+    /// Sends the first exec's result to `first_program`. Errors of later execs are only logged.
     fn report(&self, what: Result<(), Refused>) {
         if let Err(unheard) = self.first.send(what)
             && let Err(refused) = unheard.0

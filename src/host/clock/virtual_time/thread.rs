@@ -21,7 +21,7 @@ const YIELD_MAX: Duration = Duration::from_micros(25);
 
 /// The kernel's internal results for interrupted calls, which only a tracer sees.
 const RESTARTS: std::ops::RangeInclusive<i64> = -516..=-512;
-/// The result that restarts a call, or fails it with EINTR if a signal handler runs.
+/// This result makes the kernel restart a call, or return EINTR if a signal handler runs.
 const RESTART_UNLESS_HANDLED: i64 = -514;
 
 pub enum State {
@@ -40,7 +40,7 @@ pub struct Thread {
     pub deadline: Option<Duration>,
     /// Whether the current wait is a sleep of at most [`YIELD_MAX`].
     pub is_yielding: bool,
-    /// The call in progress, as it was before we removed its timeout, and its deadline.
+    /// The call in progress (with its original timeout argument) and its deadline.
     waiting: Option<(Call, Duration)>,
     /// The deadline of an interrupted call that the kernel is about to restart.
     restarting: Option<Duration>,
@@ -123,7 +123,7 @@ impl Thread {
                 call.time_out()
             } else {
                 self.restarting = Some(deadline);
-                // The kernel restarts a call only on its way through signal handling.
+                // The kernel restarts a call only while it checks for pending signals.
                 self.tracee.interrupt()?;
                 libc::user_regs_struct {
                     rax: RESTART_UNLESS_HANDLED as u64,

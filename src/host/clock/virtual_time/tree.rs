@@ -24,11 +24,10 @@ const BUSY_REAL_MAX: Duration = Duration::from_secs(5);
 /// Go's runtime yields by sleeping for microseconds while it hands work to another thread. After
 /// each input or timer, we end this many yields immediately instead of in the next time step.
 const PROMPT_YIELDS: u32 = 2;
-/// Further yields indicate polling, so we back off: each lasts this much longer than the last.
+/// More yields suggest polling, so each further yield sleeps this much longer than the one before.
 const YIELD_DELAY_STEP: Duration = Duration::from_millis(3);
 const YIELD_DELAY_MAX: Duration = Duration::from_millis(10);
 
-/// How long killed threads may take to exit.
 const EXIT_WITHIN: Duration = Duration::from_secs(5);
 
 /// The signal number that ptrace reports when a system call returns.
@@ -40,7 +39,7 @@ pub struct Tree {
     threads: BTreeMap<i32, Thread>,
     /// The thread and wait status of each ptrace stop that has not been handled yet.
     stops: Vec<(i32, i32)>,
-    /// Threads that get the clock when their exec returns.
+    /// Threads in which to install the clock when their exec returns.
     executing: BTreeSet<i32>,
     has_filter: bool,
     is_paused: bool,
