@@ -50,7 +50,7 @@ impl<F: FnMut(&Plan) -> Option<bool>> Trial for F {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Smallest {
-    /// The smallest plan that failed when it was tried.
+    /// The smallest plan that was seen to fail.
     pub plan: Plan,
     /// True if no call, fault or node can be removed; false if the search stopped early.
     pub is_least: bool,

@@ -58,7 +58,7 @@ pub fn store_of(target: &str) -> Result<&'static StoreKind, String> {
         let known: Vec<_> = faultbench_stores::STORES.iter().map(|s| s.name).collect();
         format!(
             "target {target} runs external programs and cannot be simulated; use `faultbench \
-             run`, or choose from {}",
+             run`, or simulate one of {}",
             known.join(", ")
         )
     })
@@ -69,7 +69,7 @@ pub fn check(plan: &Plan) -> Result<(), String> {
     store_of(&plan.setting.target)?;
     if plan.setting.virtual_time.is_some() {
         return Err(
-            "a simulation already repeats exactly; remove --virtual, or use `faultbench run`"
+            "a simulation is already deterministic; remove --virtual, or use `faultbench run`"
                 .to_owned(),
         );
     }

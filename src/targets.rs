@@ -95,7 +95,7 @@ pub trait Driver: Send + Sync {
         _node: NodeId,
         _add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
-        Box::pin(async { Err("the target cannot change its members".to_owned()) })
+        Box::pin(async { Err("the target cannot change cluster membership".to_owned()) })
     }
 
     /// The value of the `{config}` placeholder.
@@ -117,7 +117,8 @@ pub type Options = BTreeMap<String, String>;
 /// A target, configured for one run.
 pub struct Target {
     pub description: Description,
-    /// The value of `{run}`. It does not come from the seed, because a replay needs new keys too.
+    /// The value of `{run}`. It does not come from the seed, because a replay must not reuse the
+    /// original run's keys.
     pub run: String,
     /// Set only for built-in targets, and for target files that use a built-in target's client.
     driver: Option<Box<dyn Driver>>,
@@ -257,7 +258,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         Some(make) => Some(make(setting, &options)?),
         None => None,
     };
-    // A run in virtual time must repeat exactly. A fixed id is safe, since its disks start empty.
+    // A run in virtual time must repeat exactly. A fixed id is safe: guest disks start empty.
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
         description,
@@ -464,7 +465,7 @@ impl Target {
     }
 }
 
-/// Replaces a client that could not be created. Every operation fails with the original error.
+/// A stub for a client that could not be created. Every operation fails with the original error.
 struct NoClient(String);
 
 impl Client for NoClient {

@@ -66,7 +66,10 @@ impl Exit {
         (Exit::Valid, "valid: all checks passed"),
         (Exit::Safety, "violation: the store broke a guarantee"),
         (Exit::Unknown, "unknown: the checker could not decide"),
-        (Exit::Liveness, "the store did not serve or did not recover"),
+        (
+            Exit::Liveness,
+            "the store was unavailable or did not recover",
+        ),
         (Exit::Coverage, "too little happened to draw a conclusion"),
         (Exit::Usage, "usage error or unreadable input"),
         (Exit::Harness, "the harness itself failed"),
@@ -88,9 +91,9 @@ impl Exit {
         named.find(|exit| exit.code() == code)
     }
 
-    /// Returns the more severe exit. A violation is always the most severe. Among the other exits,
-    /// a likely cause outranks its effects. The order is: harness failure, unavailable store, low
-    /// coverage, undecided check.
+    /// Returns the more severe exit. A violation is always the most severe. Among the other exit
+    /// codes, a likely cause outranks its effects. The order is: harness failure, unavailable
+    /// store, low coverage, undecided check.
     pub fn worse(self, other: Exit) -> Exit {
         if self.rank() <= other.rank() { self } else { other }
     }

@@ -67,7 +67,7 @@ fn none(rule: &str, broken: Vec<String>) {
     assert!(broken.is_empty(), "{rule}:\n  {}", broken.join("\n  "));
 }
 
-/// Lines for which `wrong` holds, as `file:line: text`.
+/// Lines that match the predicate `wrong`, as `file:line: text`.
 fn lines_where(wrong: impl Fn(&Path, &str) -> bool) -> Vec<String> {
     let mut broken = Vec::new();
     for (path, text) in sources() {

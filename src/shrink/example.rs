@@ -30,8 +30,9 @@ pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
         &Words::default(),
         planned,
     ));
-    // The finding's operations can appear twice. The sort is stable, so deduplication keeps the
-    // finding's row. That row may abbreviate a transaction's steps, so copy the full steps into it.
+    // An operation may have two rows: one from the finding and one from the history. The sort is
+    // stable, so deduplication keeps the finding's row. That row may abbreviate a transaction's
+    // steps, so copy the full steps into it.
     rows.sort_by_key(|row| row.indices);
     rows.dedup_by(|copy, kept| {
         if copy.indices == kept.indices {

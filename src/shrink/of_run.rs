@@ -47,12 +47,11 @@ pub struct Shrunk {
     pub reproduction: Reproduction,
     /// Whether the search established that no call, fault or node can be removed.
     pub is_least: bool,
-    /// The number of runs in the search.
     pub runs: usize,
     pub seconds: f64,
 }
 
-/// Why there is no smaller plan.
+/// Why shrinking produced no plan.
 #[derive(Debug, thiserror::Error)]
 pub enum ShrinkError {
     /// The run does not exist or has no violation.
@@ -111,7 +110,7 @@ pub fn shrink(
         is_least,
         runs,
     } = found?;
-    // In virtual time, only the exact plan that was tried is certain to fail again.
+    // Do not renumber clients in virtual time, where any change may hide the failure.
     let plan = if plan.setting.virtual_time.is_some() {
         plan
     } else {
@@ -142,7 +141,7 @@ fn violation(run: &RunDir, report: &Report) -> Result<Violation, ShrinkError> {
     Violation::of(report).or_else(not_live).ok_or_else(|| {
         let (run, validity) = (run.path().display(), report.validity.name());
         ShrinkError::Unfit(format!(
-            "{run}: its history is {validity}, so there is no violation to shrink"
+            "{run}: the verdict is `{validity}`, so there is no violation to shrink"
         ))
     })
 }

@@ -71,7 +71,7 @@ impl Recorded {
                 .map(|(_, at)| *at)
         };
         let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
-        // If the run swapped leaders in its plan (see `Plan::led_by`), apply the same swap here.
+        // Adapt the plan to the first elected leader, as the run did (see `Plan::led_by`).
         let plan = plan.clone();
         let plan = match leaders.first() {
             Some((_, leader)) => plan.led_by(*leader),
@@ -233,7 +233,7 @@ impl Recorded {
         }
     }
 
-    /// Keeps only the story's calls and the faults that overlap them.
+    /// Keeps only the calls in `story` and the faults that overlap them.
     fn only(&self, plan: &Plan, story: &Story) -> Plan {
         let faults = plan.faults.iter().zip(&self.in_place);
         let faults = faults.filter(|(fault, in_place)| {

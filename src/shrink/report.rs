@@ -125,7 +125,7 @@ fn shown_by(seen: &Reproduction) -> String {
 
 /// The lines of a gate case that runs the plan and expects its anomalies.
 fn gate_case(shrunk: &Shrunk) -> Vec<String> {
-    // Gates do not run Maelstrom nodes, and cannot expect a liveness failure.
+    // Gates support neither Maelstrom nodes nor liveness failures as an expected result.
     if shrunk.violation == Violation::not_live()
         || shrunk.plan.setting.target == crate::maelstrom::TARGET
     {

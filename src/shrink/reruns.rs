@@ -195,7 +195,7 @@ impl Trial for Reruns<'_> {
         let mut odds = Odds::default();
         let violation = self.violation;
         let mut example = None;
-        // A run in virtual time is deterministic, so one run decides.
+        // A run in virtual time is deterministic, so one run is enough.
         let is_virtual = plan.setting.virtual_time.is_some();
         let mut answer = None;
         self.run(

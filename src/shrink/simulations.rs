@@ -20,7 +20,6 @@ pub struct Simulations<'a> {
     violation: &'a Violation,
     until: Instant,
     watch: &'a dyn Watch,
-    /// The number of simulations so far.
     pub runs: usize,
     /// The anomalies of the last failing plan.
     pub anomalies: BTreeSet<String>,

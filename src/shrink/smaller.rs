@@ -117,7 +117,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
         .collect();
     events_us.sort_unstable();
     let (mut before_us, mut gap_max_us, mut cut_us) = (0, 0, 0);
-    // Compute how much earlier each event moves. Use whole milliseconds, as fault times do.
+    // Compute how far back in time to move each event. Use whole milliseconds, as fault times do.
     let cuts = events_us.iter().map(|at_us| {
         let idle_us = (at_us - before_us).saturating_sub(gap_max_us);
         cut_us += idle_us / 1000 * 1000;

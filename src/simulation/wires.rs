@@ -22,7 +22,7 @@ use crate::node::NodeId;
 
 /// The resolution of simulated time, and the minimum latency.
 const STEP: Duration = Duration::from_millis(1);
-/// Range of random extra latency, in steps, so that different seeds order events differently.
+/// Range of random extra latency, in time steps, so that different seeds order events differently.
 const STEPS_BY_CHANCE: usize = 4;
 
 /// The initial retransmission timeout, as in Linux. It doubles after each loss.

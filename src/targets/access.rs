@@ -46,7 +46,7 @@ pub trait Duplex: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Duplex for T {}
 
-/// Credentials. This type does not implement `Debug`, which keeps them out of logs.
+/// `Debug` is deliberately not implemented, to keep credentials out of logs.
 pub struct Login {
     pub user: Option<String>,
     pub password: String,

@@ -289,10 +289,10 @@ impl Description {
             ));
         }
         if self.clients == ClientPlacement::Moving && self.client != ClientKind::Embedded {
-            return Err("only embedded clients can be `moving`; use `outside`".into());
+            return Err("only embedded clients can be `moving`; set `clients` to `outside`".into());
         }
         if self.clients == ClientPlacement::Beside && matches!(self.client, ClientKind::Mysql(_)) {
-            return Err("MySQL clients cannot run `beside` a node; use `outside`".into());
+            return Err("MySQL clients cannot run `beside` a node; remove `clients`".into());
         }
         Ok(())
     }
@@ -315,7 +315,8 @@ impl Description {
                 // These placeholders expand `peers`, which could refer back to this option.
                 if meaning.names(&["peers", "others"]) {
                     return Err(format!(
-                        "option {name}: `means` of {choice:?} cannot use {{peers}} or {{others}}"
+                        "option {name}: the `means` entry for {choice:?} cannot use {{peers}} or \
+                         {{others}}"
                     ));
                 }
                 meaning.check(&[])?;
@@ -440,7 +441,7 @@ impl Description {
                 .filter_map(|argv| argv.first())
                 .map(|program| (program, process.package.as_deref()))
         });
-        // Existing hosts have their own programs.
+        // With existing hosts, the nodes' programs need not be installed on this machine.
         let on_nodes = processes.chain(helpers).filter(|_| !self.has_hosts());
         on_nodes.chain(client)
     }

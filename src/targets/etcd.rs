@@ -132,7 +132,7 @@ async fn remove(gateway: &mut Gateway, url: &str, add_back: bool) -> Result<Stri
     if !add_back {
         let listed = gateway.ask("/v3/cluster/member/list", &json!({})).await?;
         let left = listed["members"].as_array().map_or(0, Vec::len);
-        return Ok(format!("the member was removed (members left: {left})"));
+        return Ok(format!("the member was removed ({left} remaining)"));
     }
     let new = json!({ "peerURLs": [url] });
     let added = gateway.ask("/v3/cluster/member/add", &new).await?;

@@ -161,7 +161,7 @@ fn argument(call: &Call, placeholder: &str) -> Option<Json> {
     }
 }
 
-/// Percent-encodes a value. Strings lose their quotes, and null is empty.
+/// Percent-encodes a value. Strings are unquoted, and null becomes "".
 fn in_url(value: &Json) -> String {
     let text = match value {
         Json::Null => String::new(),

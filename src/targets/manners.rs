@@ -32,7 +32,7 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         && (description.remove.is_empty() || description.replace.is_empty())
     {
         return Err(
-            "grow and shrink need the commands `remove` and `replace` in the target file"
+            "the grow and shrink faults need the commands `remove` and `replace` in the target file"
                 .to_owned(),
         );
     }

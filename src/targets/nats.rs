@@ -22,7 +22,6 @@ use wire::{Message, Wire};
 
 /// JetStream's limit on replicas per stream.
 const REPLICAS_MAX: usize = 5;
-/// The name of the queue's consumer.
 const QUEUE: &str = "queue";
 /// An unacknowledged message is redelivered after this time.
 const ACK_WAIT: Duration = Duration::from_secs(2);

@@ -22,7 +22,6 @@ pub fn in_doubt(call: &Call, reason: impl ToString) -> Outcome {
     }
 }
 
-/// The target has no such operation.
 pub fn unsupported(call: &Call) -> Outcome {
     declined(format!(
         "this target does not support the operation `{}`",

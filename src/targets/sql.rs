@@ -100,7 +100,6 @@ impl Answer {
         self.rows.iter().map(number).collect()
     }
 
-    /// The first field of the first row, if any.
     pub fn field(&self) -> Option<&str> {
         self.rows.first()?.first()?.as_deref()
     }

@@ -23,7 +23,6 @@ pub struct Program {
     seat: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
-    /// The id of the next call.
     next: u64,
 }
 
@@ -172,7 +171,6 @@ impl Client for Program {
 }
 
 impl Running {
-    /// Sends a request and waits for the response.
     async fn ask(&mut self, id: u64, call: &Call) -> Outcome {
         self.contacted = Json::Null;
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
@@ -235,7 +233,7 @@ fn says_lost(line: &[u8]) -> bool {
 
 fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
     let answer: Answer = serde_json::from_str(line).map_err(|error| {
-        format!("a valid answer looks like {{\"id\":{id},\"type\":\"ok\"}} ({error})")
+        format!("a valid answer looks like {{\"id\":{id},\"type\":\"ok\"}} (parse error: {error})")
     })?;
     if answer.id != id {
         return Err(format!("its id must be {id}, as in the request"));

@@ -80,7 +80,7 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "redis-cluster",
-        about: "Redis Cluster, three primaries with a replica each; one primary holds all keys",
+        about: "Redis Cluster: three shards with a replica each; all test keys are on one shard",
         description: include_str!("files/redis-cluster.toml"),
         driver: Some(redis::cluster::driver),
     },
@@ -98,7 +98,7 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "galera",
-        about: "MariaDB with Galera: every node accepts writes; certification detects conflicts",
+        about: "MariaDB with Galera: every node accepts writes; conflicts are detected at commit",
         description: include_str!("files/galera.toml"),
         driver: None,
     },
@@ -110,7 +110,7 @@ pub const TARGETS: &[TargetKind] = &[
     },
     TargetKind {
         name: "zookeeper",
-        about: "ZooKeeper: an ensemble that orders all writes; each server answers reads by itself",
+        about: "ZooKeeper: an ensemble that orders all writes; each server answers reads locally",
         description: include_str!("files/zookeeper.toml"),
         driver: Some(zookeeper::driver),
     },

@@ -43,7 +43,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for Tarantool {
-    /// Creates the run's space on the primary.
+    /// Creates the run's space (Tarantool's term for a table) on the primary.
     fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let create = format!(

@@ -10,7 +10,7 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("ip", "the node's address"),
     (
         "host",
-        "the node's entry in a list of hosts; otherwise the same as `ip`",
+        "the node's host if `nodes` lists hosts; otherwise the same as `ip`",
     ),
     ("port", "the port of the target"),
     (

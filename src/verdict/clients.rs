@@ -34,7 +34,7 @@ pub fn never_answered(facts: &RunFacts, statistics: &Statistics) -> Option<Strin
     let names: Vec<String> = never.iter().map(|ended| format!("`{}`", ended.f)).collect();
     let names = names.join(", ");
     Some(format!(
-        "no {names} was ever answered: the client exited every time{said}"
+        "no call to {names} was ever answered: the client exited every time{said}"
     ))
 }
 
@@ -74,8 +74,8 @@ fn never_reconnected(facts: &RunFacts) -> Option<String> {
     let stuck: Vec<String> = facts.clients_stuck.iter().map(of).collect();
     (!stuck.is_empty()).then(|| {
         format!(
-            "replaced clients that kept failing while their node served a new client ({}); a \
-             client must reconnect after an error",
+            "some clients ({}) were replaced because they kept failing even though a new client \
+             succeeded on the same node; a client must reconnect after an error",
             stuck.join(", ")
         )
     })

@@ -23,7 +23,7 @@ const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
 /// Returns the coverage problems, most significant first.
 pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
-    // Advice on coverage would mislead if the harness kept the history from being made or read.
+    // Coverage advice would be misleading if the harness failed to record or read the history.
     let is_unread = findings.report.is_none() && !findings.harness.is_empty();
     if is_unread
         || findings
@@ -76,7 +76,7 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
     problems
 }
 
-/// The number of calls after which a function of a custom workload must have succeeded.
+/// A custom workload's function must succeed at least once if it is called this many times.
 const ATTEMPTS_MIN: u64 = 10;
 
 /// A client declines functions that it does not know, so a misspelled name would go unnoticed.
@@ -85,7 +85,7 @@ fn never_succeeded(statistics: &Statistics) -> impl Iterator<Item = String> {
     let failed = functions.filter(|function| function.ok == 0 && function.invoked >= ATTEMPTS_MIN);
     failed.map(|function| {
         format!(
-            "none of {} calls of `{}` succeeded; check that the client supports this function",
+            "none of the {} calls to `{}` succeeded; check that the client supports this function",
             function.invoked, function.f
         )
     })
@@ -124,7 +124,6 @@ fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
     Some(why.to_owned())
 }
 
-/// Reports that fewer than `least` values were read.
 fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> Option<String> {
     let calls = &statistics.overall.availability;
     (read < least).then(|| {
@@ -201,7 +200,8 @@ impl<'a> Kind<'a> {
             one_sided.push(fault.record.what.as_str());
         }
         Some(format!(
-            "no client called the nodes on one side of {}; raise --concurrency or --fault-duration",
+            "no client called the nodes on one side of a partition ({}); raise --concurrency or \
+             --fault-duration",
             one_sided.first()?
         ))
     }
@@ -219,7 +219,8 @@ impl<'a> Kind<'a> {
 }
 
 /// Requires that the store served a call during at least one fault that left a majority connected.
-/// One such fault proves that failover works. During the others, elections may just have been slow.
+/// One such fault proves that failover works. An outage during the other faults may just mean that
+/// an election was slow.
 fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
     let calls = || kinds.iter().flat_map(Kind::with_a_majority);
     let asked: u64 = calls().map(|calls| calls.invoked).sum();
@@ -229,10 +230,10 @@ fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
     let names: Vec<&str> = silent.map(|kind| kind.name).collect();
     (asked > 0 && calls().all(|calls| calls.served == 0)).then(|| {
         format!(
-            "none of {asked} calls was served during {}, although a majority of nodes was \
-             connected. Either the faults ended before the store detected them, or the store does \
-             not fail over. Raise --fault-duration, or set `notices` in the target file to the \
-             store's failure detection time",
+            "none of the {asked} calls was served during {} faults, although a majority of nodes \
+             was connected. Either the faults ended before the store detected them, or the store \
+             does not fail over. Raise --fault-duration, or set `notices` in the target file to \
+             the store's failure detection time",
             names.join(" and ")
         )
     })

@@ -125,7 +125,7 @@ fn assert_ahead(reported: i64, before: i64, wanted: i64) {
     assert!(right.contains(&ahead), "{ahead} ns ahead, not {wanted} ns");
 }
 
-/// Polls, because processes briefly lack the clock during exec and exit.
+/// Polls, because processes briefly run without the fake clock during exec and exit.
 fn assert_all_use(clock: &Clock, process: &Process) {
     eventually("all processes use the clock", || {
         let seen = process.clocked(clock).unwrap();

@@ -27,7 +27,7 @@ const N2: NodeId = NodeId(1);
 const LINK: Link = Link { from: N1, to: N2 };
 const BACK: Link = Link { from: N2, to: N1 };
 
-/// The variable with the address for `dial`, and its exit code if the connection is refused.
+/// `dial` reads its address from this variable, and exits with this code on ECONNREFUSED.
 const TO: &str = "FAULTBENCH_TEST_TO";
 const EXIT_CONNECTION_REFUSED: i32 = 3;
 
@@ -59,7 +59,6 @@ fn dialler(fabric: &Fabric, to: SocketAddr) -> Process {
     program.start().unwrap()
 }
 
-/// Waits for the process and returns its exit code.
 fn ends(mut process: Process) -> Option<i32> {
     let mut status = None;
     eventually("the program ends", || {

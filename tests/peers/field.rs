@@ -1,5 +1,5 @@
-//! Checks other projects' histories without options. Verdicts must match the authors' own, except
-//! as explained in `docs/histories.md`.
+//! Runs `faultbench check` with default options on other projects' histories. Verdicts must match
+//! the authors' own, except as explained in `docs/histories.md`.
 
 use std::path::Path;
 use std::process::Command;

@@ -95,8 +95,9 @@ fn check_by(path: &Path, model: &str, params: &Params) -> Report {
     crate::check(path, model, params).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The file, model, verdict and figures from Jepsen's own tests. Jepsen calls an empty history
-/// valid, and also elle-cli's counter that is never read. Both test nothing, so they are unknown.
+/// The file, model, verdict and figures from Jepsen's own tests. Jepsen accepts both an empty
+/// history and elle-cli's counter history, which has no reads. Neither tests anything, so our
+/// verdict is `unknown`.
 const CASES: [(&str, &str, Validity, &str); 15] = [
     (
         "001-queue-empty.edn",

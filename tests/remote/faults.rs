@@ -16,7 +16,7 @@ pub const TESTS: &[Test] = tests![
     outside_interference_is_reported,
 ];
 
-/// The members talk on the second network, so dropping their packets takes all of their addresses.
+/// The members talk on the second network, so a partition must block every address of a host.
 fn etcd_twice(reads: &str, code: i32) -> Outcome {
     let site = Site::new("etcd", "hosts; etcd_cluster")?;
     site.target(&[ETCD, NSENTER, "allow = ['partition']"]);

@@ -85,7 +85,7 @@ fn a_kill_at_a_random_moment_leaves_nothing() -> Outcome {
         site.start("--nemesis partition,loss,pause:one,kill:one,restart:one --overlap --fault-duration 1s --fault-gap 500ms");
         let after = Duration::from_millis(rand::random_range(0..10_000));
         std::thread::sleep(after);
-        // The pause lets commands that were already sent take effect.
+        // Sleep so that in-flight commands can take effect.
         let state = site.sh("kill -KILL $(cat controller); sleep 1; state");
         let signs = ["faultbench {", "stopped", "closed"].map(|sign| state.matches(sign).count());
         eprintln!("killed after {after:?}; tables, paused stores and closed ports: {signs:?}");

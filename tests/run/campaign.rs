@@ -1,4 +1,5 @@
-//! The first tests of a database: a generated client, a campaign, watches and liveness failures.
+//! Tests the tools for trying out a new database: a generated client, a campaign, watches and
+//! liveness failures.
 
 use std::fs;
 
@@ -17,7 +18,7 @@ fn faultbench(lab: &Lab, args: &str) -> Ended {
     lab.faultbench(&args.split(' ').collect::<Vec<_>>())
 }
 
-/// Two unrelated servers, which are linearizable only if all clients use the first.
+/// Two independent servers. The history is linearizable only if all clients use the first server.
 const UNREPLICATED: &str = r#"
 nodes = 2
 port = 6379

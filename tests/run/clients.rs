@@ -122,7 +122,7 @@ fn a_client_that_cannot_work_fails_the_harness_at_once() -> Outcome {
 
 fn a_client_that_is_merely_late_is_not_broken() -> Outcome {
     let lab = Lab::new()?;
-    // Every call but a client's first times out, and the client is then replaced.
+    // Each client answers its first call, times out on the second, and is then replaced.
     let late = HONEST.replace("do\n", "do sleep 0.6\n");
     let run = run(
         &lab,
@@ -171,7 +171,7 @@ fn a_client_that_never_answers_one_kind_of_call_is_reported() -> Outcome {
     let crashes = HONEST.replace("*'\"add\"'*)", "*'\"add\"'*)\n echo KeyError >&2; exit 1");
     let run = run(&lab, &crashes, &["--time-limit", "2s"]);
     assert_eq!(run.code, Some(255), "{run}");
-    assert!(run.stdout.contains("no `add` was ever answered"), "{run}");
+    assert!(run.stdout.contains("`add` was ever answered"), "{run}");
     assert!(run.stdout.contains("| KeyError"), "{run}");
     Ok(())
 }
@@ -218,10 +218,7 @@ fn a_client_that_never_connects_again_is_replaced_and_reported() -> Outcome {
         let kill = ["--schedule", "kill:all at 1s for 1s", "--time-limit", "8s"];
         let run = run(&lab, &client, &kill);
         let warnings = run.results()["warnings"].to_string();
-        assert!(
-            warnings.contains("while their node served a new client"),
-            "{run}"
-        );
+        assert!(warnings.contains("a new client succeeded"), "{run}");
         assert_eq!(run.code, Some(0), "{run}");
         let text = fs::read_to_string(lab.latest().join("history.jsonl")).unwrap();
         let ops = text.lines().map(|line| serde_json::from_str(line).unwrap());

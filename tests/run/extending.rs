@@ -141,7 +141,7 @@ fn mistakes_in_faults_and_checks_do_not_blame_the_store() -> Outcome {
     Ok(())
 }
 
-/// Redis forgets everything in a kill, unless it is durable.
+/// Redis loses all data when it is killed, unless persistence is enabled.
 fn shop(workload: &str) -> Outcome {
     let lab = lab(&["redis-server", "python3"])?;
     let run =
@@ -242,7 +242,7 @@ fn a_function_that_never_succeeds_is_not_covered() -> Outcome {
     expect(
         run(&lab, path.to_str().unwrap(), "mine", 5),
         Exit::Coverage,
-        "calls of `cas` succeeded",
+        "calls to `cas` succeeded",
     );
     Ok(())
 }

@@ -35,7 +35,7 @@ fn test(lab: &Lab, mode: &str, options: &str, code: i32) -> Ended {
     run
 }
 
-/// Skips the test if the host forbids virtual time, because the runs would take minutes.
+/// Skips the test if the host forbids fast-forwarding, because the runs would take minutes.
 fn lab() -> Result<Lab, Skipped> {
     let lab = Lab::anywhere();
     let run = lab.faultbench(&[
@@ -129,7 +129,7 @@ fn only_a_durable_node_survives_every_fault() -> Outcome {
     Ok(())
 }
 
-/// These figures are virtual times, which do not depend on the host's speed.
+/// With fast-forwarding, these times do not depend on the host's speed.
 fn timers_agree_with_the_network() -> Outcome {
     let lab = lab()?;
     for (mode, options, expected) in [

@@ -1,8 +1,9 @@
 //! Runs the commands in the README, the tutorial and `docs/see-it-yourself.md`.
 //!
-//! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0, or
-//! as a trailing `# exit 1 or 3` says. The lines below it must appear in its output, in order.
-//! Spacing and punctuation are ignored, `…` matches any text, and a number matches any number.
+//! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0,
+//! unless a trailing comment such as `# exit 1 or 3` lists other codes. The lines below it must
+//! appear in its output, in order. Spacing and punctuation are ignored, `…` matches any text, and a
+//! number matches any number.
 //!
 //! If the figures matter, `<!-- expect: served 40..60 % -->` after the block checks them for the
 //! block's last command. Durations in such ranges are in milliseconds.

@@ -102,7 +102,7 @@ fn zookeeper_clients_reconnect() -> Outcome {
     let kill = ["--schedule", "kill:n2 at 2s for 1s", "--time-limit", "25s"];
     let run = lab.run(&args("zookeeper", "list-append", &kill));
     assert_eq!(run.code, Some(0), "{run}");
-    assert!(!run.stdout.contains("served a new client"), "{run}");
+    assert!(!run.stdout.contains("a new client succeeded"), "{run}");
     let history = fs::read_to_string(lab.latest().join("history.jsonl")).unwrap();
     let ops = history
         .lines()

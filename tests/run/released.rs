@@ -88,7 +88,7 @@ fn plans_of_released_versions_are_run() -> Outcome {
     with_each(&lab, |lab, version| {
         let plan = format!("--plan={}", text(&version.join("with-faults.json")));
         let ran = lab.run(&[&plan, "--seed=3", "--quiet"]);
-        // A busy machine may do too little for a verdict.
+        // On a busy machine, the run may complete too few calls for a verdict.
         assert!(matches!(ran.code, Some(0 | 4)), "{ran}");
         assert_eq!(ran.results()["faults"][1]["family"], "partition", "{ran}");
 

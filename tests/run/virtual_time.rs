@@ -122,7 +122,7 @@ fn impossible_requests_are_refused() -> Outcome {
     expect(
         &lab.faultbench(&["sim", "--virtual"]),
         254,
-        "already repeats exactly",
+        "already deterministic",
     );
     Ok(())
 }

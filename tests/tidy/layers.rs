@@ -22,7 +22,7 @@ const LAYERS: [(&str, &str); 2] = [
     ),
 ];
 
-/// A path below the root of the crate, a segment each.
+/// The segments of a path, relative to the crate root.
 type Module = Vec<String>;
 
 #[derive(Default)]
@@ -236,7 +236,7 @@ fn no_modules_import_each_other() {
     none("modules that import each other", in_circles);
 }
 
-/// Repeatedly removes modules without imports or without importers, which leaves the cycles.
+/// Finds cycles by repeatedly removing modules that have no imports or no importers.
 fn circles(mut left: BTreeMap<&Module, BTreeSet<Module>>) -> BTreeMap<&Module, BTreeSet<Module>> {
     loop {
         let imported: BTreeSet<Module> = left.values().flatten().cloned().collect();

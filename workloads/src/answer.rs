@@ -72,8 +72,8 @@ impl Returns {
             Returns::Numbers => "a list of whole numbers (if there are none, use [] or null)",
             Returns::Balances => "a map from every account to its balance, such as {\"0\": 10}",
             Returns::Steps => {
-                "the transaction's steps, with a result in each \"r\": a list ([] or null if \
-                 empty) or a register's value (null if unset)"
+                "the transaction's steps, with the result of each \"r\" step filled in: a list \
+                 ([] or null if empty) or a register's value (null if unset)"
             }
             Returns::Leader => "the leader and its term number, such as [\"n1\", 3]",
             Returns::States => {

@@ -1,6 +1,6 @@
 //! The workloads of Jepsen's Maelstrom, with the same mix of operations as the originals.
 //!
-//! The mix matters, because Maelstrom exercises limit the number of messages per operation.
+//! The mix matters, because Maelstrom's challenges cap the number of messages per operation.
 
 use faultbench_checkers::check::Assume;
 use proptest::prelude::*;
@@ -66,7 +66,7 @@ impl Kind {
     }
 }
 
-/// Maelstrom assumes that writes follow reads on every key.
+/// Maelstrom assumes writes-follow-reads ordering on every key.
 pub fn assumed() -> Assume {
     Assume {
         wfr_keys: true,

@@ -49,7 +49,7 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
     WorkloadKind {
         name: "lock",
-        about: "acquires and releases locks; one holder at a time, or increasing fencing tokens",
+        about: "acquires and releases locks; holders never overlap, or fencing tokens increase",
         build: || Box::new(lock::Locks),
     },
     WorkloadKind {
@@ -64,7 +64,7 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
     WorkloadKind {
         name: "register",
-        about: "reads, writes and compare-and-sets of many registers; each is linearizable",
+        about: "read, write and compare-and-set on many registers; each register is linearizable",
         build: || Box::new(register::Registers::default()),
     },
     WorkloadKind {

@@ -75,7 +75,7 @@ pub struct Database {
     pub session: Vec<Template>,
 }
 
-/// Accepts a table, or a string as its `url`. An untagged enum would lose the detailed errors.
+/// Accepts a table or a bare URL string. An untagged enum would lose the detailed errors.
 fn url_or_table<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<T, D::Error> {
     from.deserialize_any(UrlOrTable(PhantomData))
 }

@@ -104,7 +104,7 @@ impl CustomCheck {
             ),
             (
                 self.agree && self.every.is_some(),
-                "`agree` cannot be used with `every`, because nodes may differ while clients write",
+                "`agree` cannot be used with `every`, because nodes may disagree during the load",
             ),
             (
                 self.every == Some(Duration::ZERO),
@@ -141,7 +141,6 @@ impl Description {
         built_in.chain(self.fault.keys().map(String::as_str))
     }
 
-    /// The checks that apply to a workload.
     pub fn checks(&self, workload: &str) -> Vec<CheckRules> {
         let applies = |check: &&CustomCheck| {
             check.workloads.is_empty() || check.workloads.iter().any(|name| name == workload)

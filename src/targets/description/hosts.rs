@@ -118,7 +118,7 @@ impl Description {
                 "`allow`, `shell` and `unit` need a list of hosts, such as nodes = [\"db1\", \"db2\"]",
             );
         }
-        // A name becomes an argument of `ssh`, and may become part of a script in `shell`.
+        // A host name becomes an argument of `ssh`, and may become part of a script in `shell`.
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@:/".contains(c);
         for (n, host) in self.nodes.hosts.iter().enumerate() {
             require(
@@ -139,22 +139,22 @@ impl Description {
             .try_for_each(|family| check_supported(family))?;
         require(
             self.port != 0,
-            "existing hosts need the `port` on which the store listens",
+            "for existing hosts, set `port` to the port on which the store listens",
         )?;
         require(
             self.clients == ClientPlacement::Outside,
-            "clients of existing hosts run on this machine; remove `clients`",
+            "with existing hosts, clients always run on this machine; remove `clients`",
         )?;
         require(
             !self
                 .shell
                 .iter()
                 .any(|word| word.names(&["ip", "first"]) || self.lists_nodes(word)),
-            "addresses are unknown until `shell` has run; use {host} or {n} in `shell`",
+            "`shell` runs before the nodes' addresses are known; use {host} or {n} in `shell`",
         )?;
         require(
             !self.templates().any(|text| text.names(&["data"])),
-            "existing hosts have no {data}; write the path instead",
+            "existing hosts have no {data} placeholder; use the actual path instead",
         )?;
         let only_starts =
             |process: &ProcessKind| process.templates().count() == process.command.len();
@@ -199,7 +199,7 @@ mod tests {
             ("db1", "-oProxyCommand", "must start with a letter"),
             ("db1", "db1; true", "must start with a letter"),
             ("me@db2", "db1", "lists db1 twice"),
-            ("port = 1", "", "need the `port`"),
+            ("port = 1", "", "set `port`"),
             ("port = 1", "port = 1\nallow = ['clock']", "rolling-restart"),
             (
                 "port = 1",

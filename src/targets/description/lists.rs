@@ -26,7 +26,8 @@ impl Description {
                 || self.options.contains_key(name);
             if is_taken || !Template::of(&format!("{{{name}}}")).names(&[name]) {
                 return Err(format!(
-                    "list {name}: choose an unused name of lowercase letters, digits and dashes"
+                    "list {name}: choose an unused name that contains only lowercase letters, \
+                     digits and dashes"
                 ));
             }
             if self.lists_nodes(&list.each) || self.peers.names(&[name]) {

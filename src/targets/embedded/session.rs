@@ -28,7 +28,7 @@ pub struct Session<W> {
     way: W,
     /// The number of nodes that the session cycles through.
     nodes: usize,
-    /// The index of the home node.
+    /// The index of the home node, at which the session starts.
     home: usize,
     current: usize,
     moves: usize,

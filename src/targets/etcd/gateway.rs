@@ -135,7 +135,6 @@ pub fn number(json: &Json) -> Option<i64> {
     }
 }
 
-/// A range request for one key.
 pub fn get(key: &str, serializable: bool) -> Json {
     json!({ "key": bytes(key), "serializable": serializable })
 }

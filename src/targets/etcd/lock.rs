@@ -23,7 +23,7 @@ use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
 use crate::targets::outcomes::{declined, unavailable};
 use crate::targets::seat::ClientLocation;
 
-/// How long a client queues for the lock. Shorter than the operation timeout.
+/// How long a client waits in the lock's queue. Shorter than the operation timeout.
 const QUEUE_FOR: Duration = Duration::from_millis(400);
 const RENEWALS_PER_LEASE: u32 = 3;
 /// How often etcd's client checks whether a lease has expired.
@@ -69,7 +69,7 @@ impl Lock {
         let request = json!({ "name": self.name(lock), "lease": session.id });
         let locked = self.gateway.ask("/v3/lock/lock", &request);
         match tokio::time::timeout(QUEUE_FOR, locked).await {
-            Ok(Ok(_)) if session.lease.is_lost() => declined("the lease expired during the wait"),
+            Ok(Ok(_)) if session.lease.is_lost() => declined("the lease expired while queueing"),
             Ok(Ok(answer)) => self.locked(lock, session, &answer),
             Ok(Err(GatewayError::NotSent(reason))) => unavailable(reason),
             Ok(Err(GatewayError::InDoubt(reason))) => Outcome::Info(reason),

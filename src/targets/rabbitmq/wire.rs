@@ -80,7 +80,6 @@ pub struct Delivery {
 /// A connection with a single channel. The channel uses RabbitMQ's "publisher confirms" mode.
 pub struct Channel {
     stream: BufStream<Stream>,
-    /// The name of the run's queue.
     queue: String,
 }
 
@@ -248,7 +247,6 @@ impl Channel {
         if method.name == name { Ok(method) } else { Err(unexpected(method.name)) }
     }
 
-    /// Reads the next method from the server.
     async fn receive(&mut self) -> Result<Received, String> {
         let method = self.frame(METHOD).await?;
         let mut arguments = &method[..];

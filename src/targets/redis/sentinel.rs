@@ -185,7 +185,7 @@ impl SentinelClient {
         match Role::of(&mut primary).await {
             Ok(role) if role.is_primary() => Ok(primary),
             Ok(_) => Err(format!(
-                "a sentinel named {address}, which is not a primary"
+                "a sentinel pointed to {address}, but that server is not a primary"
             )),
             Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why),
         }

@@ -102,7 +102,7 @@ impl Wire {
         };
         match reply {
             Ok(_) => Ok(()),
-            // Sentinels often need no login. If one does, the next command fails.
+            // Sentinels often need no login. If a login is required, the next command fails.
             Err(_) if self.server.port() == super::SENTINEL_PORT => Ok(()),
             // A generic error may quote the command, including the password.
             Err(WireError::Unclear(why)) if why.starts_with("ERR") => {
@@ -112,7 +112,6 @@ impl Wire {
         }
     }
 
-    /// Sends a command and waits for the reply.
     pub async fn ask(&mut self, words: &[Word<'_>]) -> Result<Reply, WireError> {
         self.send(command(words)).await?;
         self.reply().await

@@ -45,7 +45,6 @@ impl SqlError {
     }
 }
 
-/// The error for a field that should hold a number but does not.
 pub fn unreadable(field: Option<&str>) -> SqlError {
     let field = field.unwrap_or("NULL");
     SqlError::Refused(format!(

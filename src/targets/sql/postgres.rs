@@ -161,7 +161,8 @@ async fn dial(seat: &ClientLocation, server: SocketAddr, host: &str) -> std::io:
 
 /// Parses a URL into the settings, the host and the port.
 fn server(url: &str) -> Result<(Config, String, u16), String> {
-    // The library does not know these modes. Certificates are verified in every mode.
+    // The library rejects the `verify-*` modes. Replacing them is safe, because our TLS layer
+    // always verifies certificates.
     let url = url
         .replace("sslmode=verify-full", "sslmode=require")
         .replace("sslmode=verify-ca", "sslmode=require");

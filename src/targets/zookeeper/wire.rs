@@ -44,7 +44,8 @@ pub enum Problem {
 }
 
 impl Problem {
-    /// Whether the error only concerns a znode. After any other error, the session is abandoned.
+    /// Whether the error concerns a znode rather than the session. After any other error, the
+    /// session is abandoned.
     fn is_znode_error(&self) -> bool {
         matches!(self, Problem::Code(NO_NODE | BAD_VERSION | NODE_EXISTS))
     }

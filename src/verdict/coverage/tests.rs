@@ -129,7 +129,7 @@ fn partition_needs_calls_on_both_sides() {
 fn fault_that_ends_before_failover_is_not_covered() {
     let problems = partitioned([5, 5], OpType::Info).problems(1);
     assert!(
-        problems[0].contains("none of 10 calls was served"),
+        problems[0].contains("none of the 10 calls was served"),
         "{problems:?}"
     );
 }

@@ -22,7 +22,7 @@ pub const SCENARIOS: &[Scenario] = &[
 /// How long the program waits by its own clock.
 const WAIT: Duration = Duration::from_millis(60);
 
-/// A watchdog timeout. A deadline applied to the host's clock could be hours away.
+/// A watchdog timeout. A wait could take hours if it wrongly used the host's clock.
 const HANGS_S: u32 = 20;
 
 fn now() -> Duration {
@@ -72,7 +72,7 @@ fn by_system_call() -> Vec<(&'static str, Duration)> {
             Duration::from_secs(time.tv_sec as u64) + micros,
         ));
         let seconds = libc::syscall(libc::SYS_time, none);
-        // `time` truncates to seconds. The midpoint is at most half a second off.
+        // `time` truncates to seconds. Adding 500 ms limits the error to half a second.
         times.push((
             "time",
             Duration::from_secs(seconds as u64) + Duration::from_millis(500),
@@ -229,7 +229,7 @@ extern "C" fn asks_in_handler(_: libc::c_int) {
     assert!(by_system_call()[0].1.abs_diff(now()) < Duration::from_secs(1));
 }
 
-/// Time system calls must work however a program blocks signals.
+/// Time system calls must work no matter how a program blocks signals.
 fn blocks_signals() -> i32 {
     // SAFETY: the structures live until the calls return, and the handler only reads the time.
     unsafe {

@@ -211,7 +211,7 @@ impl Ends {
         for _ in 0..11 {
             self.receive();
         }
-        // 1250 bytes take 10 ms. The kernel charges that time to the following packet.
+        // 1250 bytes take 10 ms. The kernel delays the next packet by that time.
         assert!(start.elapsed() >= Duration::from_millis(100));
         self.fabric.lift(imposed);
         let counted = self.fabric.counters(N1_TO_N2).since(&before);

@@ -19,7 +19,7 @@ struct Node {
     inbox: Receiver<Value>,
     /// Requests that arrived during a call to a service.
     deferred: VecDeque<Value>,
-    /// The elements of a set or the deltas of a counter, by their request.
+    /// The elements of a set or the deltas of a counter, keyed by the request that added them.
     updates: BTreeMap<String, Value>,
 }
 
@@ -37,7 +37,7 @@ pub fn serve(mode: String) -> ! {
         nix::unistd::alarm::set(3600);
     }
     if mode == "counter" {
-        // The history then starts at a time that resembles a date in seconds.
+        // The history then starts near 1.4e9 ns, which could be mistaken for Unix time in seconds.
         std::thread::sleep(Duration::from_millis(1400));
     }
     let saved = std::fs::read("updates").map(|bytes| serde_json::from_slice(&bytes).unwrap());
@@ -204,7 +204,7 @@ fn apply(state: &mut Value, request: &Value) -> Value {
     json!({"txn": steps})
 }
 
-/// Waits 100 ms in each way, and panics unless both clocks show at least that time.
+/// Waits 100 ms with each mechanism, and panics unless both clocks show at least that time.
 fn wait_in_six_ways() {
     use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent};
     use nix::sys::select::{FdSet, select};
