@@ -270,7 +270,7 @@ mod tests {
             (
                 "agree = true",
                 "agree = true, every = '1s'",
-                "while clients write",
+                "during the load",
             ),
             ("agree = true", "violated = [0]", "exit codes"),
             ("agree = true", "workloads = 'bank'", "no workload \"bank\""),
