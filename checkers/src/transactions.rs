@@ -182,7 +182,8 @@ impl<D: Datatype> Transactions<D> {
         }
     }
 
-    /// Determines the initial value, and substitutes it for equivalent read results such as nil.
+    /// Determines the initial value. Read results that mean "never written", such as nil, are
+    /// replaced with that value.
     fn settle_initial(&mut self) {
         let history = &mut self.history;
         let is_written = |value: &Value| {

@@ -83,7 +83,7 @@ impl EventList {
         }
     }
 
-    /// Undoes [`EventList::lift`]. Operations must be restored in reverse order of lifting.
+    /// Undoes [`EventList::lift`]. The operation that was unlinked last must be restored first.
     pub fn unlift(&mut self, op: u32) {
         for node in [2 * op + 1, 2 * op] {
             let (previous, next) = (self.previous[node as usize], self.next[node as usize]);

@@ -246,8 +246,8 @@ impl Explainer<'_> {
     /// Describes where the search for an order got stuck.
     fn dead_end(&self, stuck: &Stuck) -> String {
         format!(
-            "the first operation that fits no order is the {}. However the earlier and concurrent \
-             operations are ordered, {}",
+            "the first operation that fits no order is the {}. In any order of the earlier and \
+             concurrent operations, {}",
             self.described(stuck.op),
             self.possible_states(stuck)
         )

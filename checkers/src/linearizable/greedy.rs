@@ -1,5 +1,5 @@
 //! Greedy linearization without backtracking. This fast path usually succeeds on valid histories
-//! with low concurrency, so they need no search.
+//! with low concurrency, which then need no search.
 //!
 //! Reads are linearized as soon as they are legal. Other operations are normally linearized when
 //! they complete. When an operation A completes, a pending operation B is linearized first if A

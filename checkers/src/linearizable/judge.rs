@@ -16,7 +16,7 @@ use crate::linearizable::outcome::{Cause, SearchResult, Stuck, Verdict};
 use crate::linearizable::search::Search;
 use crate::linearizable::summary;
 
-/// Method names, as they appear in figures.
+/// Method names, as they appear in a report's figures.
 const SEARCH: &str = "search";
 const BEAM: &str = "beam";
 

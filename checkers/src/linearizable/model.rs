@@ -89,7 +89,6 @@ pub struct Interval<O> {
 }
 
 impl<O> Interval<O> {
-    /// Returns the same interval with a different operation.
     pub(crate) fn with<P>(&self, op: P) -> Interval<P> {
         Interval {
             op,

@@ -65,7 +65,6 @@ struct Table<S> {
 }
 
 impl<'a> Numbered<'a> {
-    /// Interns the operations of an object.
     pub fn of<V: Vocabulary>(
         vocabulary: &'a V,
         ops: impl Iterator<Item = Interval<V::Op>>,

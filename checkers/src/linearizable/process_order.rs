@@ -439,7 +439,7 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // The latest start seen in each process. Its next definite operation must start later.
+    // The latest start in each process. The process's next definite operation must start later.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
     // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();

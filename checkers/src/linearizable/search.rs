@@ -43,7 +43,6 @@ pub struct Furthest<S> {
 /// Maximum number of states in a [`Furthest`].
 pub const STATES_MAX: usize = 16;
 
-/// A search of one object's operations.
 pub struct Search<'a, M: Model> {
     model: &'a M,
     ops: &'a [Interval<M::Op>],
@@ -271,8 +270,8 @@ impl<'a, M: Model> Search<'a, M> {
         self.memory.insert(key, used)
     }
 
-    /// The absorbable write that starts last. It identifies the whole absorbable set, because all
-    /// earlier pending blind writes are absorbable too.
+    /// The absorbable write with the latest start. This write identifies the whole absorbable set,
+    /// because all earlier pending blind writes are absorbable too.
     fn last_absorbable(&self) -> Option<u32> {
         let mut last = None;
         let mut cursor = self.events.first();

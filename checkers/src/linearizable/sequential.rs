@@ -20,7 +20,7 @@ use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::outcome::{SearchResult, Stuck, Verdict};
 use crate::linearizable::process_order::{OfProcess, ProcessOrder, replays_in_process_order};
 
-/// Longer histories are not shrunk. Without real-time constraints, each search is too slow.
+/// Longer histories are not shrunk: searching them without real-time constraints is too slow.
 const SHRUNK_OPS_MAX: usize = 2000;
 
 /// A search for one order of all operations on a set of keys.

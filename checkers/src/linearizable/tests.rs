@@ -140,7 +140,7 @@ fn intervals(calls: &Calls<Registers>) -> Vec<Interval<RegisterOp>> {
     ops
 }
 
-/// Compares both methods with brute force, and replays their linearizations.
+/// Tests both methods against brute force, and replays their linearizations.
 fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool, TestCaseError> {
     let calls = lowered(recording, params);
     let model = calls.vocabulary.model();

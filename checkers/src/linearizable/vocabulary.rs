@@ -30,7 +30,8 @@ pub trait Vocabulary: Send + Sync {
         Ok(Some(call.clone()))
     }
 
-    /// Converts a failed call if its failure reveals the state. The default drops the call.
+    /// Returns an operation for a failed call if the failure reveals something about the state. The
+    /// default drops the call.
     fn refused(&mut self, _call: &Self::Op, _op: &Op) -> Option<Self::Op> {
         None
     }

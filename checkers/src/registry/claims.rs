@@ -84,7 +84,6 @@ impl Procedure {
     }
 }
 
-/// Creates the session guarantee checker for a data type.
 fn sessions(judged: Judged, claims: Vec<Model>, params: &Params) -> Box<dyn Checker> {
     match judged {
         Judged::Sets | Judged::GrowingSets => Box::new(CollectionsChecker::sets(claims)),

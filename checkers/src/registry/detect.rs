@@ -139,8 +139,8 @@ fn transactions(seen: &Sample<'_>) -> Option<Detected> {
         () if has("w") && is_long_fork(seen) => {
             return Some(Detected::noted(
                 "long-fork",
-                "a long-fork test, because each key is written once and read in a group; use \
-                 --model rw-register to check for other isolation anomalies",
+                "a long-fork test, because each key is written once and read together with other \
+                 keys; use --model rw-register to check for other isolation anomalies",
             ));
         }
         () if has("w") => "rw-register",
@@ -204,7 +204,7 @@ fn is_long_fork(seen: &Sample<'_>) -> bool {
 fn counters(seen: &Sample<'_>) -> Option<Detected> {
     let fits = together::fits(&seen.ops, &seen.functions);
     fits.then(|| {
-        let note = "transactions on counters (--model monotonic needs one counter per read)";
+        let note = "transactions on counters, because some reads return several counters";
         Detected::noted("counter-inc", note)
     })
 }
@@ -298,7 +298,8 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
     })
 }
 
-/// Detects a counter without read results: it adds some value twice, which set tests never do.
+/// Whether some value is added twice. Set tests never do this, so it identifies a counter even if
+/// no read returned a result.
 fn adds_repeat(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked

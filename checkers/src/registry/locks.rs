@@ -26,8 +26,8 @@ const NAMED: [&str; 3] = ["mutex", "fenced-lock", "lock-safety"];
 /// Models that a reentrant lock would violate.
 const NOT_REENTRANT: [&str; 2] = ["mutex", "owner-mutex"];
 
-const RETAKEN: &str = "a non-reentrant lock; a client acquires it twice without releasing it, so \
-                       you may want --model reentrant-mutex";
+const RETAKEN: &str = "a non-reentrant lock, although a client acquires it twice without releasing \
+                       it; use --model reentrant-mutex if that is allowed";
 const NAMES: &str = "named locks (each operation's value is the lock's name); use --independent \
                      false if all operations share one lock";
 

@@ -112,7 +112,7 @@ pub static CUSTOM: ModelKind = ModelKind {
     build: |_| Box::new(NoModel),
 };
 
-/// All models. This is a `static` because a `const` would recompile the checkers at every use.
+/// This is a `static` because every use of a `const` would compile another copy of the checkers.
 pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "bank",

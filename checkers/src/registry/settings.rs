@@ -5,7 +5,6 @@ use super::{Judged, ModelKind};
 use crate::check::{Assume, Params};
 use crate::consistency::Model;
 
-/// A checker option that the user can set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Setting {
     Init,
@@ -60,7 +59,8 @@ impl Setting {
             }
             Setting::Witness => "linearizable and sequential objects",
             Setting::Assumption(name) if OF_TRANSACTIONS.contains(&name) => {
-                "transactional models on rw-register (linearizable-keys also works on list-append)"
+                "rw-register checked against a transactional consistency model (linearizable-keys \
+                 also works on list-append)"
             }
             Setting::Assumption(_) => {
                 "registers checked for a session guarantee, pram, a causal model or sequential; \

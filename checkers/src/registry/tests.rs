@@ -222,7 +222,6 @@ fn every_model_reports_history_warnings() {
     }
 }
 
-/// Builds a list of micro-operations from `(function, key, value)` triples.
 fn transaction(micro_ops: &[(&str, i64, Value)]) -> Value {
     let micro_op = |(f, key, value): &(&str, i64, Value)| {
         Value::List(vec![Value::keyword(f), Value::Int(*key), value.clone()])

@@ -6,7 +6,7 @@
 //! - Read your writes, monotonic reads: the writes that the session made or read earlier.
 //! - Monotonic writes: in addition, the earlier writes of each visible write's session.
 //! - Writes follow reads: in addition, whatever a session had read before a visible write.
-//! - PRAM: the same as monotonic writes. Each write is also ordered after the writes it saw.
+//! - PRAM: the same as monotonic writes. Each write also follows the writes its session saw.
 //! - Causal models: all writes in the causal past.
 //!
 //! For writes-follow-reads and the causal models, the write order must respect causal order. Causal
@@ -188,7 +188,6 @@ impl OrderCheck<'_> {
         self.kept(written, read, broken, meter)?.violations(meter)
     }
 
-    /// Collects the constraints on the write order.
     fn kept(
         &self,
         written: Option<Visibility<'_>>,

@@ -6,7 +6,7 @@
 //! for a combination of adds that explains each session's reads.
 //!
 //! These two steps can prove read-your-writes, monotonic reads and PRAM, separately or combined.
-//! The other guarantees depend on what other sessions saw, so their best verdict is `unknown`.
+//! The other guarantees depend on what other sessions saw, so their verdict is at best `unknown`.
 
 mod sums;
 
@@ -186,7 +186,7 @@ struct Breach {
 }
 
 impl Breach {
-    /// Whether this breach, found in a sub-history, reproduces the original breach `whole`.
+    /// Whether this breach of a bound in a sub-history reproduces `whole`, the original breach.
     /// Removing adds can tighten a bound, and a breach of a tighter bound does not count.
     fn shows(&self, whole: &Breach) -> bool {
         let value = i128::from(self.read.done.value);

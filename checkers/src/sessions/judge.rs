@@ -160,8 +160,9 @@ where
                 if claims.len() > 1 {
                     finding.anomaly = TOGETHER;
                     let names = names(claims);
-                    finding.summary +=
-                        &format!(". Taken one at a time, {names} allow this; together they do not");
+                    finding.summary += &format!(
+                        ". Each of {names} allows this on its own, but their combination does not"
+                    );
                 }
                 finding
             })

@@ -169,7 +169,7 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
     calls
 }
 
-/// Simulates a store in which each session applies writes in its own order. If `is_causal` is set,
+/// Simulates a store in which sessions may apply writes in different orders. If `is_causal` is set,
 /// a write depends on everything that the writer had seen (causal memory). Otherwise a write
 /// depends only on the writer's earlier writes (PRAM).
 fn simulate_memory(is_causal: bool, seed: u64) -> Vec<Call> {
@@ -234,9 +234,9 @@ pub(crate) enum Store {
     Beginnings,
     /// Reads see causally closed subsets of one total order.
     Convergent,
-    /// Each session sees the writes in its own order, which respects causal order.
+    /// Sessions may see the writes in different orders, all of which respect causal order.
     Memory,
-    /// Each session sees the writes in its own order, which respects session order.
+    /// Sessions may see the writes in different orders, all of which respect session order.
     Pram,
 }
 

@@ -100,8 +100,8 @@ impl Availability {
 pub struct ClientTime {
     /// The time of each process's last completion.
     answered: ByInt<Option<i64>>,
-    /// For each node, the times at which processes retired after an unknown outcome. The process
-    /// that replaces a retired process counts its client time from there.
+    /// For each node, the times at which processes retired after an unknown outcome. The client
+    /// time of a replacement process starts when its predecessor retired.
     retired: Vec<Vec<i64>>,
 }
 

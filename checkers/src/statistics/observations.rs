@@ -1,8 +1,9 @@
 //! Counts the values that clients observed. Checkers need observations to detect a violation.
 //!
 //! An *observation* is a returned value that an update could have changed. A register read or a
-//! read in a transaction is one observation. A set or list read is one observation per element. A
-//! declined acquire or compare-and-set is also an observation, since it reveals the store's state.
+//! read in a transaction is one observation. A read of a set or list counts as one observation per
+//! element. A declined acquire or compare-and-set is also an observation, since it reveals the
+//! store's state.
 
 use super::availability::is_served;
 use crate::history::value::MicroF;

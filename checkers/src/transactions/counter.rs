@@ -9,10 +9,10 @@
 //! writer. Both kinds of edge go through a tree of waypoints ([`below`]). A transaction with an
 //! unknown outcome counts as committed if some read saw it.
 //!
-//! If all increments have the same sign, sorting the read results gives the version order. One
-//! waypoint represents all writers between two consecutive values. The waypoint has `rw` edges from
-//! readers of the older value and `wr` edges to readers of the newer value. Each path through it
-//! therefore has one anti-dependency. If two transactions read the same value and both increment
+//! If all increments have the same sign, sorting the values that were read gives the version order.
+//! One waypoint represents all writers between two consecutive values. The waypoint has `rw` edges
+//! from readers of the older value and `wr` edges to readers of the newer value. Each path through
+//! it therefore has one anti-dependency. If two transactions read the same value and both increment
 //! it, that is a lost update.
 //!
 //! These rules cannot prove that a serial order exists, so [`placing`] searches for such an order.

@@ -16,7 +16,7 @@ use crate::consistency::{Anomaly, AnomalySet, ruled_out};
 use crate::graph::cycles::Edge;
 use crate::graph::{Kinds, PROCESS, REALTIME, RW, WR, WW};
 
-/// Names the transactions of a finding T1, T2 and so on.
+/// Assigns the labels T1, T2 and so on to a finding's transactions.
 #[derive(Debug, Default)]
 pub(crate) struct Labels {
     /// The transactions in cycle order, as shown in diagrams.
@@ -102,11 +102,11 @@ pub(crate) fn proof(cycle: &[Explained]) -> Vec<String> {
             edge.reason.why, edge.from, edge.to
         )
     };
-    let conclusion = "no order of the transactions satisfies all of these".to_owned();
+    let conclusion = "no order of the transactions satisfies all of these constraints".to_owned();
     cycle.iter().map(step).chain([conclusion]).collect()
 }
 
-/// The transactions to blame for a cycle. Prefers transactions that missed a write, if any did.
+/// The transactions to blame for a cycle. Prefers transactions that missed a write.
 pub(crate) fn culprits(cycle: &[Explained]) -> Vec<TxnId> {
     let has_miss = cycle.iter().any(|edge| edge.step.kind == RW);
     let is_blamed =

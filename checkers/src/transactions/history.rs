@@ -246,7 +246,6 @@ impl<D: Datatype> History<D> {
         }
     }
 
-    /// Appends the micro-operations of an event.
     fn lower(&mut self, op: &Op, txn: TxnId, results: bool) -> Result<(u32, u32), OpError> {
         let first = self.mops.len() as u32;
         // Validate everything first, so that a rejected event stores no read results.

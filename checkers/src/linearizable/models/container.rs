@@ -77,14 +77,12 @@ impl Contents for BTreeSet<Vec<Element>> {
 
 /// Where a container inserts and removes elements, if it is stored as a list.
 pub(crate) trait Line {
-    /// The position at which to insert `element`.
     fn place(held: &[Element], element: Element) -> usize;
 
     /// The position of the next element to take. `held` is not empty.
     fn next(held: &[Element]) -> usize;
 }
 
-/// The model of a container with layout `L`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct InLine<L>(PhantomData<L>);
 

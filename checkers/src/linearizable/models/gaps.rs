@@ -47,7 +47,7 @@ impl Gaps {
     }
 }
 
-/// Builds a contradiction for the operation `about`, listing `others` after `reason`.
+/// Builds a contradiction that blames `about`. Its message is `reason`, followed by `others`.
 pub(super) fn unexplained(about: u32, others: &[u32], reason: &str) -> Contradiction {
     let mut pieces = vec![Piece::text(reason)];
     for (i, other) in others.iter().enumerate() {

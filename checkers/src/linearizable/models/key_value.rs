@@ -3,10 +3,10 @@
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
 //! for a missing key. Nil is also treated as the empty string.
 //!
-//! To keep the search small, only prefixes of observed strings get their own state. Appends cannot
-//! turn any other value into an observed string, so all other values share one state,
-//! [`Held::Unseen`]. Without this rule, every order of concurrent appends would be a separate
-//! state.
+//! To keep the search small, a value gets its own state only if it is a prefix of an observed
+//! string. Appends cannot turn any other value into an observed string, so all other values share
+//! one state, [`Held::Unseen`]. Without this rule, every order of concurrent appends would be a
+//! separate state.
 
 use std::sync::{Arc, OnceLock};
 

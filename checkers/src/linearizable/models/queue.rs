@@ -151,11 +151,10 @@ pub(super) fn never_empty(items: &Items<'_>, gaps: &mut Gaps) -> Option<Contradi
     Some(unexplained(
         *take,
         &[],
-        "an element was present the whole time",
+        "at least one element was present throughout the call",
     ))
 }
 
-/// The position of the last event.
 pub(super) fn last(items: &Items<'_>) -> u32 {
     let ends = items
         .ops

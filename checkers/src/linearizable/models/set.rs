@@ -71,7 +71,8 @@ pub(crate) struct Sets {
     values: Interner,
 }
 
-/// The step limit per operation when checking one element. Past it, the whole set is searched.
+/// The step limit per operation when checking one element. If the limit is reached, the whole set
+/// is searched instead.
 const STEPS_PER_OP: u64 = 64;
 
 impl Vocabulary for Sets {

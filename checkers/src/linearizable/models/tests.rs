@@ -1,4 +1,4 @@
-//! Compares every model's search and direct method with brute force.
+//! Tests each model's search and direct method against a brute-force checker.
 
 mod planted;
 
@@ -322,7 +322,7 @@ fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
 
 fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
-    // Steps without `honest` may remove an element twice, so that violation is covered too.
+    // Steps without `honest` may remove an element twice, which tests duplicate removals.
     let ops = run(&vocabulary, steps, distinct());
     agree(&vocabulary, ops)?;
     agree(&vocabulary, run(&vocabulary, steps, repeated))?;

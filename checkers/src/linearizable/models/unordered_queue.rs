@@ -13,7 +13,7 @@ use crate::linearizable::vocabulary::Contradiction;
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct UnorderedQueue;
 
-/// The model of an unordered queue. Its state is the sorted list of elements.
+/// The state is the sorted list of elements.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Bag;
 

@@ -1,4 +1,4 @@
-//! Compares the search with brute force, and tests `--consistency sequential`.
+//! Tests the search against a brute-force checker, and tests `--consistency sequential`.
 
 use proptest::prelude::*;
 

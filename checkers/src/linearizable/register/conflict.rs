@@ -8,7 +8,7 @@ use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
 type Ops<'a> = &'a [Interval<RegisterOp>];
 
-/// These constants are values for [`Contradiction::fault`]. With these faults, the first piece of
+/// These constants are values for [`Contradiction::fault`]. For these values, the first piece of
 /// `reason` is a short clause for the summary, and the remaining pieces are the proof.
 pub(crate) const STALE: &str = "is stale";
 pub(crate) const UNWRITTEN: &str = "found a value that was never written";
@@ -92,7 +92,8 @@ fn early(
         Piece::text(" finished before the "),
         Piece::Operation(earlier),
         Piece::text(
-            " began. Each value is written only once, so their values require the opposite order",
+            " began. Each value is written only once, so these operations must have taken effect \
+             in the opposite order",
         ),
     ];
     if let Some(written) = first.written() {
@@ -156,7 +157,8 @@ fn crossed(
     }
     if a_end.is_some_and(|a_end| held(a_end) != stale || held(b_begin) != newer) {
         reason.push(Piece::text(format!(
-            ". Compare-and-sets link the values of those two operations to {newer} and {stale}"
+            ". The values of those two operations are linked to {newer} and {stale} by \
+             compare-and-set"
         )));
     }
     let source = |op: u32| {

@@ -125,8 +125,8 @@ impl<M: Model> Search<'_, M> {
         false
     }
 
-    /// Returns the supply's next unused operation after skipping `ahead` of them. Returns `None` if
-    /// that operation has not started by position `before`.
+    /// Returns the supply's next unused operation after skipping `ahead` unused operations. Returns
+    /// `None` if that operation has not started by position `before`.
     fn available(&self, supply: usize, ahead: usize, before: u32) -> Option<u32> {
         let supply = &self.indefinite[supply];
         let op = *supply.ops.get(supply.used + ahead)?;

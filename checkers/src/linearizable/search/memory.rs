@@ -4,7 +4,7 @@
 //! operations. A can do everything B can, because unused operations stay available and are
 //! optional. Equal indefinite operations form a *kind*. If there are few kinds, the set counts the
 //! used operations of each kind and treats dominated configurations as visited. This avoids
-//! visiting every combination of counts, which matters when a value has hundreds of such writes.
+//! visiting every combination of counts, which matters if there are hundreds of indefinite writes.
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 

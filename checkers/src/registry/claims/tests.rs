@@ -105,7 +105,7 @@ fn levels_of_registers_are_decided_by_their_axioms() {
     let mut recording = Recording::default();
     recording.call(0, "txn", txn(vec![micro("w", 1, 1), micro("w", 2, 1)]));
     recording.call(0, "txn", txn(vec![micro("w", 1, 2), micro("w", 2, 2)]));
-    // Seeing half of each transaction violates read atomic but not read committed.
+    // Seeing half of each transaction violates `read-atomic` but not `read-committed`.
     recording.call(1, "txn", txn(vec![micro("r", 1, 1), micro("r", 2, 2)]));
     let claims = [Model::ReadCommitted, Model::ReadAtomic];
     let report = check(&recording, "rw-register", &claims);

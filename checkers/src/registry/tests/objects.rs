@@ -304,7 +304,7 @@ fn a_bank_may_be_checked_by_its_order() {
     assert_eq!(judge("{0 6, 1 10}", Model::Serializable), Validity::Invalid);
 }
 
-/// Each model claimed for a bank gets its own verdict.
+/// Each consistency model claimed for a bank history gets its own verdict.
 #[test]
 fn each_bank_claim_gets_a_verdict() {
     let events: &[Event] = &[

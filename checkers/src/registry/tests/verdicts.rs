@@ -366,7 +366,7 @@ fn a_retried_value_belongs_to_the_successful_transaction() {
     }
 }
 
-/// A history that attempts no reads is valid. One whose reads all fail has an unknown verdict.
+/// A history that attempts no reads is valid. If every read fails, the verdict is `unknown`.
 #[test]
 fn a_history_without_reads_is_valid_and_says_so() {
     let mut recording = Recording::default();

@@ -63,7 +63,7 @@ impl Times {
         Times { taken }
     }
 
-    /// Whether the write of `older` had taken effect when `newer` began.
+    /// Whether the write by `older` had taken effect when `newer` began.
     fn is_before(&self, history: &History, key: u32, older: UnitId, newer: UnitId) -> bool {
         self.taken[history.write_id(key, older) as usize] < history.began(newer)
     }
@@ -165,8 +165,8 @@ impl<'h> Arbitration<'h> {
         Ok(())
     }
 
-    /// Orders each read's source after the other visible writes. Skips the sessions in `except`,
-    /// which must be sorted.
+    /// Orders the write that each read returned after the other visible writes. Skips the sessions
+    /// in `except`, which must be sorted.
     pub fn keep_read(
         &mut self,
         seen: &mut VisibleWrites<'_>,

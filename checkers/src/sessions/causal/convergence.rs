@@ -112,9 +112,9 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Finds reads that miss a write even though a unit in their causal past had read it. Ignores the
-/// writes that the reader's own session made or read, since other guarantees cover them. The result
-/// is sorted by unit.
+/// Finds reads that miss a write although a unit in the reader's causal past had read that write.
+/// Ignores the writes that the reader's own session made or read, since other guarantees cover
+/// them. The result is sorted by unit.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,

@@ -269,7 +269,7 @@ impl History {
         self.data.writers.of(key)
     }
 
-    /// A dense id for the write of `unit` to `key`.
+    /// A dense id for the write to `key` by `unit`.
     pub fn write_id(&self, key: u32, unit: UnitId) -> u32 {
         let place = self.writers(key).partition_point(|writer| *writer < unit);
         (self.data.writers.range(key).start + place) as u32

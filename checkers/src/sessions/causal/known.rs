@@ -194,7 +194,7 @@ impl LatestWrites {
         }
     }
 
-    /// Marks the writes that `unit` read as visible. If `unit` belongs to `session`, also marks the
+    /// Marks a write as visible if `unit` read it. If `unit` belongs to `session`, also marks the
     /// writes that `unit` made.
     #[inline]
     fn reveal(&mut self, history: &History, session: u32, unit: UnitId, rank: &[u32]) {

@@ -86,7 +86,7 @@ fn writes(history: &History, unit: UnitId, key: u32) -> bool {
     history.writes(unit).iter().any(|write| write.key == key)
 }
 
-/// Whether each read of `unit` returns the last write among `earlier`.
+/// Whether each read by `unit` returns the last write among `earlier`.
 fn explains(history: &History, earlier: &[UnitId], unit: UnitId) -> bool {
     history.reads(unit).iter().all(|read| {
         let mut writers = earlier.iter().rev().copied();
@@ -171,7 +171,7 @@ pub(crate) fn is_pram(history: &History) -> bool {
     each_session(history, |_| order(history, |_| false), false)
 }
 
-/// Whether every read of `unit` is at least as recent as the writes selected by `seen`.
+/// Whether every read by `unit` is at least as recent as the writes selected by `seen`.
 pub(crate) fn is_fresh(
     history: &History,
     unit: UnitId,

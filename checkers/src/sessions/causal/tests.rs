@@ -1,4 +1,4 @@
-//! Compares the checker with the definitions on small random histories.
+//! Tests the checker against the formal definitions, using small random histories.
 
 use proptest::prelude::*;
 

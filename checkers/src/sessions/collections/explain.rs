@@ -22,7 +22,7 @@ impl History {
             Some(_) => (
                 "aborted-read",
                 "Dirty read",
-                "though every add of it was reported as failed",
+                "though every attempt to add it was reported as failed",
             ),
             None => (
                 "thin-air-read",
@@ -136,9 +136,9 @@ impl History {
                     )
                 })
             }
-            Why::ReadBefore => format!("it saw an element whose add depends on {element}"),
+            Why::ReadBefore => format!("it saw an element that causally depends on {element}"),
             Why::Known => {
-                format!("it had added or seen {element}, or an element that depends on it")
+                format!("it had added or seen {element} or an element that depends on {element}")
             }
             Why::Shorter => {
                 format!("another read saw {element} and missed an element that this read saw")

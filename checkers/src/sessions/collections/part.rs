@@ -43,8 +43,8 @@ impl History {
         Ok(None)
     }
 
-    /// Finds another read that contains `add` and is no longer than `read`. Returns two units: the
-    /// writer of an element that only `read` contains, and the other reader.
+    /// Finds another read that contains `add` and has at most as many elements as `read`. Returns
+    /// two units: the writer of an element that only `read` contains, and the other reader.
     fn apart(&self, read: &Read, add: AddId, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let long = self.shown(read);
         for other in self
@@ -86,7 +86,7 @@ impl Shrinkable for History {
         (!key.is_nil()).then(|| key.to_string())
     }
 
-    /// Reads need no extra writers, because removing an add also removes its element from reads.
+    /// A read can be kept without its writers: removing an add removes its element from all reads.
     fn with_sources(&self, story: &[u32], _keys: &[u32]) -> Option<Vec<u32>> {
         reached(story.to_vec(), |_| [])
     }

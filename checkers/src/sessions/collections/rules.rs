@@ -245,8 +245,8 @@ impl Rules<'_> {
     }
 
     /// Returns `(session, n)` pairs. The read must include every element that the first `n` units
-    /// of `session` added. For monotonic reads and writes-follow-reads, it must include every
-    /// element that those units read instead.
+    /// of `session` added. For monotonic reads and writes-follow-reads, it must instead include
+    /// every element that those units read.
     fn must(&mut self, session: u32, read: &Read) -> Vec<(u32, u32)> {
         use Model::*;
         let history = self.history;

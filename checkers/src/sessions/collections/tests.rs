@@ -1,4 +1,4 @@
-//! Compares the checkers for sets and lists with brute force.
+//! Tests the set and list checkers against a brute-force checker.
 
 mod minimal;
 

@@ -1,4 +1,4 @@
-//! Compares the checker with naive implementations of the definitions, under each assumption. The
+//! Tests the checker against naive implementations of the definitions, under each assumption. The
 //! random histories include failed calls, unknown outcomes, overlapping calls and reads of nil.
 
 mod transactions;

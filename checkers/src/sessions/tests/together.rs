@@ -23,7 +23,7 @@ impl Together<'_> {
         self.claims.contains(&guarantee)
     }
 
-    /// The units whose writes a read of `unit` must have seen.
+    /// The units whose writes a read by `unit` must have seen.
     fn seen(&self, unit: UnitId) -> Vec<UnitId> {
         let history = &self.meant.history;
         let earlier = |of: UnitId| {
@@ -169,8 +169,8 @@ fn monotonic_reads_and_read_your_writes_can_conflict() {
     assert_eq!(
         report.findings[0].summary,
         "process 0 read 2 and then read 1 from key 1, but process 0 wrote 1 and then read 2 from \
-         key 1. The two writes were seen in opposite orders. Taken one at a time, read-your-writes \
-         and monotonic-reads allow this; together they do not"
+         key 1. The two writes were seen in opposite orders. Each of read-your-writes and \
+         monotonic-reads allows this on its own, but their combination does not"
     );
 }
 

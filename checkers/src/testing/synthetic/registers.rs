@@ -73,7 +73,6 @@ fn number(n: Option<i64>) -> Value {
 }
 
 impl Object for Registers {
-    /// A key and the call to run on that key.
     type Call = (usize, Call);
 
     fn generate(&mut self, random: &mut Random) -> (usize, Call) {

@@ -22,7 +22,7 @@ pub(super) fn reason(
         let (read, added) = read_beside(step.to, step.from)?;
         let (key, seen) = (history.key_text(read.key), history.seen_text(read));
         return Some(Reason {
-            why: format!("{to} saw {from}'s increment of {added} in key {key} = {seen}"),
+            why: format!("{to} read key {key} = {seen} and saw {from}'s increment of {added}"),
             key: Some(read.key),
         });
     }

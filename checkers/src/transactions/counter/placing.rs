@@ -374,7 +374,6 @@ impl<'a, 'h> Placing<'a, 'h> {
         Ok(true)
     }
 
-    /// Updates `furthest` if the current order is the longest so far.
     fn note_progress(&mut self) {
         if self.placed.len() > self.furthest.0 {
             let first = self.ready.iter().find(|(optional, ..)| !optional);
@@ -391,7 +390,7 @@ impl<'a, 'h> Placing<'a, 'h> {
         let (placed, stuck) = self.furthest;
         let summary = format!(
             "no order of the transactions{how} gives the sums that were read. The longest valid \
-             sequence includes {placed} of them and gets stuck at {}",
+             sequence includes {placed} of the transactions and gets stuck at {}",
             history.txn_name(stuck)
         );
         let details = json!({ "transactions": [history.txn_json(stuck)], "placed": placed });

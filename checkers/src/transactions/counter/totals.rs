@@ -89,7 +89,8 @@ impl Totals {
     }
 
     /// The minimum and maximum sum that `txn` can observe, excluding its `own` increments. A sum
-    /// includes all earlier increments and no later increments. Concurrent increments are optional.
+    /// includes every increment ordered before `txn` and none ordered after it. Concurrent
+    /// increments are optional.
     pub fn range(
         &self,
         history: &History<Counter>,

@@ -68,7 +68,7 @@ pub(crate) fn headline(
     (title, summary)
 }
 
-/// Names a cycle. `kinds` must start with `RW` if possible, and otherwise with `WW` if possible.
+/// Names a cycle. `kinds` must start with an `RW` edge if it has one, or else with any `WW` edge.
 fn title(kinds: &[Kinds]) -> &'static str {
     let only = |kinds: &[Kinds], mask: Kinds| kinds.iter().all(|kind| kind & mask != 0);
     match kinds {

@@ -1,4 +1,5 @@
-//! Checks a log by [layers] when the results of its operations reveal the order of its entries.
+//! Checks a log with the [layers] method when operation results reveal the order of its
+//! entries.
 //!
 //! The observed offsets must have no gaps, and each value must be appended only once. Otherwise the
 //! general search is used. Unobserved entries are ordered after all observed entries.

@@ -49,8 +49,8 @@ struct Stays {
     coverage: Coverage,
     /// The start of each element's pop.
     to: RangeMax,
-    /// The push starts of elements that are not yet candidates for the bottom. Each is stored as
-    /// `NEVER - start`, so that the maximum is the earliest start.
+    /// The start of the push, for each element that is not yet a candidate for the bottom. Each is
+    /// stored as `NEVER - start`, so that the maximum is the earliest start.
     push_start: RangeMax,
     /// The end of each candidate's pop. A candidate was pushed early enough to be at the bottom.
     pop_finish: RangeMax,

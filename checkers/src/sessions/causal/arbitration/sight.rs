@@ -5,7 +5,6 @@ use crate::sessions::causal::history::{History, UnitId};
 use crate::sessions::causal::known;
 use crate::sessions::causal::order::Clocks;
 
-/// A rule that defines which writes must be visible.
 #[derive(Debug, Clone, Copy)]
 pub enum Visibility<'c> {
     /// The session's own writes.
@@ -14,7 +13,7 @@ pub enum Visibility<'c> {
     OwnReads,
     /// Writes that the session has made or read.
     Own,
-    /// The session's own writes, the writes it has read, and their sessions' earlier writes.
+    /// The session's own writes, the writes it has read, and earlier writes by the same writers.
     Sessions,
     /// The session's own writes, and every write that some unit in the causal past has read.
     ReadBefore(&'c Clocks),
@@ -136,7 +135,8 @@ struct SeenOfKey {
 }
 
 impl Keys {
-    /// Makes visible the writes that `unit` made, read, or both, depending on `sight`.
+    /// Marks writes as visible. `sight` selects the writes that `unit` made, the writes that it
+    /// read, or both.
     fn reveal(&mut self, history: &History, sight: Visibility<'_>, unit: UnitId, is_own: bool) {
         let (shows_writes, shows_reads) = match sight {
             Visibility::OwnWrites | Visibility::Sessions | Visibility::Past(_) => (true, false),

@@ -1,4 +1,4 @@
-//! Compares the checker with the definitions on multi-key transactions.
+//! Tests the checker against the formal definitions, using multi-key transactions.
 
 use super::*;
 
