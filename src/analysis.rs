@@ -66,7 +66,7 @@ impl Request {
         Ok(Request {
             asked: Asked {
                 model,
-                // In virtual time, calls can be so fast that a guess would pick another unit.
+                // In virtual time, calls can be so fast that the time unit would be misdetected.
                 time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },
@@ -101,7 +101,7 @@ impl Request {
         }
     }
 
-    /// Creates the check, and the place where a model program records its failure.
+    /// Returns the check, and a cell that receives the error message if the model program fails.
     fn check(
         &self,
         model: &ModelKind,

@@ -133,7 +133,6 @@ impl<'a> Intake<'a> {
         Ok(())
     }
 
-    /// Reports the lines that the reader skipped.
     fn note_left_out(&mut self, reader: &OpReader) {
         if let Some(torn) = reader.torn_line() {
             let warning = format!("left out a line that was cut off: {torn}");
@@ -161,7 +160,6 @@ pub(super) struct Outcomes {
 }
 
 impl Outcomes {
-    /// The maximum number of distinct errors to count.
     const ERRORS_MAX: usize = 16;
 
     fn note(&mut self, op: &Op) {

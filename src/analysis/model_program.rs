@@ -17,7 +17,8 @@ use crate::names;
 
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 pub const ANSWER_BYTES_MAX: u64 = 16 << 20;
-/// The search normally stops itself when its time is up. A slow model is cut off this much later.
+/// The search normally stops itself when its time is up. A slow model program gets this grace
+/// period before we stop waiting for it.
 const OVERTIME: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize)]
@@ -55,7 +56,7 @@ pub struct ModelProgram {
     requests: Sender<String>,
     answers: Receiver<String>,
     deadline: Option<Instant>,
-    /// Set if the program is at fault. Running out of the time budget is not a fault.
+    /// Set if the program misbehaved, but not if the time budget ran out.
     pub failure: Arc<OnceLock<String>>,
 }
 

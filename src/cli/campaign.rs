@@ -22,14 +22,15 @@ use crate::verdict::Exit;
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.35;
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
-/// Longer than the default timeout, because a client program is restarted after each timeout.
+/// Client programs get a longer timeout than the default, because each timeout restarts them.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
 const PAGE: &str = "report.html";
 
-/// Test a target's workloads, faults and settings, and write one report
+/// Test a target under many workloads, faults and settings, and write one report
 ///
 /// Runs the most promising combinations first, and shrinks the first finding of each kind. Once a
-/// non-default setting causes a violation, its remaining combinations are skipped.
+/// non-default setting causes a violation, the remaining combinations with that setting are
+/// skipped.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -52,8 +53,8 @@ pub struct CampaignArgs {
     #[arg(long, short, value_delimiter = ',')]
     workload: Vec<String>,
 
-    /// Faults, comma-separated [default: partitioning, pausing and killing the leader, killing all
-    /// nodes, and the target's custom faults]
+    /// Faults, comma-separated [default: partition, pause and kill the leader; kill all nodes; and
+    /// any custom faults of the target]
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
 

@@ -54,8 +54,9 @@ pub struct CheckArgs {
     #[arg(long, value_delimiter = ',', value_name = "MODEL", value_parser = typed::consistency)]
     consistency: Vec<Consistency>,
 
-    /// Guarantees to assume when ordering the writes to a register. Use linearizable-writes or
-    /// one-order to check session guarantees; use the other values to check transactions
+    /// Assumptions that help the checker infer the order of writes to a register. Use
+    /// linearizable-writes or one-order to check session guarantees; use the other values to check
+    /// transactions
     #[arg(long, value_delimiter = ',',
           value_parser = PossibleValuesParser::new(Assume::NAMES))]
     assume: Vec<String>,
@@ -64,12 +65,12 @@ pub struct CheckArgs {
     #[arg(long, value_parser = PossibleValuesParser::new(FORMATS.iter().map(|f| f.name)))]
     format: Option<String>,
 
-    /// The initial value of each register, or `unknown` to use the first value read. For bank, the
-    /// total of all accounts
+    /// The initial value of each register, or `unknown` to use the first value read. For the bank
+    /// model, the total balance of all accounts
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     init: Option<String>,
 
-    /// Treat values as [key, value] pairs with independent keys [default: detect]
+    /// Treat values as [key, value] pairs, and check each key separately [default: detect]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     independent: Option<bool>,
 
@@ -100,11 +101,12 @@ pub struct CheckArgs {
     #[arg(long)]
     witness: bool,
 
-    /// Measure the staleness of register reads, in writes and in time, per node and per fault
+    /// Measure how stale register reads are (writes missed and time elapsed), by node and by fault
     #[arg(long)]
     staleness: bool,
 
-    /// Emulate another tool's options, output and exit codes; put its options after its name
+    /// Emulate another tool's options, output and exit codes; the tool's own options must follow
+    /// TOOL
     #[arg(long = "as", value_name = "TOOL", value_parser = ["elle-cli"])]
     tool: Option<String>,
 
@@ -113,7 +115,7 @@ pub struct CheckArgs {
           value_parser = crate::duration::parse)]
     budget: Duration,
 
-    /// Skip and report unreadable lines; if any are skipped, the verdict cannot be valid
+    /// Skip and report unreadable lines; if any are skipped, the verdict is at best `unknown`
     #[arg(long)]
     skip_bad_lines: bool,
 
@@ -121,7 +123,7 @@ pub struct CheckArgs {
     #[arg(long)]
     drop_torn_line: bool,
 
-    /// Accept operations without a process, and completions without an invocation
+    /// Accept operations that lack a process id, and completions that lack an invocation
     #[arg(long)]
     lenient: bool,
 

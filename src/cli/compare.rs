@@ -19,9 +19,9 @@ use crate::verdict::Exit;
 /// Run several stores under the same workload and faults, and compare consistency and cost
 ///
 /// Each store is checked against the consistency models available for the workload, regardless of
-/// what the store promises. The table shows the strongest model that held, the staleness of reads,
-/// availability and latency. Availability and latency are reported for three situations: without
-/// faults, under faults, and on the minority side of a partition.
+/// what the store promises. The table shows the strongest model that held, along with read
+/// staleness, availability and latency. Availability and latency are reported for three situations:
+/// without faults, under faults, and on the minority side of a partition.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -49,7 +49,7 @@ struct ElleCli {
     #[arg(short, long, value_parser = PossibleValuesParser::new(MODELS.map(|(name, _)| name)))]
     model: Option<String>,
 
-    /// File format; always detected from the content
+    /// Ignored, because the file format is always detected from the content
     #[arg(short, long, value_parser = ["edn", "json"])]
     format: Option<String>,
 

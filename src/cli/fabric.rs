@@ -16,7 +16,7 @@ pub enum FabricArg {
     Loopback,
 }
 
-/// Excludes no faults. This build cannot run plans, so the host that runs them is unknown.
+/// Excludes no faults. This build cannot run plans, so we do not know which host will run them.
 #[cfg(not(can_run))]
 pub fn cannot(_: Option<FabricArg>) -> Vec<&'static str> {
     Vec::new()

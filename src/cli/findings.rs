@@ -14,10 +14,10 @@ use crate::gate::seeds::{SeedList, Seeds};
 use crate::report::{findings as text, gate};
 use crate::verdict::Exit;
 
-/// Reproduce known results for real databases, and print the command for each
+/// Reproduce known results for real databases, and print the command behind each result
 ///
-/// Some databases lose acknowledged writes; others keep their guarantees. docs/findings.md lists
-/// the results. Install each database first, or pass the path of its binary with --versions.
+/// Some databases lose acknowledged writes; others keep their guarantees. The results are listed in
+/// docs/findings.md. Install each database first, or pass the path of its binary with --versions.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -27,9 +27,9 @@ enum FixtureCommand {
 
 /// Create a regression test from a run with a safety violation
 ///
-/// Removes operations for as long as the verdict and its anomalies stay the same. Writes the
-/// remaining history to NAME.jsonl. NAME.md describes the violation and contains the original run
-/// command, the check command and its output.
+/// Removes as many operations as it can without changing the verdict or the anomalies found. Writes
+/// the remaining history to NAME.jsonl. NAME.md describes the violation and contains the original
+/// run command, the check command and its output.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -17,7 +17,8 @@ use crate::report::gate as text;
 /// Run a test matrix and fail on any unexpected result
 ///
 /// The gate file lists combinations of `run` options, their seeds, and the expected result: either
-/// a valid run, or a known anomaly that must still occur. Runs that go as expected are deleted.
+/// a valid run, or a known anomaly that must still occur. A run's files are deleted if its result
+/// is as expected.
 #[derive(Args)]
 #[command(
     args_conflicts_with_subcommands = true,

@@ -60,7 +60,6 @@ struct Row {
     /// The command that reproduces a bug.
     #[serde(skip_serializing_if = "Option::is_none")]
     command: Option<String>,
-    /// The versions of a target that were tested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
     /// Whether a target's programs are on this machine.

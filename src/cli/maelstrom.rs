@@ -62,7 +62,7 @@ pub struct MaelstromArgs {
     #[arg(long, value_delimiter = ',', value_name = "FAULTS")]
     nemesis: Vec<String>,
 
-    /// Mean length of a fault and of the gap before it, in seconds
+    /// Mean duration of each fault, and mean time between faults, in seconds
     #[arg(long, default_value = "10", value_name = "TIME", value_parser = duration::parse)]
     nemesis_interval: Duration,
 
@@ -81,7 +81,7 @@ pub struct MaelstromArgs {
     #[arg(long)]
     seed: Option<u64>,
 
-    /// Run this many times with consecutive seeds; the worst run sets the exit code
+    /// Repeat the test N times with consecutive seeds; the worst run sets the exit code
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     test_count: u32,
 

@@ -25,7 +25,7 @@ use crate::verdict::Exit;
 /// Options for running and reporting a matrix.
 #[derive(Args)]
 pub struct MatrixOptions {
-    /// Run only one shard of the runs; 2/4 is the second of four shards
+    /// Split the runs into N shards and execute only shard I, such as 2/4
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
 
@@ -41,8 +41,9 @@ pub struct MatrixOptions {
     #[arg(long)]
     pub list: bool,
 
-    /// Start no new runs after this time. Any spare time is spent shrinking new unexpected
-    /// violations, then running more seeds of open-ended cases
+    /// Start no new runs after this time. If the runs finish early, use the remaining time to
+    /// shrink new unexpected violations, and then to run more seeds for cases with an open-ended
+    /// seed range
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     pub time_limit: Option<Duration>,
 
@@ -90,7 +91,7 @@ pub fn check(case: &Case) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.outline(case.seeds.first())
 }
 
-/// Generates a case's plan. Random fault mixes exclude the families in `cannot`.
+/// Generates a case's plan. `cannot` lists the fault families to exclude from random mixes.
 pub fn plan(case: &Case, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.plan(seed, cannot)
 }

@@ -18,7 +18,7 @@ pub struct NewArgs {
 
 #[derive(Subcommand)]
 enum Starter {
-    /// Write the skeleton of a client program; you add the calls to your store
+    /// Write the skeleton of a client program, for you to fill in with code that calls your store
     Client {
         /// The client's language
         #[arg(long, value_enum, default_value = "python")]
@@ -58,7 +58,8 @@ pub fn main(args: &NewArgs) -> CommandResult {
         outln!("wrote {}", path.display());
     }
     outln!(
-        "Add the calls to your store in {}. Its header shows what to put in your target file.",
+        "Edit {} so that it calls your store. The comment at the top shows what to put in your \
+         target file.",
         files[0].0
     );
     Ok(Exit::Valid)

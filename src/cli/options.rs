@@ -58,9 +58,9 @@ pub struct PlanOptions {
     #[arg(long, value_delimiter = ',', value_name = "MODEL", value_parser = typed::consistency_name)]
     consistency: Vec<String>,
 
-    /// Faults to inject, comma-separated, such as partition,kill,pause. A fault can name its nodes:
-    /// kill:leader, pause:n1+n3, partition:n1>n2. `all` picks a random mix for each seed. See
-    /// `faultbench list` for all faults
+    /// Faults to inject, comma-separated, such as partition,kill,pause. To choose the affected
+    /// nodes, add them after a colon: kill:leader, pause:n1+n3, partition:n1>n2. `all` picks a
+    /// random mix for each seed. See `faultbench list` for all faults
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
 
@@ -78,7 +78,7 @@ pub struct PlanOptions {
     )]
     network: Conditions,
 
-    /// Let the faults of different nemeses overlap instead of taking turns
+    /// Let different kinds of fault overlap, instead of injecting them one at a time
     #[arg(long)]
     overlap: bool,
 
@@ -132,7 +132,7 @@ impl PlanSource {
         })
     }
 
-    /// The plan for one seed. Random fault mixes exclude the families in `cannot`.
+    /// The plan for one seed. `cannot` lists the fault families to exclude from random mixes.
     pub fn plan(&self, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
         self.drawn(seed, cannot, Plan::draw)
     }
@@ -371,7 +371,8 @@ impl PlanOptions {
         }
     }
 
-    /// Generates the plan for one seed. Random fault mixes exclude the families in `cannot`.
+    /// Generates the plan for one seed. `cannot` lists the fault families to exclude from random
+    /// mixes.
     pub fn plan(&self, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
         self.drawn(seed, cannot, Plan::draw)
     }

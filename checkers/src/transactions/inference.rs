@@ -140,8 +140,8 @@ pub(crate) enum Origin {
     Nobody,
 }
 
-/// The first position in a key's version order whose element came from an aborted transaction, and
-/// the first whose element was never written.
+/// Two positions in a key's version order: the first element from an aborted transaction, and the
+/// first element that no transaction wrote.
 #[derive(Debug, Default)]
 pub(crate) struct Uncommitted {
     pub aborted: Option<u32>,

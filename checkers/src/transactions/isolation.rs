@@ -45,7 +45,7 @@ impl Level {
     ];
 }
 
-/// Finds violations of `level`, excluding misreads.
+/// Finds violations of `level`, other than reads that are invalid on their own.
 pub fn violations(
     history: &History,
     level: Level,

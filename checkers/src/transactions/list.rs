@@ -41,7 +41,7 @@ pub(crate) struct List {
     at_end: Vec<(TxnId, Kinds)>,
     /// Transactions with a committed append that was never read.
     unread: Vec<TxnId>,
-    /// Transactions that read and then appended, with the length they read.
+    /// Transactions that read and then appended, each with the length of the list it read.
     updates: Vec<(u32, TxnId)>,
 }
 
@@ -236,7 +236,7 @@ impl List {
         {
             let codes = &inference.history.codes;
             let what = format!(
-                ", an uncommitted state of a transaction that appended {} and then {}",
+                ", an uncommitted state written by a transaction that appended {} and then {}",
                 codes.text(*last),
                 codes.text(next.value)
             );

@@ -1,8 +1,8 @@
 //! Shrinks a history to a minimal example of an anomaly.
 //!
-//! Removing transactions and keys cannot make a valid history invalid, as long as each read keeps
-//! its source. [`shrink`] checks such sub-histories. It accepts a sub-history that reproduces the
-//! original anomaly without introducing new anomalies.
+//! Removing transactions and keys cannot make a valid history invalid, as long as we keep the
+//! writer of every value that is read. [`shrink`] checks such sub-histories. It accepts a
+//! sub-history that reproduces the original anomaly without introducing new anomalies.
 
 use rustc_hash::FxHashMap;
 

@@ -202,7 +202,7 @@ impl Levels<'_> {
         let mut left = edges.to_vec();
         sort_by_number(&mut left, |edge| components.of[edge.to as usize].into());
         let mut closed: Vec<Edge> = Vec::new();
-        // One cycle per component is enough, so skip a component's edges once it has one.
+        // One cycle per component is enough, so skip components with a known cycle.
         let mut answered = vec![false; parts.sizes.len()];
         let mut answers = 0;
         for batch in left.chunks(PAIRS_MAX) {

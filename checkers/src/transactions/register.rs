@@ -256,7 +256,7 @@ impl Register {
             Case {
                 summary: format!(
                     "the values {} of key {key} were seen in contradictory orders, given the \
-                     assumed ordering of each key",
+                     per-key ordering that was assumed",
                     named.join(", ")
                 ),
                 txns: writers.take(NAMED_MAX).collect(),
@@ -346,7 +346,6 @@ fn origin(read: &Mop, inference: &mut Inference<Register>) {
     }
 }
 
-/// Whether any micro-operation in `own` wrote `value`.
 fn wrote(own: &[u32], value: Code, inference: &Inference<Register>) -> bool {
     let mut own = own.iter().map(|number| inference.mop(*number));
     own.any(|mop| mop.kind == MopKind::Write && mop.value == value)

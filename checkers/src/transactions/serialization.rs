@@ -22,8 +22,9 @@ use crate::transactions::isolation::search::decide;
 /// For histories of up to this many micro-operations, checking every model takes milliseconds.
 const MOPS_SHORT_MAX: usize = 1 << 12;
 
-/// The step budget for unclaimed models. A short history gets a fixed budget. A longer history gets
-/// a fraction of the steps used so far. After a violation, it gets the larger of the two.
+/// The step budget for *unclaimed* models, which the user did not ask to check. A short history
+/// gets a fixed budget. A longer history gets a fraction of the steps used so far. If a violation
+/// was found, the larger of these two budgets applies.
 const STEPS_UNCLAIMED_MAX: u64 = 1 << 22;
 const STEPS_UNCLAIMED_SHARE: u64 = 4;
 
@@ -183,7 +184,8 @@ pub(crate) fn prove_by_order<'h, D: Datatype>(
     Some(evidence)
 }
 
-/// Tries to prove the claims by their axioms alone. Returns `None` if an axiom is missing or fails.
+/// Tries to prove the claims by their axioms alone. Returns `None` if a claimed model has no axiom,
+/// or if the history violates one.
 pub(crate) fn prove_by_axioms<'h, D: Datatype>(
     history: &'h History<D>,
     claims: &'h [Model],

@@ -45,8 +45,8 @@ struct SetRead {
     precedes_add: bool,
 }
 
-/// A transaction with several adds. A read that includes `first` but not `last` saw only part of
-/// it.
+/// A transaction with several adds. A read that includes `first` but not `last` saw only some of
+/// those adds.
 #[derive(Debug, Clone, Copy)]
 struct Torn {
     txn: TxnId,
@@ -72,7 +72,7 @@ pub(crate) struct Set {
     seen: Vec<SetRead>,
     /// Pairs of set size and reader.
     readers: Vec<(u32, TxnId)>,
-    /// Transactions that read and then added, with the size they read.
+    /// Transactions that read and then added, each with the size of the set it read.
     updates: Vec<(u32, TxnId)>,
     uncommitted: Uncommitted,
     /// Transactions with a committed add that was never read.
@@ -338,7 +338,7 @@ impl Set {
         inference.uncommitted_read(read, shown, size.map(|_| &self.uncommitted));
         if let Some(torn) = size.and_then(|size| self.torn_at(size)) {
             let what = format!(
-                ", an uncommitted state of a transaction that added {} and {}",
+                ", an uncommitted state written by a transaction that added {} and {}",
                 codes.text(torn.first),
                 codes.text(torn.last)
             );
@@ -409,7 +409,7 @@ impl Set {
         sources.clone_from(writers);
     }
 
-    /// A transaction that is only partly visible in the set of this size.
+    /// Finds a transaction that has only some of its adds in the chain's set of this size.
     fn torn_at(&self, size: u32) -> Option<Torn> {
         let begun = self.torn.partition_point(|(from, _)| *from <= size);
         let (_, torn) = self.torn[..begun].last()?;

@@ -1,4 +1,4 @@
-//! Tests transactions against brute force, simulated isolation levels and hand-written histories.
+//! Tests the checkers against brute force, simulated isolation levels and hand-written histories.
 
 mod arbitrary;
 mod axioms;
@@ -181,7 +181,7 @@ const SEARCHED: [(Model, Form, Keeps); 7] = [
     (Prefix, Form::Prefix, Keeps::Nothing),
 ];
 
-/// Compares the checker's verdicts with a brute-force search over all orders.
+/// Tests the checker's verdicts against a brute-force search over all orders.
 fn matches_brute_force(recording: &Recording, vocabulary: Vocabulary) -> Result<(), TestCaseError> {
     for (claim, form, keeps) in SEARCHED {
         let report = judged(recording, vocabulary, claim);

@@ -36,7 +36,6 @@ fn ordered<D: Datatype>(inference: &mut Inference<D>, meter: &mut Meter) -> Resu
 }
 
 impl<'h, D: Datatype> Evidence<'h, D> {
-    /// Searches the inferred graph for cycles.
     pub fn gather(mut inference: Inference<'h, D>, claims: &'h [Model], meter: &mut Meter) -> Self {
         let mut evidence = Evidence::new(inference.history, claims);
         evidence.dependencies = inference.builder.edges();
@@ -165,13 +164,13 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             ));
         } else if let Some(model) = self.claims.iter().find(partly) {
             report.doubt(format!(
-                "no anomaly rules {} out, but that does not prove it holds",
+                "found no violation of {}, but that does not prove it holds",
                 model.name()
             ));
         }
     }
 
-    /// If finding no anomalies is not enough to prove the claims, returns the reason.
+    /// Returns the reason, if any, why the absence of anomalies does not prove the claims.
     fn doubt(&self) -> Option<String> {
         // Check the budget first, because running out can cause any of the conditions below.
         if let Some((what, exhausted)) = self.cut_short {

@@ -15,7 +15,8 @@ use crate::gate::summary::Summary;
 /// Combine the results of a gate's shards into one verdict
 ///
 /// Copies each shard's results and saved runs into the --store directory. A run that was repeated
-/// counts once. To include results that are already in --store, also pass that directory as a DIR.
+/// counts once. To include results that are already in --store, add that directory to the DIR
+/// arguments.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -25,7 +25,7 @@ use crate::gate::summary::{RunOutcome, Summary};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How many polls of the engine may fail in a row before faultbench gives up.
+/// How many polls of the scheduler may fail in a row before faultbench gives up.
 const FAILED_POLLS_MAX: u32 = 60;
 
 /// The number of log lines to show for a worker that ended early.

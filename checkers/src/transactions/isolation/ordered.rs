@@ -22,8 +22,8 @@ use crate::sessions::causal::order::{self, Clocks, ranks};
 /// Maximum number of stale reads that `in_sessions` reports.
 const STALE_MAX: usize = 16;
 
-/// Finds violations of `level`, excluding misreads. `versions` is the version order, as sorted
-/// constraints.
+/// Finds violations of `level`, other than reads that are invalid on their own. `versions` is the
+/// version order, as sorted constraints.
 pub(crate) fn violations(
     history: &History,
     level: Level,

@@ -28,9 +28,9 @@ pub(crate) enum Form {
     Prefix,
 }
 
-/// The source of a read of the initial value.
+/// A placeholder source for reads that returned the initial value.
 pub(crate) const INIT: u32 = u32::MAX;
-/// The source of a blind write, whose transaction did not read the key.
+/// A placeholder source for blind writes, where the transaction did not read the key.
 pub(crate) const NOTHING: u32 = u32::MAX - 1;
 
 /// A transaction's external read and final write of one key.

@@ -70,7 +70,7 @@ fn units(evidence: &Evidence<List>) -> causal::History {
                 accesses.push(recorder.read(&number(mop.key), &last));
             }
         }
-        // Writes become visible only at commit, so they can come last.
+        // Writes become visible only at commit, so they can be listed after all the reads.
         let writes = mops().filter(|mop| mop.kind == MopKind::Write);
         accesses.extend(writes.map(|mop| recorder.write(&number(mop.key), &number(mop.value))));
         let span = Span {

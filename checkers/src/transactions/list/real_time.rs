@@ -22,7 +22,8 @@ struct Touch {
 }
 
 impl List {
-    /// Reports the first transaction that saw a shorter list than an already completed one did.
+    /// Reports the first transaction that saw a stale list, meaning that an already completed
+    /// transaction had seen or written a longer list.
     pub(super) fn check_real_time(
         &self,
         key: u32,

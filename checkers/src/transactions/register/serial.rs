@@ -19,7 +19,7 @@ use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{NOBODY, Store, Touch};
 
-/// The search may run `RUNS_MAX` transactions per completion so far, plus `RUNS_MORE` in total.
+/// After `n` completions, the search may have run `RUNS_MAX * n + RUNS_MORE` transactions.
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 
@@ -45,7 +45,7 @@ struct Run<'h> {
     /// Transactions that were invoked but have not run.
     open: Vec<TxnId>,
     begun: usize,
-    /// Committed transactions in completion order. The first `ended` have been handled.
+    /// Committed transactions in completion order. `committed[..ended]` has been handled.
     committed: Vec<TxnId>,
     ended: usize,
     choices: Vec<Decision>,
@@ -113,7 +113,7 @@ impl<'h> Run<'h> {
         }
     }
 
-    /// Whether `txn` can run now, with no alternative order to try later.
+    /// Whether `txn` can run now without creating a backtracking point.
     fn may_run_at_once(&self, txn: TxnId) -> bool {
         let mut touches = self.store.touches.of(txn).iter();
         !touches.any(|touch| self.store.is_open(touch)) && self.store.can_run(txn)

@@ -9,7 +9,6 @@ const CLAIMS: [Model; 4] = [
     TransactionalCausal,
 ];
 
-/// Whether axioms alone prove the claim.
 fn is_proven(recording: &Recording, claim: Model, sessions_only: bool) -> bool {
     let params = Params {
         consistency: vec![claim],

@@ -1,4 +1,5 @@
-//! Compares weak isolation levels of lists with a brute-force search over commit orders.
+//! Tests the list checker's verdicts at weak isolation levels against a brute-force search over
+//! commit orders.
 
 use std::collections::HashMap;
 
@@ -17,7 +18,7 @@ struct Order {
     placed: Vec<usize>,
     /// Each key's writers and their appends.
     lists: HashMap<i64, Vec<(usize, Vec<i64>)>>,
-    /// The transactions that each placed transaction saw.
+    /// For each transaction in the order so far, the transactions that it saw.
     seen: HashMap<usize, Vec<usize>>,
     /// Reads that miss their own transaction's appends. Each must still be a prefix of its list.
     shown: Vec<(i64, Vec<i64>)>,

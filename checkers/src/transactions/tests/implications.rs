@@ -24,7 +24,8 @@ fn answers(
     consistency.into_iter().zip(validities).collect()
 }
 
-/// If a model fails, all stronger models fail. Claiming a model alone gives the same verdict.
+/// If a model fails, all stronger models fail. A model gets the same verdict when it is the only
+/// one claimed.
 fn fit_together(
     recording: &Recording,
     vocabulary: Vocabulary,

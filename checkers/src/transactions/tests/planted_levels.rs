@@ -75,7 +75,7 @@ fn assert_satisfied_models_pass(vocabulary: Vocabulary) {
             let recording = simulate(planted_shape(level, vocabulary, seed, TXNS));
             let report = judged(&recording, vocabulary, keeps);
             let is_kept = match report.validity {
-                // Reads may leave some writers unordered.
+                // Reads may not reveal the order of all writers.
                 Validity::Unknown => keeps == ConsistentView,
                 validity => validity == Validity::Valid,
             };
@@ -153,7 +153,8 @@ fn histories_have_repeated_reads_and_reads_of_own_writes() {
 }
 
 /// Counter checks are incomplete, but never report a false violation. Proving a model requires a
-/// serial order. Violations are found through bounds or the order of the values read.
+/// serial order. Violations are found when a sum is out of bounds, or when values are read in an
+/// impossible order.
 #[test]
 fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     for (level, keeps, broken) in PLANTED {

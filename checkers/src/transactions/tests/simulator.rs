@@ -20,7 +20,7 @@ pub(super) enum Level {
     ParallelSnapshotIsolation,
     /// Each read sees the last commit; writers lock their keys.
     ReadCommitted,
-    /// Each read sees everything; writers lock their keys.
+    /// Reads also see uncommitted writes; writers lock their keys.
     ReadUncommitted,
     /// Nothing is locked.
     Nothing,

@@ -105,7 +105,7 @@ fn registers_start_at_nil() {
     }
 }
 
-/// Equal numbers of processes and committed transactions do not imply one transaction per session.
+/// Two processes and two commits need not mean one commit per session: here, process 0 has both.
 #[test]
 fn a_failed_transaction_does_not_disable_session_order() {
     let mut recording = Recording::default();

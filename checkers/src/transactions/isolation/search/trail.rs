@@ -57,8 +57,9 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Backtracks to `level`. The trail is not sorted by level, so this can undo literals that
-    /// should stay. Reassigns those literals and returns any resulting conflict.
+    /// Backtracks to `level`. The trail is not sorted by level, so backtracking can undo literals
+    /// that should stay assigned. This method reassigns those literals and returns any resulting
+    /// conflict.
     pub(super) fn back_to(
         &mut self,
         level: u32,
