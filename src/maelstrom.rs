@@ -57,7 +57,7 @@ pub const FAMILIES: [&str; 7] = [
 ];
 
 /// The share of calls that start together with the previous call. With fast-forwarding, a call may
-/// take no time at all, so calls would otherwise never overlap, and races would stay hidden.
+/// take no time at all. Such calls can race only if they start together.
 const SIMULTANEOUS_SHARE: f64 = 0.25;
 
 /// How long the nodes get to converge before the final reads, as in Maelstrom.
@@ -69,7 +69,7 @@ pub fn nemesis(text: &str) -> Result<Request, String> {
     match names::find(family, FAMILIES) {
         Some(_) => text.parse(),
         None => Err(format!(
-            "Maelstrom nodes have no nemesis {family:?}; choose from {}",
+            "there is no nemesis {family:?} for Maelstrom nodes; choose from {}",
             FAMILIES.join(", ")
         )),
     }
@@ -79,7 +79,8 @@ pub fn plan(setting: Setting, timing: &Timing) -> Result<Plan, String> {
     let workload = Options::of(&setting)?.exercise(&setting)?;
     let mut plan =
         Plan::outline(setting, timing).map_err(|error| measures::reworded(&error.to_string()))?;
-    // Drop node lists with n0: run listings number nodes from n1 and could not parse the setting.
+    // Save `pause:n0` as `pause`. The code that lists saved runs numbers nodes from n1, so it would
+    // fail to parse `n0`.
     for request in &mut plan.setting.nemesis {
         if let Some((fault, nodes)) = request.to_string().rsplit_once(':')
             && nodes.contains("n0")
@@ -111,7 +112,7 @@ pub fn adopt_names(plan: &Path) -> bool {
     struct Head {
         setting: serde_json::Value,
     }
-    // Reading a pipe would consume the plan.
+    // Inspect only regular files, because a plan in a pipe can be read only once.
     let file = plan.is_file().then(|| File::open(plan).ok()).flatten();
     let head = file.and_then(|file| serde_json::from_reader(BufReader::new(file)).ok());
     let is_maelstrom = head.is_some_and(|head: Head| head.setting["target"] == TARGET);

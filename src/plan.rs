@@ -33,7 +33,6 @@ use schedule::{FaultTiming, PlannedFault};
 use script::Script;
 use virtual_time::VirtualTime;
 
-/// The version of the plan's file format.
 pub const PLAN_VERSION: u32 = 2;
 
 /// The inputs from which a plan is generated.
@@ -55,14 +54,14 @@ pub struct Setting {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, PathBuf>,
     pub nodes: usize,
-    /// The target does not report a leader.
+    /// True if the target does not report a leader.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leaderless: bool,
     pub workload: String,
     /// The definition of a workload that comes from the target file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom_workload: Option<CustomWorkload>,
-    /// Replaces the workload's model: the name of a built-in model, or the path of a program.
+    /// Overrides the workload's model with a built-in model (by name) or a program (by path).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
     /// The consistency models to check. If empty, the workload's defaults apply.

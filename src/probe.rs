@@ -11,7 +11,6 @@ use crate::results::Results;
 use crate::store::RunDir;
 use crate::targets::json;
 
-/// The result of probing one workload.
 #[derive(Debug, Serialize)]
 pub struct Probed {
     pub workload: String,

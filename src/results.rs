@@ -95,8 +95,8 @@ pub struct Messages {
     pub between_servers: u64,
     /// `between_servers` divided by the number of client operations.
     pub per_op: f64,
-    /// Whether latencies measure how long reads missed an acknowledged element. Otherwise they are
-    /// the response times of the slowest kind of operation.
+    /// If true, latencies measure the time from an element's acknowledgment until all reads return
+    /// it. If false, they are the response times of the slowest kind of operation.
     pub is_stable_latency: bool,
     pub latency_median_ms: Option<u64>,
     pub latency_max_ms: Option<u64>,
@@ -107,7 +107,7 @@ pub struct Messages {
     pub real_time_ms: u64,
 }
 
-/// How long things took, in milliseconds.
+/// The durations of a run's stages, in milliseconds.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Times {
     /// From the start of faultbench to the first operation.

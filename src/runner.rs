@@ -90,7 +90,6 @@ impl RunContext {
     }
 }
 
-/// The components that a run is built from.
 pub struct RunInputs {
     pub system: Arc<dyn System>,
     /// Where faults are injected; `None` in benchmarks.
@@ -115,7 +114,7 @@ pub struct LoadSoFar {
     pub succeeded: usize,
 }
 
-/// The runner's observations that are not part of the history.
+/// Observations that the runner does not record in the history.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct RunFacts {
     /// The client error that aborted the run, if any.
@@ -128,7 +127,6 @@ pub struct RunFacts {
     pub clients_stuck: Vec<(NodeId, u64)>,
     /// Why startup or setup failed. If set, the later phases did not run.
     pub setup_failed: Option<String>,
-    /// When the first operation was made.
     #[serde(skip)]
     pub first_op: Option<std::time::Instant>,
     pub load: Duration,

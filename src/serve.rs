@@ -123,7 +123,7 @@ impl Served {
         match files::find(&self.store, path)? {
             Found::Folder(_) if !path.ends_with('/') => {
                 let mut answer = plain_text(StatusCode::MOVED_PERMANENTLY, "this is a directory");
-                // Exactly one leading slash: `//name` would redirect to another host.
+                // Use exactly one leading slash: `//name` would redirect to another host.
                 let to = format!("/{}/", path.trim_matches('/'));
                 let to = HeaderValue::from_str(&to).map_err(io::Error::other)?;
                 answer.headers_mut().insert(LOCATION, to);

@@ -52,7 +52,7 @@ impl Disk {
                 ..Refused::io(
                     "mount",
                     &refused,
-                    "without namespaces the mount would be visible on the host",
+                    "without namespaces, the mount would be visible on the host",
                 )
             });
         }
@@ -81,7 +81,7 @@ impl Disk {
             MountOption::FSName("faultbench".to_owned()),
             MountOption::DefaultPermissions,
         ];
-        // A node may run as another user.
+        // Allow all users, because a node may run as another user.
         config.acl = SessionACL::All;
         let files = Files::new(
             &self.backing,

@@ -223,8 +223,9 @@ impl Fabric {
         self.conditions(link).cut
     }
 
-    /// The link's packet totals since the fabric was built. A fault compares two readings to get
-    /// its evidence. The kernel fabric updates the totals only while the link has conditions.
+    /// The link's packet totals since the fabric was built. The difference between two readings
+    /// shows whether a fault had an effect. The kernel fabric updates the totals only while the
+    /// link has conditions.
     pub fn counters(&self, link: Link) -> LinkCounters {
         self.counters_between(Port::Node(link.from), Port::Node(link.to))
     }
@@ -305,11 +306,11 @@ impl Fabric {
     pub fn capture(&self, path: &Path) -> io::Result<()> {
         let unseen = match self.carrier {
             Carrier::Switch { .. } => None,
-            Carrier::Kernel(_) => Some("the kernel fabric forwards traffic in the kernel"),
-            Carrier::Loopback(_) => Some("the loopback fabric carries streams"),
+            Carrier::Kernel(_) => Some("the kernel fabric bypasses the user-space switch"),
+            Carrier::Loopback(_) => Some("the loopback fabric carries TCP streams"),
         };
         if let Some(why) = unseen {
-            let why = format!("{why} and cannot capture packets; use `--fabric user`");
+            let why = format!("{why}, so it cannot capture packets; use `--fabric user`");
             return Err(io::Error::new(io::ErrorKind::Unsupported, why));
         }
         let capture = Capture::create(path, &self.links.ports())?;

@@ -1,7 +1,7 @@
 //! Intercepts system calls of a process tree with `seccomp_unotify(2)`. An inherited filter selects
 //! the calls, which then block until we respond.
 //!
-//! Fake clocks and connection diversion share a listener, as the kernel allows one per process.
+//! Fake clocks and connection diversion share a listener: the kernel allows only one per process.
 
 use std::io::{self, IoSliceMut};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
@@ -111,8 +111,8 @@ fn filter(program: &[sock_filter]) -> Result<RawFd, Errno> {
 }
 
 impl Listener {
-    /// Receives the listener from the child; `None` if the child exited first. `meaning` describes
-    /// a failure in the error message.
+    /// Receives the listener from the child; `None` if the child exited first. On failure, the
+    /// error message includes `meaning`.
     pub(super) fn of_child(channel: OwnedFd, meaning: &str) -> Option<Result<Listener, Refused>> {
         let mut errno = [0; size_of::<i32>()];
         let mut control = nix::cmsg_space!(RawFd);

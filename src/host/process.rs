@@ -253,7 +253,7 @@ pub struct Observed {
     pub took: Duration,
 }
 
-/// Evidence of a fake clock: the number of processes that use the clock.
+/// How many processes use the fake clock, as evidence that it was installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clocked {
     pub clocked: usize,

@@ -27,7 +27,7 @@ impl Refused {
         }
     }
 
-    /// Creates an error for a call that needs namespaces or their capabilities.
+    /// Creates an error for a call that needs a namespace, or the capabilities granted in one.
     pub fn namespaces(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
             way_round: namespace_workaround(errno, sysctl),

@@ -127,7 +127,8 @@ impl Drop for Guest {
 }
 
 /// Picks a core, preferably one that no other guest uses. The returned socket reserves the core.
-/// Pinning is much faster, because each guest system call switches between two host processes.
+/// One core is faster than several, because each guest system call switches between two host
+/// processes.
 fn claim_core() -> io::Result<(CpuSet, Option<UnixDatagram>)> {
     let (current, allowed) = (sched_getcpu()?, sched_getaffinity(Pid::from_raw(0))?);
     let others = (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true));

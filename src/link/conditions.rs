@@ -73,7 +73,7 @@ impl Conditions {
         }
     }
 
-    /// Halves delays and probabilities, and doubles the rate.
+    /// Halves delays and probabilities, and doubles the rate limit.
     #[must_use]
     pub fn milder(&self) -> Conditions {
         Conditions {

@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 /// Defines the snapshot struct and the atomic struct from one list of counters.
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// A snapshot of a link's packet totals since the fabric was built. A fault compares two
-        /// snapshots to get its evidence.
+        /// A snapshot of a link's packet totals since the fabric was built. The difference between
+        /// two snapshots shows whether a fault had an effect.
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
         pub struct LinkCounters {
             $($(#[$doc])* pub $name: u64,)*
         }
 
-        /// The counters of a link in use.
+        /// A link's live counters.
         #[derive(Debug, Default)]
         pub struct LiveCounters {
             $(pub $name: AtomicU64,)*

@@ -18,7 +18,7 @@ pub struct ActiveConditions {
     /// In the order they were imposed.
     imposed: BTreeMap<Imposed, (Vec<Link>, Conditions)>,
     next: u64,
-    /// The merged conditions of each link, at `from * nodes + to`.
+    /// The merged conditions of each link, at index `from * nodes + to`.
     merged: Vec<Conditions>,
 }
 

@@ -37,7 +37,7 @@ pub const PRESETS: [Preset; 5] = [
     Preset {
         name: "flaky-wifi",
         text: "delay=5ms±5ms~pareto,loss=3%x4,duplicate=0.1%",
-        why: "a busy channel causes delays and retransmissions, and fading causes burst loss",
+        why: "a busy channel causes delays and retransmissions, and weak signals cause burst loss",
     },
 ];
 

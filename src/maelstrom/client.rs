@@ -141,7 +141,8 @@ impl Connection {
     }
 
     /// Polls from the client's own offsets, then commits the offsets that it received. As in
-    /// Maelstrom, a new key triggers `list_committed_offsets`. Only that reply's format is checked.
+    /// Maelstrom, a new key triggers `list_committed_offsets`. We check the format of its reply,
+    /// but not the offsets.
     async fn poll(&mut self, keys: [String; 2]) -> Result<Value, Outcome> {
         if keys.iter().any(|key| !self.offsets.contains_key(key)) {
             let reply = self
@@ -180,7 +181,7 @@ impl Connection {
         Ok(micro_op("poll", &[Value::Map(polled)]))
     }
 
-    /// Sends a request and returns its `_ok` reply. Any other reply decides the call's outcome.
+    /// Sends a request and returns its `_ok` reply. Otherwise, `Err` holds the call's outcome.
     async fn ask(&mut self, kind: &str, mut body: Json) -> Result<Message, Outcome> {
         body["type"] = kind.into();
         self.requests += 1;
@@ -199,7 +200,7 @@ impl Connection {
         if reply.kind() != "error" {
             return Err(self.malformed(&reply, "type", &format!("`{kind}_ok` or `error`")));
         }
-        // Maelstrom's Go library omits the code 0, which means a timeout.
+        // Maelstrom's Go library omits the error code if it is 0 (timeout).
         let code = self
             .field::<Option<i64>>(&reply, "code", "a whole number")?
             .unwrap_or(0);
@@ -242,7 +243,8 @@ impl Connection {
     }
 }
 
-/// An id can be any JSON value. All but strings and small integers are recorded as JSON text.
+/// An id can be any JSON value. Strings and small integers are recorded as they are, and other
+/// values as JSON text.
 fn identifier(reply: &Message) -> Option<Value> {
     let id = reply.body.get("id")?;
     if id.is_i64() || id.is_string() {

@@ -37,7 +37,7 @@ enum Next {
 
 #[derive(Default)]
 struct Pace {
-    /// When fast-forwarding stopped, in real time and on the run's clock.
+    /// The time at which fast-forwarding stopped, both in real time and on the run's clock.
     following: Option<(std::time::Instant, Duration)>,
     /// Real time spent on busy nodes, not counting their startup.
     busy: Duration,
@@ -124,7 +124,7 @@ impl Cluster {
             return Ok(Next::Round(pace.follow(now)));
         }
         pace.following = None;
-        // A node may have emptied its pipe during this round.
+        // A node may have read from stdin during this round, making room for more input.
         let has_more_input = router.flush();
         let is_ahead = node_time >= now + TICK || timer.is_some_and(|at| at <= now);
         if has_output || has_more_input || is_ahead || router.abort.is_some() {

@@ -49,7 +49,7 @@ pub fn text(results: &Results, entries: &[Entry]) -> String {
     format!("{}\nThe list shows {scope}.\n", lines.collect::<String>())
 }
 
-/// Chooses the messages to show, and describes the choice.
+/// Returns the messages to show and a caption for them.
 fn select<'a>(results: &Results, entries: &'a [Entry]) -> (Vec<&'a Entry>, &'static str) {
     if results.report.is_none() {
         let last = &entries[entries.len().saturating_sub(MESSAGES_SHOWN_MAX)..];
@@ -82,7 +82,7 @@ fn select<'a>(results: &Results, entries: &'a [Entry]) -> (Vec<&'a Entry>, &'sta
     }
     (
         around.into_values().collect(),
-        "the operations of the first finding and the messages that followed them",
+        "the operations of the first finding, and the messages that followed them",
     )
 }
 

@@ -36,9 +36,9 @@ pub fn mark(dir: &RunDir, kind: Kind) -> Result<(), String> {
         .map_err(|error| cannot_write(&new, &error))
 }
 
-/// Every node must end up with every element, but the set checker reports an element as lost only
-/// if the last read misses it. So we move the read with the fewest elements to the end. Reordering
-/// is safe, because all final reads are sent at the same instant.
+/// Every node must end up with every element. However, the set checker reports an element as lost
+/// only if the last read misses it. So we move the read with the fewest elements to the end.
+/// Reordering is safe, because all final reads are sent at the same instant.
 fn put_smallest_set_last(reads: &mut [Op]) {
     let count = reads
         .iter()

@@ -23,7 +23,7 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
             messages.between_servers as f64 / statistics.overall.availability.invoked.max(1) as f64;
         messages.is_stable_latency = kind.is_set();
         let latencies_ns = if kind.is_set() {
-            // Stale reads are expected. The latencies say how stale they were.
+            // Stale reads are allowed, so report staleness as a latency instead of a finding.
             report.findings.retain(|finding| finding.anomaly != "stale");
             report.findings.iter_mut().for_each(blame_the_read);
             ["p50", "max"].map(|name| report.figures.get("stable_latency_ns")?[name].as_u64())
@@ -74,7 +74,7 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
 }
 
 /// Maelstrom nodes may acknowledge an element before replicating it. For a lost element, we
-/// therefore blame the read that misses it instead of the acknowledgment.
+/// therefore mark the read as the wrong answer, not the acknowledgment.
 fn blame_the_read(finding: &mut Finding) {
     if finding.anomaly == "lost" {
         // The read ends after every other event of the finding.

@@ -39,11 +39,11 @@ pub struct Options {
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..))]
     pub max_txn_length: Option<u16>,
 
-    /// Replace a key after about this many writes [default: 16]
+    /// Switch to a new key after about N writes to a key [default: 16]
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..))]
     pub max_writes_per_key: Option<u16>,
 
-    /// Fail unless this share of operations succeeds: `total`, or a number from 0 to 1
+    /// Minimum fraction of operations that must succeed, from 0 to 1 (`total` means 1)
     #[arg(long, value_name = "SHARE", value_parser = share)]
     pub availability: Option<f64>,
 
@@ -51,11 +51,11 @@ pub struct Options {
     #[arg(long, value_name = "N", value_parser = amount)]
     pub max_msgs_per_op: Option<f64>,
 
-    /// Fail if the median latency exceeds MS
+    /// Fail if the median latency exceeds this many milliseconds
     #[arg(long, value_name = "MS")]
     pub max_median_latency_ms: Option<u64>,
 
-    /// Fail if the maximum latency exceeds MS
+    /// Fail if the maximum latency exceeds this many milliseconds
     #[arg(long, value_name = "MS")]
     pub max_latency_ms: Option<u64>,
 
@@ -157,7 +157,6 @@ impl Options {
         Ok(Exercise { kind, keys })
     }
 
-    /// The file name of the program.
     pub fn name(&self) -> &str {
         self.bin.rsplit('/').next().unwrap_or_default()
     }

@@ -16,7 +16,7 @@ pub const BUFFER_BYTES_MAX: usize = 64 << 20;
 /// The maximum size of one read, so that one node cannot starve the others.
 const READ_BYTES_MAX: u64 = 1 << 20;
 
-/// Limits on the excerpt of standard error in a message.
+/// Limits on the excerpt of standard error that an error message quotes.
 const TAIL_BYTES: u64 = 64 << 10;
 const TAIL_LINES: usize = 12;
 const TAIL_LINE_CHARS: usize = 200;
@@ -73,7 +73,8 @@ impl Program {
         if self.input.is_empty() {
             return false;
         }
-        // On error, the pipe is full or closed. We detect an exit through EOF on stdout instead.
+        // We ignore write errors, which mean that the pipe is full or closed. If the program has
+        // exited, we will see EOF on its stdout.
         let written = self.stdin.write(self.input.make_contiguous()).unwrap_or(0);
         self.input.drain(..written);
         written > 0
@@ -106,8 +107,8 @@ fn log(dir: &Path) -> PathBuf {
     dir.join("stderr.log")
 }
 
-/// The end of a node's standard error, for appending to a message. Go and Rust print the cause of a
-/// crash before a long backtrace, so the excerpt starts at that cause if there is one.
+/// The end of a node's standard error, for appending to an error message. Go and Rust print the
+/// cause of a crash before a long backtrace, so the excerpt starts at that cause if there is one.
 pub fn stderr_excerpt(dir: &Path) -> String {
     let mut tail = Vec::new();
     // Without a readable log, the message simply has no excerpt.

@@ -32,7 +32,7 @@ const MESSAGES_PER_S_MAX: u64 = 200_000;
 pub enum Abort {
     /// A node crashed or broke the protocol.
     Node(String),
-    /// The run must start over in real time, for this reason.
+    /// The run must start over in real time. Holds the reason.
     NeedsRealTime(String),
     Harness(String),
 }
@@ -151,7 +151,6 @@ impl Router {
         self.network.send(id, message);
     }
 
-    /// Delivers the messages that are due.
     pub fn deliver(&mut self) {
         while let Some((id, message)) = self.network.take_due() {
             let dropped = self.reason_to_drop(&message);
@@ -218,7 +217,8 @@ impl Router {
         }
         if program.input.len() > BUFFER_BYTES_MAX && !*is_paused {
             let problem = format!(
-                "left more than {BUFFER_BYTES_MAX} bytes unread on stdin. Keep reading while a request is pending"
+                "left more than {BUFFER_BYTES_MAX} bytes unread on stdin. A node must keep \
+                 reading stdin while it waits for a reply"
             );
             self.blame(message.to, &problem);
         }

@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use super::protocol::{Address, KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED, Service};
 use crate::seed::Seed;
 
-/// `seq-kv` serves states that are at most this many writes old.
+/// `seq-kv` serves states that lag by at most this many writes.
 const STALE_WRITES_MAX: u64 = 31;
 /// The chance that the `lww-kv` replicas synchronize a key before serving a request for it.
 const MERGE_CHANCE: f64 = 0.25;
@@ -68,7 +68,7 @@ impl Services {
         reply
     }
 
-    /// A request that writes nothing may see a stale state, but no older than the client last saw.
+    /// A request that writes nothing may see a stale state, but each client's reads are monotonic.
     fn serve_sequential(&mut self, key: String, client: Address, request: &Json) -> Json {
         let versions = self.sequential.entry(key).or_default();
         let observed = self.observed.entry(client).or_default();

@@ -25,7 +25,8 @@ use crate::store::RunDir;
 /// Everything recorded about a run except its history.
 pub struct Session {
     pub run: FinishedRun,
-    /// Only message counts and run times. `measures` adds the rest after the history is checked.
+    /// Only the message counts and run times are filled in. `measures` adds the rest after the
+    /// history is checked.
     pub messages: Messages,
     pub entries: Vec<Entry>,
     pub warnings: Vec<String>,
@@ -170,7 +171,7 @@ fn forgive_outage(facts: &mut RunFacts, kind: Kind) -> Option<String> {
     let (node, why) = recovery.find_map(|(node, served)| Some((node, served.err()?)))?;
     (!kind.converges()).then(|| {
         format!(
-            "{node} did not serve after the load ended: {}",
+            "{node} did not serve requests after the load ended: {}",
             why.reason()
         )
     })

@@ -1,4 +1,4 @@
-//! The neighbors that the broadcast workload suggests. Nodes may send to any node regardless.
+//! The neighbors that the broadcast workload suggests. Nodes may also send to non-neighbors.
 
 use clap::ValueEnum;
 use serde::Serialize;

@@ -28,7 +28,7 @@ pub fn calls(program: &str, seed: u64, count: u64) -> Result<Vec<Call>, String> 
             .by_ref()
             .take(count as usize)
             .try_for_each(|line| sender.send(line));
-        // Keep the pipe open until the program is killed, or it would print a broken-pipe error.
+        // Keep the pipe open until the program is killed, to avoid a broken-pipe error.
         lines
     });
     let call = |n: u64| match lines.recv_timeout(LINE_WITHIN) {

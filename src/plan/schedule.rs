@@ -100,7 +100,6 @@ struct Timeline<'a, Source> {
     sources: Vec<(&'a Request, Source)>,
     rhythm: FaultTiming,
     rng: ChaCha8Rng,
-    /// The number of faults scheduled so far.
     count: usize,
     /// When the next fault is due.
     next_ms: u64,
@@ -238,7 +237,7 @@ mod tests {
         ));
     }
 
-    /// Overlapping faults must not stop a node twice, or target a leader when there is no quorum.
+    /// Overlapping faults must not stop a stopped node, nor target the leader without a quorum.
     #[test]
     fn overlapping_faults_can_all_happen() {
         let rhythm = FaultTiming {

@@ -60,7 +60,7 @@ impl Script {
             if times.is_empty() {
                 let at = entry.at;
                 return Err(format!(
-                    "{request} at {at:?} starts after the load ends at {load:?}"
+                    "{request} at {at:?} starts too late: the load ends at {load:?}"
                 ));
             }
             due.extend(times.into_iter().map(|at| (at, n)));
@@ -219,7 +219,7 @@ mod tests {
             ("kill at", "needs a time after `at`"),
             ("kill soon", "\"soon\""),
             ("kill 3s 4s", "twice"),
-            ("kill at 31s", "after the load"),
+            ("kill at 31s", "starts too late"),
             ("kill:all at 5s; pause:one at 6s", "cannot happen"),
             ("pause 1ms every 1ms", "at most"),
             ("kill on n9 at 1s", "n5"),

@@ -1,4 +1,4 @@
-//! Tests that plans are deterministic, validated, and survive a round trip through a file.
+//! Tests plan determinism, validation, and round trips through a file.
 
 use super::*;
 

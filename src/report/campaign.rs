@@ -46,7 +46,7 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
     fitted(&out)
 }
 
-/// Renders the page. Its links work from the campaign's directory in the store.
+/// Renders the page. Its links are relative to the campaign's directory in the store.
 pub fn page(campaign: &Campaign) -> String {
     fill(include_str!("campaign.html"), |name| match name {
         "title" => escape(&headline(campaign)),

@@ -41,7 +41,10 @@ pub fn text(found: &Abilities) -> String {
     let can = if found.can_run() {
         format!("{GOOD}This machine can run clusters.{GOOD:#}")
     } else {
-        format!("{BAD}This machine cannot run clusters{BAD:#}; `faultbench check` and `plan` work.")
+        format!(
+            "{BAD}This machine cannot run clusters{BAD:#}, but `faultbench check` and \
+             `faultbench plan` still work."
+        )
     };
     let _ = writeln!(out, "{can}");
     out

@@ -92,7 +92,6 @@ impl<'a> PageContent<'a> {
         }
     }
 
-    /// The content for a run in progress.
     pub fn going_on(title: &'a str, sentence: &'a str, setting: &'a Setting) -> PageContent<'a> {
         PageContent {
             title,
@@ -165,7 +164,7 @@ impl Picture {
     }
 }
 
-/// Halves the number of calls until the page fits both limits.
+/// Halves the number of calls until the page is within the limits on calls and bytes.
 fn sized(story: &PageContent<'_>, picture: &Picture, calls_max: usize, bytes_max: usize) -> String {
     let mut calls_max = calls_max.min(picture.ops.len());
     loop {

@@ -70,7 +70,7 @@ fn word(state: State) -> (&'static str, &'static str) {
     }
 }
 
-/// Names the system and its version. Must match `place` in the script.
+/// Names the system and its version. Must match `place` in the page's script.
 fn system(run: &Entry) -> String {
     match run.version.as_str() {
         "" => run.system.clone(),

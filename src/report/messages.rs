@@ -26,7 +26,7 @@ pub fn lines(messages: &Messages) -> Vec<(&'static str, String)> {
     }
     let [node, real] = [messages.node_time_ms, messages.real_time_ms].map(|ms| ms as f64 / 1e3);
     let time = if messages.virtual_time {
-        format!("{node:.1} s of virtual time in {real:.1} s")
+        format!("fast-forwarded through {node:.1} s in {real:.1} s of real time")
     } else {
         format!("{real:.1} s of real time")
     };

@@ -76,7 +76,6 @@ impl Drop for Reading {
     }
 }
 
-/// A reader that reports its progress.
 pub struct Watched<R> {
     input: R,
     bar: ProgressBar,

@@ -26,7 +26,7 @@ const FIRST_PASS_WITHIN: Duration = Duration::from_secs(5);
 /// so a mistake in a check would otherwise look like a violation.
 pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
     for check in context.system.checks() {
-        // An empty store may have nothing to compare yet.
+        // Do not compare the nodes' output yet, because the store is still empty.
         let check = CheckRules {
             agree: false,
             ..check

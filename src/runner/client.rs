@@ -27,7 +27,7 @@ pub trait Client: Send {
         Box::pin(std::future::pending())
     }
 
-    /// Whether this session may have seen newer data than a node has. Such a node can reject this
+    /// Whether this session may have seen data that a lagging node lacks. That node can reject this
     /// client while still serving new clients.
     fn has_seen_more(&self) -> bool {
         false
@@ -45,7 +45,7 @@ pub trait Client: Send {
     }
 }
 
-/// Describes what happened to the response after a call timed out.
+/// What happened to the response after a call timed out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Silence {
     /// The response arrived late.

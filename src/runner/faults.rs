@@ -129,7 +129,7 @@ async fn run_fault(
 /// Downgrades a fault's evidence because supposedly stopped nodes still responded.
 fn contradicted(answered: &[NodeId], evidence: &Evidence) -> Evidence {
     Evidence::indeterminate(format!(
-        "clients of {} got responses while the node was stopped: either one of its processes \
+        "clients of {} got responses while the node was stopped: either a process of the node \
          kept running, or the clients also use other nodes ({})",
         names(answered),
         evidence.reason()

@@ -50,7 +50,7 @@ pub struct Caller {
 }
 
 impl Recorder {
-    /// Creates the history file. Event times are relative to this call.
+    /// Creates the history file. Event times are measured from this moment.
     pub fn create(path: &Path) -> io::Result<Recorder> {
         let file = File::create_new(path)?;
         let shared = Arc::new(Shared {

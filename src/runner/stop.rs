@@ -34,7 +34,7 @@ impl Stop {
         }
     }
 
-    /// Sleeps until `deadline`. Returns false early if a stop is requested.
+    /// Sleeps until `deadline`. Returns false as soon as a stop is requested.
     pub async fn sleep_until(&self, deadline: tokio::time::Instant) -> bool {
         tokio::select! {
             biased;

@@ -65,7 +65,8 @@ impl ClientTrouble {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Limits how often a node's clients are compared. `every` is the minimum interval.
+    /// Limits how often a node's failing clients are compared with a new client. `every` is the
+    /// minimum interval.
     pub fn may_compare(&self, node: NodeId, every: Duration) -> bool {
         let mut compared = lock(&self.compared);
         let is_due = compared

@@ -42,7 +42,7 @@ pub enum Unserved {
     Declined(String),
     /// The store was unavailable, or the outcome is unknown.
     Unavailable(String),
-    /// The call timed out, because of either the store or the client.
+    /// The call timed out. Either the store or the client may be at fault.
     Late(String),
     /// The client exited without responding. Either its node was down or the client has a bug.
     ClientEnded(String),
@@ -173,8 +173,8 @@ impl Worker {
             || context.recorder.has_failed()
     }
 
-    /// Waits until `due`. Returns false if the run is stopped first. A lock that the client loses
-    /// during the wait is recorded as released, because the client stops relying on that lock.
+    /// Waits until `due`. Returns false if the run is stopped first. If the client loses its lock
+    /// during the wait, records a release, because the client stops relying on the lock.
     async fn until(&mut self, due: Instant) -> bool {
         let stop = self.context.stop.clone();
         while let Some(lock) = self.holds {
@@ -263,8 +263,9 @@ impl Worker {
         }
     }
 
-    /// Keeps a client that holds a lock alive after its last call. Otherwise the lease would expire
-    /// without a release in the history, and the next acquire would look like a violation.
+    /// If the client still holds a lock after its last call, keeps the client alive. Otherwise the
+    /// lease would expire without a release in the history, and the next acquire would look like a
+    /// violation.
     pub async fn keep_lock(mut self) {
         while self.holds.is_some() && self.until(Instant::now() + RETRY_PAUSE).await {}
     }

@@ -56,7 +56,7 @@ fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &Path) -> io
             let file = File::open(path)?;
             let mut header = tar::Header::new_gnu();
             header.set_metadata(&file.metadata()?);
-            // Files of an active run can change size, so pad or truncate to match the header.
+            // Files of an active run can change size, so pad or truncate to match the tar header.
             let size = header.size()?;
             let content = file.chain(io::repeat(0)).take(size);
             archive.append_data(&mut header, name, content)?;

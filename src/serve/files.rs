@@ -18,7 +18,6 @@ const CHUNK_BYTES: usize = 1 << 16;
 /// The suffix that requests a whole run as an archive.
 const ARCHIVE: &str = ".tar.gz";
 
-/// The resource that a request path refers to.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Found {
     /// The page of a run.

@@ -52,7 +52,7 @@ enum Change {
     Renamed {
         from: PathBuf,
         to: PathBuf,
-        /// If the rename overwrote `to`, the removal of the old file. It commits with the rename.
+        /// The removal of the old file at `to`, if any. It commits together with the rename.
         replaced: Option<Box<Change>>,
     },
     /// A file was resized. Its [`Changed`] entry has the details.
@@ -129,7 +129,6 @@ impl Unsynced {
         })
     }
 
-    /// Records that a file or directory was created.
     pub fn made(&mut self, path: &Path) {
         self.note(Change::Made(path.to_owned()));
     }

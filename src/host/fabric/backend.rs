@@ -88,7 +88,6 @@ impl Backend {
     }
 }
 
-/// A backend and the reason it was chosen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FabricChoice {
     pub backend: Backend,

@@ -118,7 +118,7 @@ impl Switch {
                     TIMER => self.timer_at = None,
                     port => {
                         if self.take_turn(port as usize, &mut frame) == Turn::Gone {
-                            // Otherwise epoll would report the port as ready forever.
+                            // Remove the port, or epoll would report it as ready forever.
                             let _ = self.epoll.delete(&self.wires[port as usize].fd);
                         }
                     }

@@ -69,7 +69,6 @@ impl Kernel {
         })
     }
 
-    /// Installs the current conditions in the kernel.
     pub(super) fn apply(&self) -> Result<(), Refused> {
         // Lock before reading the conditions, so that an older update cannot overwrite a newer one.
         let mut router = lock(&self.router);
@@ -117,7 +116,7 @@ impl Kernel {
                 ..counted
             })
         });
-        // Without counters, the fault has no evidence and does not count as injected.
+        // Without counters we cannot observe the fault, so it does not count as injected.
         counted.unwrap_or_else(|errno| {
             tracing::warn!("cannot read the packet counters of {link}: {errno}");
             LinkCounters::default()

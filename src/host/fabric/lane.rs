@@ -69,7 +69,7 @@ impl Lane {
         self.conditions == Conditions::default() && self.queue.is_empty()
     }
 
-    /// Replaces the conditions. Queued packets wait no longer than the new maximum delay.
+    /// Replaces the conditions. The new maximum delay also applies to packets already queued.
     pub(super) fn change(&mut self, conditions: Conditions, now: Instant, live: &LiveCounters) {
         if let Some(late) = self.aside.take() {
             self.enqueue(late);

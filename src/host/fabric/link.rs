@@ -40,7 +40,6 @@ pub struct StrayCounters {
     pub no_destination: u64,
 }
 
-/// The reason a frame belongs to no link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stray {
     Short,

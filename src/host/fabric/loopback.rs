@@ -210,7 +210,6 @@ impl Network {
         applied.into_iter().collect()
     }
 
-    /// Brings the links' counters up to date.
     pub(super) fn count(&self) {
         let gates = lock(&self.gates);
         gates.values().for_each(|gate| gate.count(self));

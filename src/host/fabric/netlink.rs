@@ -19,7 +19,7 @@ pub(super) use queues::{Passed, RATE_MAX, class};
 
 use crate::host::refused::Refused;
 
-/// Messages and attributes start at multiples of this.
+/// Messages and attributes start at multiples of this many bytes.
 const ALIGN_BYTES: usize = 4;
 /// `struct nlmsghdr`: length, type, flags, sequence number, port.
 const HEADER_BYTES: usize = 16;

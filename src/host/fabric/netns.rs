@@ -49,7 +49,6 @@ impl Namespace {
         Ok(namespace)
     }
 
-    /// Moves the calling thread into the namespace.
     pub(super) fn enter(&self) -> io::Result<()> {
         Ok(setns(&self.fd, CloneFlags::CLONE_NEWNET)?)
     }

@@ -48,7 +48,7 @@ fn open_wire(switch: &Namespace, port: usize) -> Result<Wire, Refused> {
     let fd = socket(AddressFamily::Packet, SockType::Raw, flags, None)
         .map_err(|errno| refused("socket(AF_PACKET)", errno))?;
     let set = |level, option| set_option(&fd, level, option, 1);
-    // Otherwise the socket would receive its own frames.
+    // Keep the socket from receiving the frames that it sends.
     set(libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING)
         .map_err(|errno| refused("setsockopt(PACKET_IGNORE_OUTGOING)", errno))?;
     set(libc::SOL_PACKET, libc::PACKET_QDISC_BYPASS)

@@ -141,7 +141,8 @@ impl Member {
     }
 
     /// Whether SIGSTOP has taken effect. A thread blocked in the kernel counts as stopped, because
-    /// it stops on return. For example, a vfork(2) parent stays blocked while its child is stopped.
+    /// it stops before it returns to user space. For example, a vfork(2) parent stays blocked while
+    /// its child is stopped.
     pub(super) fn is_stopped(&self) -> bool {
         // The first thread to handle the signal stops all other threads. A multi-threaded process
         // must therefore have at least one stopped thread.

@@ -56,7 +56,7 @@ pub(super) fn run(
 
 /// Asks the kernel to send `signal` to init when the outer process exits.
 fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
-    let meaning = "the run could keep going after faultbench exits";
+    let meaning = "cannot ensure that the run stops when faultbench exits";
     prctl::set_pdeathsig(signal)
         .map_err(|errno| Refused::new("prctl(PR_SET_PDEATHSIG)", errno, meaning))?;
     // The outer process may already be dead. Check the pipe, as getppid(2) returns 0 in PID 1.
@@ -90,7 +90,7 @@ fn set_up() -> Result<(), Refused> {
     })?;
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
     mount(None::<&str>, "/", None::<&str>, private, None::<&str>).map_err(|errno| {
-        let meaning = "the run's mounts would be visible on the host";
+        let meaning = "cannot hide the run's mounts from the host";
         Refused::namespaces("mount(/, MS_REC|MS_PRIVATE)", errno, meaning)
     })?;
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;

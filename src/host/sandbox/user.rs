@@ -29,7 +29,7 @@ fn has_capabilities(status: &str) -> bool {
 /// Moves the process into a new user namespace in which it is root.
 pub(crate) fn enter() -> Result<(), Refused> {
     let (uid, gid) = (geteuid(), getegid());
-    let meaning = "cannot create a user namespace, which non-root runs need for isolation";
+    let meaning = "cannot create a user namespace (required when running without root)";
     unshare(CloneFlags::CLONE_NEWUSER)
         .map_err(|errno| Refused::namespaces("unshare(CLONE_NEWUSER)", errno, meaning))?;
     // An unprivileged process must disable setgroups(2) before it can map its gid.

@@ -71,7 +71,7 @@ impl Standing {
         (!standing.drawn.is_empty()).then_some(standing)
     }
 
-    /// Adds either the transactional or the single-object models.
+    /// Adds one group of models: transactional or single-object.
     fn draw(&mut self, transactional: bool) {
         let models = MODELS.iter().map(|kind| kind.model);
         let group = models.filter(|model| model.is_transactional() == transactional);

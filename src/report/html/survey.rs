@@ -10,7 +10,7 @@ use faultbench_checkers::{Op, OpType};
 
 use super::sightings::HarnessEvents;
 
-/// Functions beyond this limit are counted together.
+/// Any functions beyond this limit are counted as one group.
 pub const FUNCTIONS_MAX: usize = 8;
 
 /// Maximum number of faults whose surrounding calls are shown.

@@ -36,7 +36,6 @@ impl Texts {
         &self.texts[id as usize]
     }
 
-    /// The total size of all texts.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -50,7 +50,7 @@ fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
 
 /// Surrounds each row with as many neighbours as `rows_max` allows. All of `rows` are always kept.
 pub fn widest(rows: &[u32], count: u32, rows_max: usize) -> Vec<Range<u32>> {
-    // The total grows with the margin, so binary search applies.
+    // A wider margin never selects fewer rows, so we can binary-search for the margin.
     let (mut fits, mut fails) = (0, count);
     while fails - fits > 1 {
         let margin = fits + (fails - fits) / 2;

@@ -123,7 +123,6 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
     out
 }
 
-/// Wraps a diagram in a horizontally scrolling container.
 fn diagram(svg: &str) -> String {
     format!("<div class=\"diagram\" tabindex=\"0\">\n{svg}\n</div>\n")
 }

@@ -13,7 +13,7 @@ use crate::shell::{Output, excerpt};
 pub struct CheckRules {
     pub name: String,
     pub on: CheckNodes,
-    /// The pause between checks during the load. If `None`, checks only before and after the load.
+    /// The pause between checks during the load; `None` to check only before and after the load.
     pub every: Option<Duration>,
     /// All nodes must print the same output.
     pub agree: bool,

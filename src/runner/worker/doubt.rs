@@ -58,7 +58,7 @@ impl Failing {
 }
 
 impl Worker {
-    /// Replaces the client and reports it as stuck if it keeps failing while a new client succeeds.
+    /// If the client keeps failing while a new one succeeds, reports it as stuck and replaces it.
     pub(super) async fn replace_if_stuck(&mut self) {
         let Some(failing) = self.failing else {
             return;

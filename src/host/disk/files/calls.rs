@@ -36,7 +36,6 @@ fn time(time: Option<TimeOrNow>) -> TimeSpec {
     }
 }
 
-/// Replies with the value or error in `$result`.
 macro_rules! answer {
     ($reply:expr, $result:expr, |$value:pat_param| $ok:expr) => {
         match $result {

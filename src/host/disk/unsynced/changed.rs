@@ -23,8 +23,8 @@ pub struct Changed {
     pages: BTreeMap<u64, Vec<u8>>,
     /// Explicit resizes, each with its journal number.
     resized: Vec<Size>,
-    /// The file's size after writes, each paired with the number of the following journal entry. A
-    /// size can survive a power cut only if all earlier journal entries survive.
+    /// The sizes that writes gave the file, each with the number of the next journal entry. A size
+    /// can survive a power cut only if all earlier journal entries survive.
     grown: Vec<Size>,
     /// Implicit flushes: the first `bytes` bytes reach disk before journal entry `number` commits.
     written: Vec<Size>,
@@ -168,7 +168,7 @@ impl Changed {
     }
 
     /// Rolls the file back and returns the number of bytes restored or dropped. If `tear` is set, a
-    /// random subset of the writes survives. The number in `tear` is the first lost journal entry.
+    /// random subset of the writes survives. `tear.0` identifies the first lost journal entry.
     pub fn restore(self, tear: Option<(u64, &mut ChaCha8Rng)>) -> io::Result<u64> {
         let now = self.file.metadata()?.len();
         let Some((first_undone, rng)) = tear else {

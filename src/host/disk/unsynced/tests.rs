@@ -176,7 +176,7 @@ fn run_lengths(text: &str) -> String {
         .join(" ")
 }
 
-/// Runs a torn power cut with many seeds and returns every version of the file that results.
+/// Cuts the power during writeback, once per seed, and returns all resulting file contents.
 fn torn(name: &str, change: impl Fn(&mut Disk)) -> BTreeSet<String> {
     let left = |seed| {
         let mut disk = Disk::new();

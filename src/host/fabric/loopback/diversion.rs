@@ -137,7 +137,7 @@ const ARCHITECTURE: u32 = 0xc000_003e;
 #[cfg(target_arch = "aarch64")]
 const ARCHITECTURE: u32 = 0xc000_00b7;
 
-/// Intercepts `connect(2)`. Ignores non-native programs, whose system call numbers differ.
+/// Intercepts `connect(2)`. Ignores programs of other ABIs, whose system call numbers differ.
 const PROGRAM: [sock_filter; 6] = [
     load(4),
     jump(libc::BPF_JEQ, ARCHITECTURE, 0, 2),

@@ -19,7 +19,7 @@ use crate::link::counters::count;
 use crate::link::dice::{Dice, Rolls};
 use crate::link::fate::Fate;
 
-/// A healthy link reads large chunks. A link with conditions reads one packet's worth at a time.
+/// We read large chunks on a healthy link, but one packet's worth on a link with conditions.
 const READ_BYTES: usize = 64 << 10;
 const PACKET_BYTES: usize = 1448;
 /// The queue size at which the sender gets backpressure.

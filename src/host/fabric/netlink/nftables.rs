@@ -16,7 +16,7 @@ const HEADER: [u8; 4] = [libc::AF_INET as u8, 0, 0, 0];
 const CREATE: libc::c_int = libc::NLM_F_CREATE;
 const APPEND: libc::c_int = libc::NLM_F_CREATE | libc::NLM_F_APPEND;
 
-/// The only data register we use, and the verdict register.
+/// We use two registers: one for data and one for the verdict.
 const REGISTER: u32 = libc::NFT_REG_1 as u32;
 const VERDICT: u32 = libc::NFT_REG_VERDICT as u32;
 
