@@ -92,6 +92,7 @@ impl<'a> PageContent<'a> {
         }
     }
 
+    /// The content for a run in progress.
     pub fn going_on(title: &'a str, sentence: &'a str, setting: &'a Setting) -> PageContent<'a> {
         PageContent {
             title,

@@ -1,4 +1,4 @@
-//! A self-contained page that compares availability and latency, with and without partitions.
+//! A self-contained page that compares availability and latency, with and without faults.
 
 use faultbench_checkers::statistics::FunctionStatistics;
 use svg::Document;
