@@ -166,9 +166,8 @@ fn namespace(flags: CloneFlags, call: &str) -> TrialResult {
 
 /// Builds the smallest fabric that has a link.
 fn fabric(backend: Backend) -> Result<Fabric, Failure> {
-    if !user::privileged() {
-        user::enter()?;
-    }
+    // Enter the sandbox as a run does. In a container, only the sandbox has a writable /proc/sys.
+    sandbox::enter(Options::default())?;
     Ok(Fabric::build_on(2, 0, FabricChoice::wanted(backend))?)
 }
 

@@ -219,12 +219,14 @@ impl Network {
     pub(super) fn probe(self: &Arc<Network>, link: Link) -> io::Result<()> {
         let to = SocketAddrV4::new(self.address(Port::Node(link.to)), DISCARD_PORT);
         let gate = SocketAddr::V4(self.redirect(link.from, to, true)?);
+        let probe = async move {
+            let mut stream = tokio::net::TcpStream::connect(gate).await?;
+            stream.write_all(b"faultbench").await?;
+            std::future::pending::<io::Result<()>>().await
+        };
+        // Create the timer inside the task. The caller's runtime may shut down first.
         self.carriers
-            .spawn(tokio::time::timeout(PROBE_MAX, async move {
-                let mut stream = tokio::net::TcpStream::connect(gate).await?;
-                stream.write_all(b"faultbench").await?;
-                std::future::pending::<io::Result<()>>().await
-            }));
+            .spawn(async { tokio::time::timeout(PROBE_MAX, probe).await });
         Ok(())
     }
 }
