@@ -59,19 +59,23 @@ impl Context<'_> {
                 return Some(format!("Earlier, {cut_off} (partition, {time})."));
             }
         }
-        if let Some(faults) = list(between.clone()) {
-            let note = between
-                .into_iter()
-                .find_map(|window| self.note(window, operations));
+        let at = wrong().find_map(|op| op.begin_ns).unwrap_or(whole.0);
+        let distance = |window: &&FaultWindow| window.begin.abs_diff(at);
+        if let Some(window) = between.min_by_key(distance) {
+            let note = self.note(window, operations).unwrap_or_default();
             return Some(format!(
-                "Fault between these calls: {faults}.{}",
-                note.unwrap_or_default()
+                "Fault between these calls: {}.{note}",
+                describe(window)
             ));
         }
         let earlier = windows.iter().filter(|window| window.begin < whole.0);
-        match list(earlier.max_by_key(|window| window.end).into_iter()) {
-            Some(fault) => Some(format!("No fault was active. Most recent fault: {fault}.")),
-            None => (!windows.is_empty()).then(|| "No fault had been injected yet.".to_owned()),
+        let when = format!("The problem showed at {:.2} s", whole.1 as f64 / 1e9);
+        match earlier.max_by_key(|window| window.end) {
+            Some(window) => Some(format!(
+                "{when}, after a fault had ended: {}.",
+                describe(window)
+            )),
+            None => (!windows.is_empty()).then(|| format!("{when}, before the first fault.")),
         }
     }
 

@@ -102,8 +102,8 @@ fn the_fault_is_placed_in_time() {
         ),
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
         (4, 5, 2, "Fault between these calls"),
-        (0, 1, 3, "No fault was active. Most recent fault: partition"),
-        (8, 9, 3, "No fault had been injected"),
+        (0, 1, 3, "at 7.00 s, after a fault had ended: partition"),
+        (8, 9, 3, "before the first fault"),
         (1, 8, 1, "the leader n1 was cut off from the majority"),
     ] {
         let text = explained(begin, end, minority).text;

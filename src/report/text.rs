@@ -44,7 +44,8 @@ fn summarize(results: &Results, in_full: bool) -> String {
     );
     if let Some(report) = &results.report {
         findings(&mut out, report, &results.explanations, in_full);
-        claims(&mut out, report);
+        // A run takes its assumptions from the target's description, so they are only a detail.
+        claims(&mut out, report, in_full);
         let passed = report
             .figures
             .get("checks_passed")
@@ -138,7 +139,7 @@ pub fn checked(
     for note in &analysis.notes {
         field(&mut out, "read as", note);
     }
-    claims(&mut out, report);
+    claims(&mut out, report, true);
     figures(&mut out, report, in_full);
     witness(&mut out, report);
     measures(&mut out, &analysis.statistics, in_full);
@@ -199,8 +200,8 @@ fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: b
 }
 
 /// Prints the assumptions and, if several models were checked, each model's verdict.
-fn claims(out: &mut String, report: &Report) {
-    if !report.assumed.is_empty() {
+fn claims(out: &mut String, report: &Report, show_assumptions: bool) {
+    if show_assumptions {
         let assumed = report
             .assumed
             .iter()

@@ -69,7 +69,7 @@ fn probe_names_the_host_and_the_remedy() -> Outcome {
         ("shell = ['on', 'db1', 'sh']", "must be a separate host"),
         (
             "process = []",
-            "db1 (n1): faultbench could not restart the store",
+            "db1 (n1): faultbench would be unable to restart the store",
         ),
         (
             "process = [{ command = ['/opt/typo'] }]",

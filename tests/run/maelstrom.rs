@@ -46,7 +46,7 @@ fn lab() -> Result<Lab, Skipped> {
         "--node-count=1",
     ]);
     if !cfg!(target_arch = "x86_64") || run.stdout.contains("PTRACE_SEIZE") {
-        return skip("this host does not support virtual time");
+        return skip("this host does not support fast-forwarding");
     }
     Ok(lab)
 }

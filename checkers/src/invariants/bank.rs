@@ -44,6 +44,8 @@ pub struct Bank {
     found: Kept<&'static str, Finding, 1>,
     /// The largest deviation from the expected total.
     worst: i128,
+    /// The total of the last complete read.
+    last_total: i128,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,6 +112,7 @@ impl Bank {
             reads_before_opening: 0,
             found: Kept::default(),
             worst: 0,
+            last_total: 0,
         }
     }
 
@@ -217,6 +220,7 @@ impl Bank {
         let total = balances.total();
         let first = i64::try_from(total).unwrap_or(i64::MAX);
         let (expected, _) = *self.total.get_or_insert((first, TotalFrom::FirstRead));
+        self.last_total = total;
         let difference = total - i128::from(expected);
         if difference == 0 {
             return;
@@ -314,6 +318,17 @@ impl Checker for Bank {
                 }
                 finding.add("count", Some(count.into()));
                 if anomaly == WRONG_TOTAL {
+                    if self
+                        .total
+                        .is_some_and(|(total, _)| self.last_total == total.into())
+                    {
+                        finding.summary += ". The last read saw the correct total again";
+                    } else if count > 1 {
+                        finding.summary += &format!(
+                            ". The last read's total was still wrong: {}",
+                            self.last_total
+                        );
+                    }
                     finding.add("worst_difference", Some(self.worst.to_string().into()));
                 }
             }

@@ -89,9 +89,9 @@ const CASES: &[Case] = &[
             (3, "txn", r#"[["r",7,null], ["r",8,2]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on which write came first. T3 saw T1's write to key 7, \
-                  but missed T2's write to key 8. T4 saw T2's write to key 8, \
-                  but missed T1's write to key 7",
+        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1 (key 7) \
+                  but did not see T2 yet (key 8). T4 saw T2 (key 8) but did not see T1 \
+                  yet (key 7)",
         wrong: &[5, 7],
     },
     Case {
@@ -105,9 +105,9 @@ const CASES: &[Case] = &[
             (4, "txn", r#"[["r",8,[2,3]]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on which write came first. T3 saw T1's write to key 7, \
-                  but missed T2's write to key 8. T4 came after T2's write to key 8, \
-                  but missed T1's write to key 7",
+        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1 (key 7) \
+                  but did not see T2 yet (key 8). T4 wrote after T2 (key 8) but did not see T1 \
+                  yet (key 7)",
         wrong: &[5, 7],
     },
     Case {

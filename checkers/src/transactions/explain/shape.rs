@@ -35,17 +35,23 @@ pub(crate) fn headline(
              one's write"
         ),
         ([RW, WR | WW, RW, WR | WW], _) => {
-            let write = |writer: &str, edge: &Explained| match edge.reason.key {
-                Some(key) => format!("{writer}'s write to key {}", key_text(key)),
-                None => format!("{writer}'s write"),
+            let key = |edge: &Explained| {
+                let key = edge.reason.key.map(key_text);
+                key.map_or_else(String::new, |key| format!(" (key {key})"))
             };
             let view = |seen: &Explained, missed: &Explained| {
-                let verb = if seen.step.kind == WR { "saw" } else { "came after" };
-                let (seen, unseen) = (write(&seen.from, seen), write(&missed.to, missed));
-                format!("{} {verb} {seen}, but missed {unseen}", missed.from)
+                let verb = if seen.step.kind == WR { "saw" } else { "wrote after" };
+                let (reader, first, second) = (&seen.to, &seen.from, &missed.to);
+                format!(
+                    "{reader} {verb} {first}{} but did not see {second} yet{}",
+                    key(seen),
+                    key(missed)
+                )
             };
             format!(
-                "two transactions disagree on which write came first. {}. {}",
+                "two transactions disagree on whether {} or {} committed first. {}. {}",
+                edges[3].from,
+                edges[1].from,
                 view(edges[3], edges[0]),
                 view(edges[1], edges[2])
             )
