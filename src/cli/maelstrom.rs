@@ -66,7 +66,7 @@ pub struct MaelstromArgs {
     #[arg(long, default_value = "10", value_name = "TIME", value_parser = duration::parse)]
     nemesis_interval: Duration,
 
-    /// Network conditions for the whole run, such as loss=5%,duplicate=1%,reorder=10%
+    /// Conditions between nodes for the whole run, such as loss=5%,duplicate=1%,reorder=10%
     #[arg(long, value_name = "CONDITIONS", value_parser = conditions)]
     network: Option<Conditions>,
 

@@ -130,7 +130,7 @@ impl Context<'_> {
         let node = op.node.as_deref().unwrap_or_default();
         let then = op
             .begin_ns
-            .unwrap_or(window.begin)
+            .map_or(window.begin, |begin| begin.max(window.begin))
             .min(window.end.unwrap_or(i64::MAX));
         match self.leader_at(then) {
             Some(leader) if leader == node => {
@@ -157,13 +157,15 @@ impl Context<'_> {
             ));
         }
         let leader = self.leader_at(wrong.begin_ns?)?;
+        // A call that began before the fault cannot have followed a takeover during the fault.
+        let start = window.begin.min(wrong.begin_ns?);
         let node = wrong.node.as_deref()?;
         let is_write = wrong.steps.iter().all(|(_, answer)| answer == "ok");
         Some(if is_write && node != leader {
             format!(
                 " {node} may only have forwarded the call to {leader}, the leader at that time."
             )
-        } else if self.leader_at(window.begin) == Some(leader) {
+        } else if self.leader_at(start).is_none_or(|first| first == leader) {
             format!(" {leader} was the leader.")
         } else {
             format!(" {leader} had taken over as the leader.")

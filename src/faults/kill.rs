@@ -19,6 +19,7 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
+/// Fails if all selected nodes are already down.
 fn inject(
     testbed: &Arc<dyn Testbed>,
     selected: &SelectedNodes,

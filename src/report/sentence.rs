@@ -82,7 +82,8 @@ fn options(setting: &Setting) -> String {
     let chosen: Vec<String> = chosen
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    if chosen.is_empty() {
+    // A Maelstrom run stores all its settings here, including defaults and the program's path.
+    if chosen.is_empty() || setting.target == faultbench_workloads::maelstrom::TARGET {
         String::new()
     } else {
         format!(" ({})", chosen.join(", "))
@@ -96,7 +97,7 @@ fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
     }
     let promised = broken.without(unpromised(setting));
     // An option such as `isolation=read-committed` may give up the target's usual promise.
-    let broke = if setting.options.is_empty() {
+    let broke = if options(setting).is_empty() {
         "broke its promise of"
     } else {
         "did not provide"

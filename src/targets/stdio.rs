@@ -23,6 +23,8 @@ pub struct Program {
     seat: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
+    /// The `node` field of the last answer. It outlives the program, which `info` ends.
+    contacted: Json,
     next: u64,
 }
 
@@ -79,6 +81,7 @@ impl Program {
             seat,
             command,
             running: None,
+            contacted: Json::Null,
             next: 0,
         }
     }
@@ -100,6 +103,7 @@ impl Program {
     }
 
     async fn exchange(&mut self, call: &Call) -> Outcome {
+        self.contacted = Json::Null;
         let running = match self.running.take() {
             Some(running) => running,
             None => match self.start() {
@@ -111,7 +115,9 @@ impl Program {
         };
         let id = self.next;
         self.next += 1;
-        let outcome = self.running.insert(running).ask(id, call).await;
+        let running = self.running.insert(running);
+        let outcome = running.ask(id, call).await;
+        self.contacted = running.contacted.take();
         if !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_)) {
             self.running = None;
         }
@@ -121,7 +127,7 @@ impl Program {
 
 impl Client for Program {
     fn contacted(&self) -> Option<NodeId> {
-        let named = self.running.as_ref()?.contacted.as_str()?;
+        let named = self.contacted.as_str()?;
         let by_name =
             || NodeId::all(self.seat.addresses.len()).find(|node| node.to_string() == named);
         self.seat.node_at(named.split(':').next()?).or_else(by_name)

@@ -106,7 +106,7 @@ fn redirected() -> i32 {
     for link in [LINK, BACK] {
         let cut = fabric.impose(&[link], &Conditions::cut()).unwrap();
         let client = dialler(&fabric, to);
-        eventually("the link drops the SYN", || {
+        eventually("the link holds the attempt", || {
             fabric.counters(link).cut_packets > 0
         });
         std::thread::sleep(LOST);

@@ -28,8 +28,8 @@ impl InitialValue {
     /// actual initial value.
     ///
     /// The list also contains nil, which clients return for missing keys. If the user gave no
-    /// initial value, the list contains zero as well. Nil and zero are left out if the history
-    /// writes them.
+    /// initial value, the list contains zero as well. Either extra value is left out if the history
+    /// writes it.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {

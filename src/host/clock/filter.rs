@@ -23,7 +23,7 @@ const X86_64: u32 = 0xc000_003e;
 const I386: u32 = 0x4000_0003;
 /// The 32-bit `execve` and `execveat`. A 32-bit program can use them to start a 64-bit program.
 const I386_EXEC: [u32; 2] = [11, 358];
-/// The lowest x32 system call number. The rules below do not match x32 calls.
+/// The lowest x32 system call number. Such calls would bypass the rules, so they are refused.
 const X32: u32 = 0x4000_0000;
 
 /// Redirects a system call to the shim if the call's arguments meet all the conditions.

@@ -1,4 +1,4 @@
-//! Watches a key. The stream stays open between calls. After a disconnect, the watch resumes from
+//! Watches a key. The stream stays open between calls. After a disconnect, the watch resumes after
 //! the last event received. Events are reported exactly as they arrive.
 
 use std::collections::BTreeMap;

@@ -200,6 +200,7 @@ pub struct Registers {
     /// `reads` and `writes` have one row per unit.
     reads: Rows<Read>,
     writes: Rows<Write>,
+    /// One row per key: the units that write it, ascending.
     writers: Rows<UnitId>,
     pub(crate) misreads: Vec<Misread>,
     timeless: bool,
