@@ -32,7 +32,7 @@ fn a_violation_of_etcd_repeats_exactly() -> Outcome {
     let options = "--virtual -t etcd -w register --reads serializable --rate 30 -c 12 --time-limit 6s --seed 1";
     let schedule = "--schedule=partition:n1 at 1s for 5s; clock:jump=5s:n2 at 2s for 1s";
     let run = lab.run(&Vec::from_iter(options.split(' ').chain([schedule])));
-    expect(&run, 1, "2 observed faults");
+    expect(&run, 1, "in a run with 2 faults");
     let schema = serde_json::from_str(include_str!("../../docs/results.schema.json")).unwrap();
     crate::schema::compare("results", &run.results(), &schema, &schema).unwrap();
     let page = fs::read_to_string(lab.latest().join("report.html")).unwrap();
