@@ -20,7 +20,7 @@ import tempfile
 import termios
 
 PICTURES = pathlib.Path(__file__).resolve().parent.parent / "docs/pictures"
-RUN = "run --target redis-sentinel --workload set --nemesis partition:leader --time-limit 12s --seed 3"
+RUN = "run --target redis-sentinel --workload set --nemesis partition:leader --time-limit 12s --seed 1"
 PAGE = (1240, 1450)
 
 COLUMNS = 122

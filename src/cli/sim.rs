@@ -274,8 +274,8 @@ mod tests {
         smallest("split-transfer");
         let results = smallest("lost-on-restart");
         // The fault is reported even though it was not requested by name.
-        let told = results.sentence.contains("1 fault (kill)");
-        assert!(told, "{}", results.sentence);
+        let names_fault = results.sentence.contains("1 fault (kill)");
+        assert!(names_fault, "{}", results.sentence);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Normalizes arguments: case and separators in names, and stray spaces or commas in lists.
+//! Normalizes the spelling of names in arguments, and removes stray spaces and commas from lists.
 
 use std::ffi::{OsStr, OsString};
 

@@ -85,8 +85,8 @@ mod tests {
         let moved = plan.clone().led_by(NodeId(3));
         let nodes = moved.ops.iter().filter_map(|op| op.by.map(|by| by.node));
         assert!(nodes.eq([NodeId(0), NodeId(3), NodeId(1)]));
-        let told = moved.faults[0].fault.to_string();
-        assert_eq!(told, "partition one way from n4 to n2 n1");
+        let description = moved.faults[0].fault.to_string();
+        assert_eq!(description, "partition one way from n4 to n2 n1");
         assert_eq!(moved.led_by(NodeId(1)), plan);
     }
 }

@@ -175,8 +175,9 @@ fn still_holds(report: &Report) -> String {
     } else {
         ("guarantees", "hold")
     };
-    names(strongest).map_or_else(String::new, |listed| {
-        let option = listed.replace(" and ", ",").replace(' ', "");
+    let strongest: Vec<&str> = strongest.into_iter().map(Model::name).collect();
+    crate::names::joined(&strongest).map_or_else(String::new, |listed| {
+        let option = strongest.join(",");
         format!(". The {noun} {listed} still {verb} (`--consistency {option}`)")
     })
 }

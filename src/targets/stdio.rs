@@ -23,8 +23,9 @@ pub struct Program {
     seat: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
-    /// The `node` field of the last answer. It outlives the program, which `info` ends.
+    /// The `node` field of the last answer. Kept here because an `info` answer drops `running`.
     contacted: Json,
+    /// The id of the next call.
     next: u64,
 }
 
@@ -178,7 +179,6 @@ impl Client for Program {
 
 impl Running {
     async fn ask(&mut self, id: u64, call: &Call) -> Outcome {
-        self.contacted = Json::Null;
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
         if let Some(key) = call.key() {
             request["key"] = json::of(&key);

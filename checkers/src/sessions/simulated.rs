@@ -18,7 +18,7 @@ enum Break {
     Nothing,
     /// Replicas hold any causally closed set of writes.
     Prefix,
-    /// Reads may miss the session's own writes until the session has read them.
+    /// A session may miss its own writes. Once it has seen a write, that write stays visible.
     OwnWrites,
     /// The observer switches replicas and may miss writes that it has already read.
     OwnReads,

@@ -173,7 +173,7 @@ impl Standing {
     /// length of the longest chain of stronger models above it.
     fn layers(&self) -> Vec<Vec<Model>> {
         let mut depth = vec![0; MODELS.len()];
-        // `MODELS` is not topologically sorted, so iterate. With n models, n passes are enough.
+        // `MODELS` is not topologically sorted, so the depths may need one pass per model.
         for _ in MODELS {
             for model in self.drawn.iter() {
                 for weaker in self.weaker(model) {

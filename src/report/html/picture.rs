@@ -48,7 +48,7 @@ pub enum Clock {
 /// A timeline row. When a process ends, a later process can reuse its row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lane {
-    /// `None` if no node is recorded or if processes use several nodes.
+    /// `None` if no node is recorded, or if any process uses more than one node.
     pub node: Option<TextId>,
 }
 

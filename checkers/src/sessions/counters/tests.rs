@@ -78,7 +78,7 @@ fn reads_within_bounds_are_valid_or_unknown() {
         let report = judged(&recording, guarantee);
         assert_eq!(report.validity, Validity::Valid, "{:?}", report.findings);
     }
-    // To include the session's increment, the first read must also include the decrement. The
+    // The first read returns 0 after the session's own increment, so it saw the decrement. The
     // second read is missing that decrement.
     for guarantee in [Pram, Causal] {
         assert_eq!(judged(&recording, guarantee).validity, Validity::Invalid);
