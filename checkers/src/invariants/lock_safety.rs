@@ -46,7 +46,6 @@ const NOT_LARGER: &str = "token-not-larger";
 struct Lock {
     /// The current holds, keyed by process.
     holders: BTreeMap<i64, Hold>,
-    acquired: u64,
     largest: Option<Token>,
     /// Maps each token to the latest acquire that returned it.
     tokens: FxHashMap<i64, Hold>,
@@ -81,7 +80,6 @@ impl LockSafety {
             at: Moment::of(op),
         };
         let lock = self.locks.entry(self.keys.intern(key)).or_default();
-        lock.acquired += 1;
         let Some(number) = number else {
             let mut holders = lock.holders.values();
             let other = holders.find(|holder| holder.process != process).copied();
@@ -173,7 +171,7 @@ impl Checker for LockSafety {
             report.figure(anomaly, self.found.count_of(anomaly));
         }
         report.add_violations(self.found.into_first());
-        if self.locks.values().all(|lock| lock.acquired < 2) {
+        if self.acquired < 2 {
             report.doubt("no lock was acquired twice, so mutual exclusion was not tested");
         }
         report

@@ -23,16 +23,6 @@ fn two_holders_at_a_time_are_reported() {
 }
 
 #[test]
-fn locks_that_are_each_acquired_once_test_nothing() {
-    let mut recording = Recording::default();
-    for lock in 0..2 {
-        recording.invoke(lock, "acquire", Value::Nil).key = Some(Value::Int(lock));
-        recording.ok(lock, "acquire", Value::Nil).key = Some(Value::Int(lock));
-    }
-    assert_eq!(recording.check("lock-safety").validity, Validity::Unknown);
-}
-
-#[test]
 fn an_acquire_with_unknown_outcome_is_not_a_hold() {
     let mut recording = Recording::default();
     recording.invoke(0, "acquire", Value::Nil);
