@@ -121,7 +121,7 @@ impl Check {
             self.pairing.take(op, paired);
             return Ok(paired);
         };
-        // For a completion, the function name was already validated at the invocation.
+        // A paired completion needs no check: its function was checked at the invocation.
         if !matches!(paired, Paired::Completed(_))
             && !self.functions.is_empty()
             && !self.functions.contains(&op.f.as_ref())

@@ -35,7 +35,7 @@ impl AnomalySet {
         self.0 & other.0 != 0
     }
 
-    /// The members in the order of the table.
+    /// The members in the order of [`ANOMALIES`].
     pub fn iter(self) -> impl Iterator<Item = Anomaly> {
         ANOMALIES
             .iter()
@@ -89,7 +89,7 @@ impl ModelSet {
         ModelSet(self.0 & !other.0)
     }
 
-    /// The members in the order of the table, stronger transactional models first.
+    /// The members in the order of [`MODELS`], which lists stronger transactional models first.
     pub fn iter(self) -> impl Iterator<Item = Model> {
         MODELS
             .iter()

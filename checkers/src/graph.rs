@@ -4,10 +4,10 @@
 //! search can filter by a mask of kinds without copying the graph. The reason for an edge is not
 //! stored; the caller can recompute it from the endpoints and the kind.
 //!
-//! Besides transactions, the graph has auxiliary nodes called *waypoints*, each of which replaces
-//! many direct edges. A path through waypoints encodes one dependency. Its first edge gives the
-//! kind, and the rest are [`THROUGH`] edges. With waypoints, real-time order needs only one edge
-//! per event. Connecting n readers to m writers takes n + m edges instead of n × m.
+//! Besides transactions, the graph has auxiliary nodes called *waypoints*, which save edges.
+//! Connecting n readers to m writers through a waypoint takes n + m edges instead of n × m.
+//! Real-time order takes only one edge per event. A path through waypoints stands for one
+//! dependency. Its first edge has the dependency's kind, and the rest are [`THROUGH`] edges.
 
 pub(crate) mod components;
 pub(crate) mod cycles;

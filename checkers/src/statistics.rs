@@ -1,7 +1,7 @@
 //! Operation counts, rates, latencies and availability, overall and by phase, fault and node.
 //!
-//! An operation is attributed to the faults that were active when it started, even if it fails
-//! after healing. The operation's [`ClientTime`] is attributed to every fault that it overlaps.
+//! An operation counts toward the faults that were active when it started, even if it fails after
+//! they heal. Its [`ClientTime`], however, counts toward every fault that it overlaps.
 
 pub mod availability;
 pub mod observations;
@@ -87,7 +87,7 @@ pub struct Collector {
     faults: Vec<Tally>,
     nodes: Names,
     by_node: Vec<Tally>,
-    /// Successive sets of active faults. A new entry is added when the set changes.
+    /// The successive sets of active faults. Calls made under the same set share one entry.
     active: Vec<Vec<usize>>,
     first: Option<i64>,
     last: Option<i64>,
@@ -343,8 +343,8 @@ impl Statistics {
         lines
     }
 
-    /// Returns the old and new leader if leadership changed during the given fault. The period
-    /// between healing and the next fault counts as part of the given fault.
+    /// Returns the old and new leader if leadership changed during the fault, or between its
+    /// healing and the next fault.
     pub fn takeover(&self, fault: usize) -> Option<(&str, &str)> {
         let window = self.windows.get(fault)?;
         let over = window.end.unwrap_or(i64::MAX);

@@ -1,10 +1,10 @@
 //! Checks transaction isolation, following Adya (1999, 2000) and Elle (Kingsbury & Alvaro, VLDB
 //! 2020).
 //!
-//! Events are stored in columns as they arrive. At the end, the checker infers each key's
-//! dependencies and anomalies. It then searches the dependency graph for cycles. Each anomaly rules
-//! out some consistency models. For registers, the checker first looks for a serial order, and
-//! skips the graph if it finds such an order.
+//! The checker stores events compactly as they arrive. At the end, it infers each key's
+//! dependencies and anomalies, and searches the dependency graph for cycles. Each anomaly rules out
+//! some consistency models. For registers, the checker first looks for a serial order, and skips
+//! the graph if it finds one.
 //!
 //! Each datatype implements `Datatype` in its own module.
 
@@ -187,7 +187,7 @@ impl<D: Datatype> Transactions<D> {
     fn settle_initial(&mut self) {
         let history = &mut self.history;
         let is_written = |value: &Value| {
-            // Writes of zero only matter if some read returned zero.
+            // If no read returned zero, skip the scan for a write of zero.
             let matters = *value != Value::Int(0) || history.is_zero_read;
             let code = history.codes.code(value);
             !matters || history.is_written(code)

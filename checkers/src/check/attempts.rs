@@ -51,7 +51,6 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         self.open.insert(call, (value, op.index));
     }
 
-    /// The value of a pending write.
     pub fn asked(&self, call: usize) -> Option<K> {
         self.open.get(&call).map(|(value, _)| *value)
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Must be a power of two, so that the remainder can be computed with a bit mask.
 const STEPS_PER_CLOCK_READ: u64 = 1 << 8;
 
-/// Limits on one check. Tests and tools can use `unlimited`.
+/// Limits on one check. [`Budget::unlimited`] sets none.
 #[derive(Clone, Copy)]
 pub struct Budget<'a> {
     /// The time limit, which is compared with the value of `clock`.

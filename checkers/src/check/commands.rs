@@ -34,7 +34,7 @@ pub enum CommandResult {
     Unknown,
 }
 
-/// Maps each check's name to a result and its time. The first failure is never overwritten.
+/// Each check's latest result and its time, by name. A failure is never overwritten.
 #[derive(Default)]
 pub(super) struct CommandChecks(BTreeMap<String, (CommandCheck, Option<i64>)>);
 
@@ -60,7 +60,7 @@ impl CommandChecks {
             let summary = format!("the check {name:?} {}", check.text);
             match check.anomaly() {
                 Some((anomaly, title)) => {
-                    // Do not list consistency models as satisfied next to a failed check.
+                    // The report must not list any model as satisfied once a check has failed.
                     if report.findings.is_empty() {
                         report.promise = format!("passing the check {name:?}");
                         report.claims.clear();

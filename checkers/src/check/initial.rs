@@ -24,12 +24,9 @@ impl InitialValue {
         }
     }
 
-    /// Returns every value that a read of an unwritten register may return, starting with the
-    /// actual initial value.
-    ///
-    /// The list also contains nil, which clients return for missing keys. If the user gave no
-    /// initial value, the list contains zero as well. Either extra value is left out if the history
-    /// writes it.
+    /// Returns the initial value, followed by any other values that a read of an unwritten register
+    /// may return. One is nil, which clients return for missing keys. Another is zero, if the user
+    /// gave no initial value. Neither is added if the history writes it.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {

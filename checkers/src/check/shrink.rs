@@ -9,9 +9,8 @@
 //! same keys. The last resort is the whole history. Units are then removed as long as the anomaly
 //! remains. If shrinking reaches one of its limits, the counterexample may not be minimal.
 //!
-//! Linearizability has [its own method](crate::linearizable), which makes operations optional
-//! instead of removing them. In that checker, removing an operation could make a correct result
-//! look wrong.
+//! The linearizability checker has [its own method](crate::linearizable). It makes operations
+//! optional instead, because removing one could make a correct result look wrong.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +35,6 @@ pub(crate) trait Shrinkable {
 
     fn span(&self, unit: u32) -> Span;
 
-    /// The keys a unit reads or writes.
     fn touched(&self, unit: u32) -> Vec<u32>;
 
     /// The key's display name, or `None` if the history has a single object.
@@ -50,7 +48,7 @@ pub(crate) trait Shrinkable {
 /// The units and keys that shrinking starts from. Both lists are sorted.
 type Start = (Vec<u32>, Vec<u32>);
 
-/// Returns the sorted units reachable from `open`, or `None` if there are too many to shrink.
+/// Returns the units reachable from `open`, sorted, or `None` if there are too many to shrink.
 pub fn reached<S: IntoIterator<Item = u32>>(
     mut open: Vec<u32>,
     from: impl Fn(u32) -> S,
@@ -182,7 +180,7 @@ fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: b
     json
 }
 
-/// Returns the keys that at least two units access, sorted. A lone unit keeps all its keys.
+/// Returns the keys that at least two units access, sorted. Given one unit, returns all its keys.
 fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
     let enough = units.len().min(2);
     let mut touches: Vec<u32> = Vec::new();

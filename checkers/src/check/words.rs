@@ -147,8 +147,8 @@ pub(crate) fn json(value: &Value) -> Json {
     }
 }
 
-/// The completion of a failed operation whose effect was nevertheless observed. The `Display` text
-/// is meant to follow a subject such as "the write of 3".
+/// The completion of a failed operation whose effect was nevertheless observed. It is displayed as
+/// "was reported as failed (error)", to follow a subject such as "the write of 3".
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Refusal {
     pub end: Moment,

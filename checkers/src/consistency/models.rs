@@ -171,7 +171,7 @@ pub const MODELS: &[ModelKind] = &[
         "repeatable-read",
         &["PL-2.99"],
         &[CursorStability, MonotonicAtomicView],
-        // Without predicates, a history free of G1 and G2-item is serializable.
+        // Without predicate reads, a history free of G1 and G2-item is serializable.
         &[G1, G2Item, LostUpdate, Nonserializable],
     ),
     incomplete(row(
@@ -271,7 +271,7 @@ pub const MODELS: &[ModelKind] = &[
         "read-committed",
         &["PL-2", "RC"],
         &[ReadUncommitted],
-        // The last two anomalies apply only under the definition of Biswas & Enea (OOPSLA 2019).
+        // The last two anomalies arise only in Biswas & Enea's read committed (OOPSLA 2019).
         &[G1, Noncommitted, UnseenOwnWrite],
     ),
     row(
@@ -327,7 +327,7 @@ pub const MODELS: &[ModelKind] = &[
         Causal,
         "causal",
         &["causal-consistency", "CC"],
-        // This model allows two reads in the same session to order the writes differently. It
+        // Causal consistency lets two reads in one session disagree on the order of writes. It
         // therefore implies neither PRAM nor monotonic reads.
         &[WritesFollowReads, MonotonicWrites, ReadYourWrites],
         &[CyclicCo, WriteCoInitRead, ThinAirRead, WriteCoRead],

@@ -97,7 +97,6 @@ pub(crate) fn components(
     Ok(Components { of, sizes })
 }
 
-/// Pops the component rooted at `root` off the stack.
 fn close(root: Node, stack: &mut Vec<Node>, of: &mut [u32], sizes: &mut Vec<u32>) {
     let mut size = 0;
     while let Some(node) = stack.pop() {

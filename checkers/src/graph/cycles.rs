@@ -136,7 +136,7 @@ impl<'g> CycleSearch<'g> {
         Ok(None)
     }
 
-    /// Reconstructs the cycle that is closed by an edge from the state `last`.
+    /// Reconstructs the cycle from `parents`. Its closing edge leaves the state `last`.
     fn path(&self, first: Edge, last: u32, kind: Kinds) -> Vec<Edge> {
         let mut edges = vec![Edge {
             from: last / 2,

@@ -1,9 +1,9 @@
 //! Connects every source to every target in linear space.
 //!
 //! A transaction that reads and overwrites a value is both a source and a target. If all edges went
-//! through one waypoint, that transaction would depend on itself. The list of targets therefore
-//! gets two chains of waypoints, one for prefixes and one for suffixes. The transaction uses these
-//! chains to reach the targets before and after it in the list, skipping itself.
+//! through one waypoint, that transaction would depend on itself. So each target gets two
+//! waypoints: one reaches it and all earlier targets, the other reaches it and all later targets.
+//! The transaction uses its neighbours' waypoints to reach every target but itself.
 
 use rustc_hash::FxHashMap;
 

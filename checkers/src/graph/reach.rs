@@ -14,8 +14,7 @@ pub(crate) struct Reach<'g> {
     order: Vec<Node>,
     /// The offset of each component in `order`.
     begins: Vec<u32>,
-    /// For each component, one bit per query. A bit is set if the query's source reaches the
-    /// component.
+    /// For each component, bit `i` is set if the source of query `i` reaches the component.
     reached: Vec<u64>,
     /// Memory use in bytes, including the graph.
     held: u64,

@@ -46,7 +46,8 @@ impl Choose for Vec<Node> {
 #[derive(Debug)]
 struct Neighbours {
     given: Rows<Node>,
-    /// Linked lists of inserted edges. `last` holds the list heads, and `before` holds the links.
+    /// The inserted edges, as one linked list per node. `last[node]` is the node's newest edge, and
+    /// `before[edge]` is the next older edge.
     last: Vec<u32>,
     before: Vec<u32>,
 }
@@ -337,8 +338,8 @@ impl Topology {
         way
     }
 
-    /// Within the affected region, moves the ancestors of `to` before the descendants of `from`.
-    /// The descendants must already be in `ahead`.
+    /// Moves the ancestors of `to` before the descendants of `from`. Only nodes positioned between
+    /// `from` and `to` move. The descendants must already be in `ahead`.
     fn move_between(&mut self, from: Node, to: Node, meter: &mut Meter) -> Result<(), Exhausted> {
         let first = self.place(from);
         self.searches += 1;

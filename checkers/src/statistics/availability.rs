@@ -100,8 +100,8 @@ impl Availability {
 pub struct ClientTime {
     /// The time of each process's last completion.
     answered: ByInt<Option<i64>>,
-    /// For each node, the times at which processes retired after an unknown outcome. The client
-    /// time of a replacement process starts when its predecessor retired.
+    /// For each node, the times at which its client processes stopped after an unknown outcome. The
+    /// process that replaces one of them starts counting client time at that moment.
     retired: Vec<Vec<i64>>,
 }
 

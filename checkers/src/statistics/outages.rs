@@ -3,9 +3,9 @@
 //! An outage starts when a client begins waiting and ends when the next operation is served. Idle
 //! time before the first request is not part of the outage.
 //!
-//! If an outage starts before a fault, only the part after the injection is attributed to the
-//! fault. Healing can also disrupt a store. Outages that continue past healing or start soon after
-//! healing are therefore attributed to the fault too, but only until the next fault starts.
+//! If an outage starts before a fault, only the part after the injection counts toward the fault.
+//! Healing can also disrupt a store, so an outage that continues past healing or starts soon after
+//! it counts too, up to the start of the next fault.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ pub struct Outages {
     pub nodes: Vec<(String, Outage)>,
 }
 
-/// The state of service for the whole cluster or for one node.
+/// Tracks outages of the whole cluster or of one node.
 #[derive(Debug, Default)]
 struct Service {
     /// The number of pending operations.

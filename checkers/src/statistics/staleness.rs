@@ -132,7 +132,6 @@ struct Read {
     faults: u32,
 }
 
-/// Records reads and writes of registers.
 #[derive(Default)]
 pub(super) struct Recorder {
     events: u32,

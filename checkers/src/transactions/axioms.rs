@@ -1,9 +1,9 @@
 //! Checks register and list transactions against the axioms of three weak isolation levels:
 //! monotonic atomic view, read atomic and causal consistency.
 //!
-//! The axioms work without a version order; see [`isolation`]. Lists do reveal a version order, and
-//! the commit order must then match it. The first check of each level includes session order, which
-//! makes the check stricter but faster. If that check fails, it is repeated without session order.
+//! The axioms need no version order; see [`isolation`]. Lists do reveal one, and the commit order
+//! must then match it. Each level is first checked with session order, which is stricter but
+//! faster. If that check fails and the model ignores session order, it is repeated without.
 
 use super::Datatype;
 use super::evidence::Evidence;
@@ -71,7 +71,7 @@ pub(crate) fn axiom(model: Model, sessions_only: bool) -> Option<Axiom> {
     })
 }
 
-/// The history, converted to units for checking axioms.
+/// The transactions in the form that the causal checker uses, where they are called *units*.
 pub(crate) struct Units<D: Datatype> {
     view: View<D>,
     /// The units with session order. `apart` has the same units without session order.

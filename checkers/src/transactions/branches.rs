@@ -1,8 +1,8 @@
 //! Deduplicates the collections returned by the reads of one key.
 //!
-//! In a correct store, each read is contained in all later reads. A read can therefore be stored as
-//! just a length, which selects a prefix of a shared sequence called a *branch*. An incompatible
-//! read starts a new branch.
+//! In a correct store, each read is contained in all later reads. All reads can therefore share one
+//! sequence of elements, called a *branch*, and each read is stored as the length of a prefix. A
+//! read that fits no branch starts a new one.
 
 use super::Results;
 use super::codes::{Code, Codes};

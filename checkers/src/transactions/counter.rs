@@ -10,10 +10,10 @@
 //! unknown outcome counts as committed if some read saw it.
 //!
 //! If all increments have the same sign, sorting the values that were read gives the version order.
-//! One waypoint represents all writers between two consecutive values. The waypoint has `rw` edges
-//! from readers of the older value and `wr` edges to readers of the newer value. Each path through
-//! it therefore has one anti-dependency. If two transactions read the same value and both increment
-//! it, that is a lost update.
+//! One waypoint stands for all writers between two consecutive values. It has `rw` edges from
+//! readers of the older value and `wr` edges to readers of the newer value, so a path through it
+//! counts as one anti-dependency. If two transactions read the same value and both increment it,
+//! that is a lost update.
 //!
 //! These rules cannot prove that a serial order exists, so [`placing`] searches for such an order.
 
@@ -51,8 +51,8 @@ struct CounterRead {
     others: i128,
     /// All increments of the reading transaction, including increments after this read.
     own: Sums,
-    /// Whether lost-update detection uses this read. It uses the last read before the transaction's
-    /// first increment, or the first read if the transaction starts with an increment.
+    /// Whether the transaction's increments count as based on this read, for detecting lost
+    /// updates. True for the last read before the first increment, or else for the first read.
     is_updated: bool,
 }
 
@@ -225,7 +225,7 @@ fn wrong(
         Anomaly::NonserializableProcess
     };
     let (anomaly, why) = match (kept, is_less) {
-        // The read may be missing its own transaction's increments.
+        // The transaction changed the counter before this read, and the read may have missed that.
         (RequiredOrder::Nothing, _) if seen.base != history.initial_amount() => {
             (Anomaly::Internal, "all increments ever attempted")
         }
@@ -257,8 +257,8 @@ impl Counter {
             .fold(Sums::default(), |sum, inc| sum + inc.sums)
     }
 
-    /// Whether any order could produce the read. Also records an anomaly if the read contradicts
-    /// session order or real time.
+    /// Whether some order of the transactions could produce the read. Records an anomaly if no
+    /// order could, or if the read contradicts session order or real time.
     fn is_possible(
         &self,
         seen: &CounterRead,
@@ -372,7 +372,7 @@ impl Counter {
         Ok(())
     }
 
-    /// Orders the reads of a monotonic counter by value.
+    /// Adds edges that order the reads of a monotonic counter by value.
     fn values(
         &mut self,
         sign: i128,

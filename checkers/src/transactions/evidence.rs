@@ -15,7 +15,6 @@ pub(crate) struct Evidence<'h, D: Datatype> {
     pub committed: Vec<bool>,
     pub cases: Cases,
     pub ambiguous: Vec<Ambiguous>,
-    /// The number of dependency edges.
     pub dependencies: usize,
     pub phenomena: Phenomena,
     /// The order of some versions is unknown.

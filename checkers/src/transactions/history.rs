@@ -101,8 +101,7 @@ pub(crate) struct History<D: Datatype> {
 
 const ZERO: Code = 0;
 
-/// The limit on the total number of transactions and micro-operations. It leaves room for the
-/// graph's waypoints in the 32-bit id space.
+/// The limit on transactions plus micro-operations. It leaves 32-bit node ids free for waypoints.
 const MOPS_MAX: usize = 1 << 30;
 
 impl<D: Datatype> History<D> {
@@ -148,8 +147,8 @@ impl<D: Datatype> History<D> {
     }
 
     fn begin(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
-        // If another checker rejected the previous invocation, its call number is reused. Drop the
-        // transaction that was recorded under that number.
+        // Several checkers may share a history. If another one rejected the previous invocation,
+        // this call reuses its number, so drop the transaction recorded under that number.
         if call.number < self.txns.len() {
             self.forget_mops(call.number as TxnId);
             self.txns.truncate(call.number);
@@ -222,8 +221,8 @@ impl<D: Datatype> History<D> {
         self.errors.refusal(txn as usize, end)
     }
 
-    /// Replaces the invocation's micro-operations with the completion's micro-operations. Reuses
-    /// the storage if both lists have the same length.
+    /// Replaces the invocation's micro-operations with the completion's, in place if there are
+    /// equally many.
     fn settle(&mut self, txn: TxnId, first_mop: u32, mops: u32) {
         let row = &mut self.txns[txn as usize];
         if row.mops == mops && mops > 0 {
@@ -374,7 +373,6 @@ impl<D: Datatype> History<D> {
         found.chain(elements).filter(is_asked).collect()
     }
 
-    /// The elements of the collection that a read saw.
     pub fn elements(&self, mop: &Mop) -> &[Code] {
         match mop.kind {
             MopKind::ReadAll => self.results[mop.key as usize].elements(mop.stored()),

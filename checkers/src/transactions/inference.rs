@@ -73,11 +73,11 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub cases: Cases,
     /// Whether each transaction certainly took effect.
     pub committed: Vec<bool>,
-    /// Values with an ambiguous writer. Their keys are skipped.
+    /// Values that more than one writer could explain. Their keys are not checked.
     pub ambiguous: Vec<Ambiguous>,
     /// For the current key, the micro-operation that wrote each value.
     pub writers: CodeMap,
-    /// Maps each intermediate value of the current key to the micro-operation that overwrote it.
+    /// For the current key, maps each value that its own transaction overwrote to the later write.
     replaced: CodeMap,
     /// Each transaction's accesses, for the search over unknown version orders.
     pub accesses: Vec<Access>,
@@ -290,7 +290,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
     }
 
     /// Records an anomaly if `seen` contains uncommitted elements. If `seen` is a prefix of the
-    /// key's version order, pass `known` to avoid a scan.
+    /// key's version order, pass their positions in `known` to avoid a scan.
     pub fn uncommitted_read(&mut self, read: &Mop, seen: &[Code], known: Option<&Uncommitted>) {
         let find = |place: fn(&Uncommitted) -> Option<u32>, is_it: fn(Origin) -> bool| match known {
             Some(known) => seen.get(place(known)? as usize).copied(),

@@ -2,15 +2,15 @@
 //!
 //! Each level is defined by an axiom (Biswas & Enea, *On the complexity of checking transactional
 //! consistency*, OOPSLA 2019). There must be a commit order that extends session order and
-//! reads-from. When transaction `t` reads a key, the read's source must commit after all other
-//! visible writers of that key. The level defines which transactions are visible:
+//! reads-from. A read's *source* is the transaction that wrote the value. It must commit after all
+//! other writers of the key that are visible to the reader `t`. Each level defines what is visible:
 //! - *Read committed*: the sources of earlier reads in `t`.
 //! - *Read atomic*: the sources of all reads in `t`, and earlier transactions of its session.
 //! - *Causal*: the causal past of `t`.
 //!
-//! These constraints are the same for every commit order. A level therefore holds exactly when the
-//! constraints are acyclic (Møldrup & Pavlogiannis, *AWDIT*, PLDI 2025). A transaction adds no
-//! constraints by reading its own write or by reading a value again.
+//! Visibility does not depend on the commit order, so a level holds exactly when these constraints
+//! are acyclic (Møldrup & Pavlogiannis, *AWDIT*, PLDI 2025). A transaction adds no constraints by
+//! reading its own write or by reading a value again. The code calls a transaction a *unit*.
 
 pub mod axioms;
 mod clauses;

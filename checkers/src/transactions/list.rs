@@ -32,12 +32,12 @@ pub(crate) struct List {
     positions: CodeMap,
     /// Elements from reads that contradict the version order.
     elsewhere: CodeMap,
-    /// Transactions that wrote committed elements of the version order, in order.
+    /// The writer of each committed element, in version order.
     chain: Vec<TxnId>,
     /// A read that returned `n` elements saw the writers in `chain[..included[n]]`.
     included: Vec<u32>,
     uncommitted: Uncommitted,
-    /// Transactions that read the whole list or wrote its last element.
+    /// Transactions that read the longest list or wrote its last committed element.
     at_end: Vec<(TxnId, Kinds)>,
     /// Transactions with a committed append that was never read.
     unread: Vec<TxnId>,
@@ -275,8 +275,8 @@ impl List {
 }
 
 /// Strips the reader's own trailing appends from a result. The reader needs a `wr` edge from the
-/// writer of the last remaining element. A `ww` edge already exists, but it is too weak for
-/// isolation levels that allow concurrent writers.
+/// writer of the last remaining element. A `ww` edge already links the two, but at levels that
+/// allow concurrent writers, a `ww` edge does not imply that the reader saw the write.
 fn without_own<'a>(seen: &'a [Code], txn: TxnId, inference: &Inference<List>) -> &'a [Code] {
     let is_own = |element: &Code| inference.origin(*element) == Origin::Committed(txn);
     let last = seen.iter().rposition(|element| !is_own(element));

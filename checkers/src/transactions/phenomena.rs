@@ -1,7 +1,7 @@
 //! Finds dependency cycles and classifies them as Adya's phenomena (1999).
 //!
-//! The search has three levels. It starts with data dependencies, then adds session order, and
-//! finally adds real-time order. At each level it looks for these kinds of cycle:
+//! The search makes three passes, called *levels*. The first uses only data dependencies, the
+//! second adds session order, and the third adds real time. Each pass looks for these cycles:
 //! - G0: only write dependencies.
 //! - G1c: write and read dependencies.
 //! - G-single: exactly one anti-dependency.
@@ -9,7 +9,7 @@
 //! - G2-item: any anti-dependencies.
 //!
 //! The search skips anomalies that an earlier result implies, since they rule out no further
-//! models. For example, G0-realtime is reported only if its cycle needs a real-time edge.
+//! models. For example, G0 implies G0-realtime, so the search skips G0-realtime after finding G0.
 //!
 //! Each check takes roughly linear time. It computes the strongly connected components over the
 //! edge kinds that the cycle may use. G0 needs a `ww` edge inside a component, G1c a `wr` edge, and
@@ -27,7 +27,7 @@ use crate::history::sorting::sort_by_number;
 
 const WITNESSES_MAX: usize = 8;
 
-/// Stop looking for a shorter witness in a component after examining this many edges.
+/// Stop looking for a shorter cycle in a component after examining this many edges.
 const WITNESS_STEPS_MAX: u64 = 200_000;
 
 /// A cycle that shows an anomaly.
@@ -47,7 +47,7 @@ pub(crate) struct Phenomena {
     pub exhausted: Option<Exhausted>,
 }
 
-/// For each level, the edge kinds that it adds and the five anomalies that it reports.
+/// For each pass, the edge kinds that it adds and the five anomalies that it reports.
 const LEVELS: [(Kinds, [Anomaly; 5]); 3] = [
     (
         0,
@@ -82,7 +82,7 @@ const LEVELS: [(Kinds, [Anomaly; 5]); 3] = [
     ),
 ];
 
-/// Searches for all phenomena. With `sessions_only`, every level includes session order.
+/// Searches for all phenomena. With `sessions_only`, every pass includes session order.
 pub(crate) fn find(graph: &Graph, sessions_only: bool, meter: &mut Meter) -> Phenomena {
     let mut phenomena = Phenomena::default();
     let always = if sessions_only { PROCESS } else { 0 };

@@ -181,7 +181,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
     }
 
-    /// Explains why only one side of a choice is possible.
+    /// Explains why two writers can be ordered only one way.
     fn forced(&mut self, forced: &Forced) -> Option<ForcedOrder> {
         if forced.why == Why::Initial {
             return None;

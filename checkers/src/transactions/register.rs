@@ -2,9 +2,9 @@
 //! Adya (1999) for the version order.
 //!
 //! Values are unique per key, so a read identifies its writer. The version order is only partly
-//! known; see [`versions`]. At read-committed and above, a transaction's write must follow the
-//! version that the transaction read. The opposite order would be a G1c cycle. Weaker levels allow
-//! G1c, so the G0 check assumes this order only if [`Assume::wfr_keys`] is set.
+//! known; see [`versions`]. At read committed and above, a transaction's write is newer than the
+//! version that it read, because the opposite order would be a G1c cycle. Read uncommitted allows
+//! G1c, so the G0 check relies on this rule only if [`Assume::wfr_keys`] is set.
 
 mod axioms;
 mod explain;
@@ -227,7 +227,7 @@ impl Register {
         Ok(())
     }
 
-    /// Records each transaction's access to `key`, including the source of its read.
+    /// Records each transaction's access to `key`, including the writer that it read from.
     fn record_accesses(&self, key: u32, inference: &mut Inference<Register>) {
         let access = |(txn, found, writes): &(TxnId, Option<u32>, bool)| {
             let source = match found {

@@ -47,9 +47,9 @@ pub(crate) enum How {
     Axiom(Axiom),
 }
 
-/// Returns the extra check that `model` needs, or `None` if no extra check applies. Even lists and
-/// sets leave some writes unordered, so snapshot isolation needs a search for them too. Real-time
-/// models can be checked only if the history has timing information.
+/// Returns the check that `model` needs beyond the search for cycles, if any. Lists and sets need a
+/// search for snapshot isolation, because even their reads leave some writes unordered. Returns
+/// `None` for a real-time model if the history has no times.
 pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<How> {
     if history.sessions_only && model.keeps_real_time() {
         return None;
@@ -111,8 +111,8 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
 }
 
 /// Whether the absence of anomalies proves `model`. `is_open` means that the order of some writers
-/// is unknown. That is harmless if the model forbids all cycles or ignores anti-dependencies: the
-/// relevant edges are then acyclic, and any topological sort gives a valid order.
+/// is unknown. This is harmless if the model forbids all cycles or ignores anti-dependencies. The
+/// edges that such a model considers are acyclic, so any topological order of them is valid.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
         Model::StrictSerializable

@@ -9,9 +9,9 @@
 //!
 //! A reader follows the writers of the last class that it saw (`wr`), and precedes the writers of
 //! the next class (`rw`). The writers of each class precede the writers of the next class (`ww`).
-//! Such an edge may abbreviate a path through other writers, but it omits only `ww` edges. A cycle
-//! thus keeps all its anti-dependencies and never looks like a more severe anomaly. [`fan`] links
-//! only adjacent classes, so the number of edges is linear in the number of elements and reads.
+//! An edge may stand for a longer path through other writers, but only `ww` edges are skipped. A
+//! cycle thus keeps all its anti-dependencies and never looks like a more severe anomaly. [`fan`]
+//! links only adjacent classes, so the number of edges is linear in the elements and reads.
 //!
 //! If the graph is acyclic, any topological order is a valid serial order, because each reader
 //! follows exactly the writers that it saw. Some weaker levels also depend on the unknown order
@@ -45,8 +45,7 @@ struct SetRead {
     precedes_add: bool,
 }
 
-/// A transaction with several adds. A read that includes `first` but not `last` saw only some of
-/// those adds.
+/// A transaction with several adds. A read that includes `first` but not `last` saw only some.
 #[derive(Debug, Clone, Copy)]
 struct Torn {
     txn: TxnId,
@@ -61,10 +60,10 @@ struct Torn {
 pub(crate) struct Set {
     /// Read results without the reader's own adds.
     sets: Branches<Chain>,
-    /// Caches the entry in `sets` for each read result, unless the reader also added to the set.
+    /// Maps a read result to its entry in `sets`. Used only if the reader added nothing.
     known: FxHashMap<BranchRef, BranchRef>,
-    /// The branch that defines the version order. `moved` holds the size of each read that was
-    /// stored in another branch but also fits the main branch.
+    /// The branch of `sets` that defines the version order. `moved` maps each read in another
+    /// branch to its size, or to `None` if the read does not fit the main branch.
     main: u16,
     moved: FxHashMap<BranchRef, Option<u32>>,
     /// Elements of sets that do not fit the chain.
@@ -77,10 +76,10 @@ pub(crate) struct Set {
     uncommitted: Uncommitted,
     /// Transactions with a committed add that was never read.
     unread: Vec<TxnId>,
-    /// Pairs of `(size, transaction)`, sorted by the size of the smallest set that includes
-    /// `first`.
+    /// Transactions with several adds, each with the length of the shortest prefix of the chain
+    /// that includes its `first` add.
     torn: Vec<(u32, Torn)>,
-    /// Writers that share a class with another writer.
+    /// Writers whose order is unknown, because no read separates their adds from another writer's.
     open: Vec<TxnId>,
 }
 
@@ -279,7 +278,7 @@ impl Set {
         });
     }
 
-    /// Records whether a transaction's adds are unread or only partly visible.
+    /// Records a transaction in `unread` if an add was never read, and in `torn` if it has several.
     fn writes(&mut self, own: &[u32], inference: &Inference<Set>) {
         let txn = inference.mop(own[0]).txn;
         if !inference.committed[txn as usize] {
@@ -315,7 +314,8 @@ impl Set {
         }
     }
 
-    /// Sorts `torn` and computes a running maximum by `whole`, so `torn_at` needs only one lookup.
+    /// Sorts `torn` by prefix length, then gives each entry the transaction with the largest
+    /// `whole` so far. This lets `torn_at` answer with one lookup.
     fn sort_torn(&mut self) {
         sort_by_number(&mut self.torn, |(from, _)| u64::from(*from));
         for at in 1..self.torn.len() {
@@ -358,7 +358,7 @@ impl Set {
         }
     }
 
-    /// Turns the classes into dependencies.
+    /// Adds the edges between readers and the writers of each class (see the module docs).
     fn connect(&mut self, inference: &mut Inference<Set>) {
         sort_pairs(&mut self.readers);
         self.readers.dedup();
@@ -409,7 +409,7 @@ impl Set {
         sources.clone_from(writers);
     }
 
-    /// Finds a transaction that has only some of its adds in the chain's set of this size.
+    /// Finds a transaction whose adds are only partly within the chain's first `size` elements.
     fn torn_at(&self, size: u32) -> Option<Torn> {
         let begun = self.torn.partition_point(|(from, _)| *from <= size);
         let (_, torn) = self.torn[..begun].last()?;

@@ -68,8 +68,8 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             (*anomaly, case.finding(self.history, *anomaly, count))
         });
         let mut findings: Vec<(Anomaly, Finding)> = cases.collect();
-        // For each anomaly, list the cycle that is easiest to follow first. Readers cannot see a
-        // write-write edge in the answers, so such an edge counts twice.
+        // For each anomaly, list the shortest cycle first, since it is easiest to follow. A `ww`
+        // edge counts twice, because it cannot be seen in the store's answers.
         let all = &self.phenomena.witnesses;
         let mut witnesses = Vec::from_iter(all);
         sort_by_number(&mut witnesses, |witness| {

@@ -12,8 +12,8 @@ pub struct Convergence {
     pub converged: u64,
     /// Keys on which the last reads from two nodes differ.
     pub diverged: u64,
-    /// Keys that could not be tested. A test requires a known outcome for every write. It also
-    /// requires reads from at least two nodes after writes and faults have stopped.
+    /// Keys that could not be tested, because a write has an unknown outcome or because fewer than
+    /// two nodes were read after writes and faults stopped.
     pub untested: u64,
     /// The longest time that a key took to converge after writes and faults stopped. `None` if no
     /// measurement is available.

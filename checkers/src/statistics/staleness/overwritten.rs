@@ -43,7 +43,7 @@ pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
     reads.iter().map(lag).collect()
 }
 
-/// Maps each value to the position where its write completed. Duplicate values map to `None`.
+/// Maps each value to the position of its write's completion, or to `None` if it was written twice.
 fn finished(writes: &[Write]) -> FxHashMap<ValueId, Option<u32>> {
     let mut finished = FxHashMap::default();
     for write in writes {

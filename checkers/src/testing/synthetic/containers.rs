@@ -83,7 +83,7 @@ enum Call {
     Contains(i64),
 }
 
-/// An odd factor below 2^20. Multiplying by it modulo 2^40 scrambles numbers without collisions.
+/// Multiplying by this odd factor modulo 2^40 scrambles numbers without collisions.
 const MIXING: i64 = 0x9_e377;
 
 fn mixed(n: i64) -> i64 {

@@ -3,11 +3,10 @@
 //!
 //! The search builds the order by *placing* one transaction at a time. A transaction can go next if
 //! its predecessors are placed and its reads match the current values. Read-only transactions are
-//! placed immediately. Writers are tried in completion order, with backtracking. Transactions that
-//! may not have committed are tried last. The search abandons a branch if a monotonic counter
-//! passes a value that an unplaced transaction still has to read. Counter values depend only on the
-//! set of placed transactions, so each set is tried once. The search is exhaustive unless it hits
-//! the step limit.
+//! placed immediately. Writers are tried in completion order, with those that may not have
+//! committed last. The search backtracks if a monotonic counter passes a value that an unplaced
+//! transaction still has to read. Counter values do not depend on the order of placement, so each
+//! set of placed transactions is tried once. Only the step limit ends the search early.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,7 +112,7 @@ impl Effect {
     }
 }
 
-/// A ready transaction, as `(is optional, end, id)`. The best candidate sorts first.
+/// A ready transaction, as `(may not have committed, end, id)`. The best candidate sorts first.
 type Candidate = (bool, u32, TxnId);
 
 /// A backtracking point with its untried alternatives.
@@ -134,8 +133,8 @@ struct Placing<'a, 'h> {
     placed: Vec<TxnId>,
     /// The number of committed transactions still to place.
     left: usize,
-    /// These three fields are indexed by key. `signs` is 1 or -1 for a monotonic counter. `awaited`
-    /// is the multiset of values that unplaced transactions must read, multiplied by the sign.
+    /// These three fields are indexed by key. `signs` is 1 if the counter only grows, -1 if it only
+    /// falls, and 0 otherwise. `awaited` counts the unplaced reads of each `sign * value`.
     values: Vec<i128>,
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,

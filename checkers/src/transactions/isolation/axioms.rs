@@ -22,7 +22,7 @@ pub struct Demands {
 /// The first and last read of a key by one transaction.
 #[derive(Clone, Copy)]
 struct Reading {
-    /// The reader. Entries left over from other units are ignored.
+    /// The reading transaction. Entries are never cleared, so this identifies outdated ones.
     unit: UnitId,
     first: u32,
     last: u32,
@@ -80,7 +80,7 @@ pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Dem
     let mut reading = vec![unread; history.keys()];
     let mut found = Demands::default();
     let mut sources: Vec<(UnitId, u32)> = Vec::new();
-    // Visiting units in time order keeps their sources in the CPU cache.
+    // Visit transactions in time order, so that the writers they read from are in the CPU cache.
     let mut units: Vec<UnitId> = (0..history.units() as UnitId).collect();
     sort_by_number(&mut units, |unit| history.turn(*unit));
     for unit in units {
@@ -126,7 +126,7 @@ fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Res
     Ok(())
 }
 
-/// Adds a constraint whenever `unit` reads a key that `writer` wrote. Starts at `reads[since]`.
+/// Adds a constraint for each read by `unit` of a key that `writer` wrote, from `reads[since]` on.
 fn overlap(
     history: &History,
     reading: &[Reading],

@@ -1,6 +1,6 @@
 //! Learned clauses with two watched literals (Moskewicz et al., *Chaff*, DAC 2001).
 
-/// One of the two write orders of a choice, encoded as `2 * choice + one_first`. Each edge is
+/// A decision on which of two writers goes first, encoded as `2 * choice + one_first`. Each edge is
 /// tagged with the literal that added it.
 pub(crate) type Literal = u32;
 

@@ -1,10 +1,10 @@
 //! Guesses an initial order of events by greedy simulation.
 //!
-//! An event is runnable once its known predecessors have run. A write must also wait for all
-//! readers of the version that it overwrites, and for the writers of all older versions. The
-//! runnable event with the earliest deadline goes first. If every event is blocked, one runs
-//! anyway, and the search repairs the order later. The simulation is about as cheap as a sort. For
-//! a correct store, its result is close to the real order.
+//! An event can run once its known predecessors have run. A write must also wait for all readers of
+//! the version that it overwrites, and for the writers of all older versions. Of the events that
+//! can run, the one with the earliest deadline (latest possible time) goes first. If every event is
+//! blocked, one runs anyway, and the search repairs the order later. The simulation is about as
+//! cheap as a sort. For a correct store, its result is close to the real order.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

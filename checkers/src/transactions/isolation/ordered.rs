@@ -4,8 +4,8 @@
 //! read is *stale* if the level requires it to see a newer version. A level holds exactly when no
 //! read is stale and the graph of session order, reads-from and version order is acyclic.
 //!
-//! The condition is necessary. The axiom requires a read's source to commit after every other
-//! visible write. For a stale read, the version order puts one of those writes after the source.
+//! The condition is necessary. The axiom requires a read's source (the writer that it read from) to
+//! commit after every other visible write. For a stale read, one of those writes is newer.
 //!
 //! The condition is also sufficient. Take any topological order of the graph. A read's source is an
 //! observed version, so every other visible write is either older or newer. The read is not stale,

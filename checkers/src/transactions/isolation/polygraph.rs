@@ -43,7 +43,7 @@ pub(crate) struct Access {
     pub writes: bool,
 }
 
-/// A choice of which writer goes first. Each option is a *side*; side `true` puts `one` first.
+/// A choice between the two orders of two writers. Each order is a *side*: `true` puts `one` first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct WriterPair {
     pub key: u32,
@@ -69,7 +69,7 @@ impl WriterPair {
 /// The accesses of all transactions. An access's id is its index in `all()`.
 #[derive(Debug)]
 pub(crate) struct Accesses {
-    /// Each row is sorted by source.
+    /// The accesses to each key, sorted by source.
     by_key: Rows<Access>,
     /// The access ids of each transaction.
     by_txn: Rows,

@@ -21,7 +21,7 @@ pub(crate) struct Refutation {
 }
 
 impl Refutation {
-    /// `held` lists the forced literals in assignment order. `why` maps choices to their reasons.
+    /// `held` lists the forced literals in assignment order. `why` holds each choice's reason.
     pub fn new(
         held: &[Literal],
         why: &FxHashMap<u32, Why>,
@@ -35,7 +35,7 @@ impl Refutation {
                 continue;
             }
             if let Some(Why::Cycle(cycle)) = why.get(&(tag / 2)) {
-                // Skip this choice's own edge. It is hypothetical: it belongs to the rejected side.
+                // Skip this choice's own edges. They belong to the rejected side of the choice.
                 let others = cycle.iter().map(|edge| edge.tag);
                 needed.extend(others.filter(|other| *other / 2 != tag / 2));
             }
@@ -61,7 +61,7 @@ impl Refutation {
     }
 }
 
-/// A side of a choice that must be taken.
+/// An order of two writers that must hold, because the opposite order is impossible.
 #[derive(Debug, Clone)]
 pub(crate) struct Forced {
     pub literal: Literal,
@@ -72,8 +72,8 @@ pub(crate) struct Forced {
 pub(crate) enum Why {
     /// The initial value precedes every write.
     Initial,
-    /// Choosing the other side would create this cycle.
+    /// The opposite order would create this cycle.
     Cycle(Vec<Tagged>),
-    /// The other side conflicts with every assignment of the remaining choices.
+    /// The opposite order fails for every assignment of the remaining choices.
     Cases,
 }

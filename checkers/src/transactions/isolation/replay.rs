@@ -8,8 +8,8 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::Node;
 use crate::graph::topology::Topology;
 
-/// For a stale read, how many of the missed writes to report. One is enough to make progress, but
-/// reporting more reduces the number of rounds.
+/// How many missed writes to report per stale read. One is enough for the search to make progress,
+/// but with more it needs fewer replays.
 const BETWEEN_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(crate) struct Replay<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
     /// Whether each key must be replayed again.
     is_stale: Vec<bool>,
-    /// The write that precedes each access. Set at the snapshot and updated at the commit.
+    /// For each access, the key's latest write before it. Set at the snapshot, updated at commit.
     below: Vec<u32>,
     /// The current key's events, packed as `position << 32 | access`.
     events: Vec<u64>,

@@ -32,7 +32,7 @@ use crate::graph::topology::{GIVEN, Tagged, Topology};
 /// How many times to guess an order. Each guess respects the choices forced in earlier rounds.
 const GUESSES_MAX: u32 = 16;
 
-/// Guess again if over `1 / FORCED_SHARE` of the violated choices had only one possible side.
+/// Guess again if more than `1 / FORCED_SHARE` of the violated choices had only one possible order.
 const FORCED_SHARE: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +60,7 @@ pub(crate) struct Search<'p, 'g> {
     choices: Vec<WriterPair>,
     numbers: FxHashMap<WriterPair, u32>,
     known: Vec<Option<Known>>,
-    /// The side to try first.
+    /// For each choice, the order of its two writers to try first.
     phase: Vec<bool>,
     /// Whether the solver must assign each choice. An inactive choice is already satisfied.
     is_active: Vec<bool>,
@@ -196,7 +196,8 @@ impl<'p, 'g> Search<'p, 'g> {
             self.phase.push(*side);
             self.is_active.push(false);
             if choice.one == INIT {
-                // The current assignment is consistent, so backtracking cannot conflict.
+                // The initial value must come first, and `prune` can force that only at level 0.
+                // The current assignment is consistent, so backtracking cannot return a conflict.
                 self.back_to(0, meter)?;
             }
             // Prune only at level 0. At higher levels, a cycle may depend on a tentative decision.
@@ -223,7 +224,7 @@ impl<'p, 'g> Search<'p, 'g> {
         }
     }
 
-    /// Picks the side of the choice that requires the smaller change to the current order.
+    /// Picks the order of the two writers that requires the smaller change to the event order.
     fn nearer(&self, choice: WriterPair, side: bool) -> bool {
         let (first, second) = choice.side(side);
         if first == INIT {
@@ -242,7 +243,7 @@ impl<'p, 'g> Search<'p, 'g> {
         if behind <= before { side } else { !side }
     }
 
-    /// If one side of a choice creates a cycle, forces the other. Returns false if both sides fail.
+    /// If one order of the writers creates a cycle, forces the other. Returns false if both fail.
     fn prune(
         &mut self,
         number: u32,

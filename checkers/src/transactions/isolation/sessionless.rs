@@ -1,7 +1,7 @@
 //! Checks causal consistency without session order, so causality is just transitive reads-from.
 //!
-//! Vector clocks need sessions, so this module propagates bit sets of 64 writers at a time instead.
-//! It guesses and refines the write order like
+//! Vector clocks need sessions, so this module tracks each transaction's causal past as a bit set,
+//! for 64 writers at a time. It guesses an order of writes and then refines it, as in
 //! [`arbitrate`](crate::sessions::causal::convergence::arbitrate).
 
 use crate::check::budget::{Exhausted, Meter};
@@ -12,7 +12,7 @@ use crate::sessions::causal::order::{self, ranks};
 
 const BATCH_SIZE: usize = u64::BITS as usize;
 
-/// Finds causality violations in a history in which every unit has its own session.
+/// Finds causality violations in a history in which every transaction has its own session.
 pub fn violations(history: &History, meter: &mut Meter) -> Result<Vec<Violation>, Exhausted> {
     let causal = match order::sort(history, &[], meter)? {
         Ok(sorted) => sorted,
@@ -45,11 +45,11 @@ pub(super) fn sweep(
 
 struct Sweep<'h> {
     history: &'h History,
-    /// The units in a topological order of reads-from.
+    /// The transactions in a topological order of reads-from.
     causal: &'h [UnitId],
-    /// Each unit's position in the candidate order.
+    /// Each transaction's position in the candidate order.
     rank: &'h [u32],
-    /// For each unit, a bit set of this batch's writers in its causal past, including itself.
+    /// For each transaction, a bit set of this batch's writers in its causal past, itself included.
     known: Vec<u64>,
     /// For each key, its writers in this batch.
     writing: Vec<u64>,

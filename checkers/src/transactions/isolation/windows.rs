@@ -19,7 +19,7 @@ pub(super) struct Windows {
 }
 
 impl Windows {
-    /// Narrows the windows, recomputing the zones in each round.
+    /// Narrows the windows in rounds. Each round recomputes the versions' time bounds (zones).
     pub fn narrow(
         &mut self,
         polygraph: &Polygraph,
@@ -98,7 +98,7 @@ impl Windows {
     }
 }
 
-/// Tracks the best value, its owner and the runner-up.
+/// Tracks the best value, the version that it belongs to, and the second-best value.
 struct Best {
     is_better: fn(&u32, &u32) -> bool,
     owner: u32,

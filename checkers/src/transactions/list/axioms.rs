@@ -5,9 +5,9 @@
 //! appends. An empty list is the initial value. A transaction's write to a key is its last append.
 //! The longest list gives the order of writers. Committed appends that were never read come last.
 //!
-//! If the history is free of G1 anomalies, this view loses no information. Every read is then a
-//! prefix of the longest list and shows only committed state. Like the view for registers, it
-//! ignores reads that miss their own transaction's writes (the `internal` anomaly).
+//! If the history has no G1 anomalies, this conversion loses no information: every read is then a
+//! prefix of the longest list and shows only committed state. Reads that miss their own
+//! transaction's writes (the `internal` anomaly) are ignored, as they are for registers.
 
 use rustc_hash::FxHashMap;
 
@@ -38,10 +38,10 @@ pub(super) const VIEW: View<List> = View {
     explain,
 };
 
-/// Marks an element that is already in the order.
+/// Replaces an element's writer once the element has been added to the version order.
 const PLACED: TxnId = TxnId::MAX - 1;
 
-/// Converts the committed transactions to units. Keys and elements are replaced by numeric ids.
+/// Converts the committed transactions to the causal checker's form, with numeric keys and values.
 fn units(evidence: &Evidence<List>) -> causal::History {
     let history = evidence.history;
     let is_unique_elements = unique_elements(evidence);

@@ -22,8 +22,8 @@ struct Touch {
 }
 
 impl List {
-    /// Reports the first transaction that saw a stale list, meaning that an already completed
-    /// transaction had seen or written a longer list.
+    /// Reports the first transaction that saw a shorter list than an already completed transaction
+    /// had seen or written.
     pub(super) fn check_real_time(
         &self,
         key: u32,

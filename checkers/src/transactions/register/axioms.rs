@@ -98,7 +98,7 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
 /// history order, for memory locality.
 pub(super) fn versions_of(history: &History<Register>) -> (Vec<Code>, Vec<u32>) {
     let mut versions: Vec<(u32, Code)> = Vec::new();
-    // Most values appear under only one key.
+    // Most values belong to one key, so `first` maps by value alone. `others` handles the rest.
     let mut first = CodeMap::default();
     let mut others: FxHashMap<(u32, Code), u32> = FxHashMap::default();
     let number = |mop: &Mop| {

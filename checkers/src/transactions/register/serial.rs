@@ -2,10 +2,10 @@
 //!
 //! A transaction can run if its reads match the current versions. It must also wait for all other
 //! readers of the versions that it overwrites. Most transactions run as soon as they can. The
-//! exception is a blind write (a write without a prior read of the key) whose value is read later:
-//! its place in the version order must be guessed. Such transactions wait until the simulation
-//! reaches the completion of a transaction that has not run. The search then picks a waiting
-//! transaction, and backtracks if that leads to a dead end.
+//! exception is a blind write (a write without a prior read of the key) whose value is read later,
+//! because its place in the version order must be guessed. Such transactions wait until the
+//! simulation is stuck: the next transaction to complete has not run. The search then picks a
+//! waiting transaction, and backtracks if that leads to a dead end.
 //!
 //! Finding an order proves strict serializability far more cheaply than building the dependency
 //! graph. The search gives up early, so failure is inconclusive.
@@ -19,11 +19,11 @@ use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{NOBODY, Store, Touch};
 
-/// After `n` completions, the search may have run `RUNS_MAX * n + RUNS_MORE` transactions.
+/// The search gives up if `n` completions took more than `RUNS_MAX * n + RUNS_MORE` simulated runs.
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 
-/// Maximum number of entries that the heuristics scan per list. Most blockers show up early.
+/// The heuristics scan at most this many entries per list. A blocker is usually among the first.
 const SCAN_MAX: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
@@ -140,8 +140,8 @@ impl<'h> Run<'h> {
         self.runs += 1;
     }
 
-    /// Picks the next transaction to run. Called when the simulation reaches the completion of
-    /// `txn` and `txn` has not run yet. Returns `None` if no candidates remain.
+    /// Picks the next transaction to run when `txn` is due to complete but has not run. Returns
+    /// `None` if no candidates remain.
     fn choose(&mut self, txn: TxnId) -> Option<()> {
         let first = self.candidates.len();
         for &other in &self.open {
@@ -191,8 +191,8 @@ impl<'h> Run<'h> {
         (self.begun, self.ended) = (choice.begun, choice.ended);
     }
 
-    /// Whether it is too early to run `txn`. That is the case if a blind write by `txn` would be
-    /// overwritten before all readers of that write can run.
+    /// Whether it is too early to run `txn`, because one of its blind writes would be overwritten
+    /// before all readers of that write can run.
     fn has_to_wait(&self, txn: TxnId) -> bool {
         let touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         let mut open = touches.filter(|touch| self.store.is_open(touch));
@@ -212,9 +212,8 @@ impl<'h> Run<'h> {
         touches.any(|touch| touch.key == key && touch.left != self.store.none)
     }
 
-    /// Whether `txn` is blocked by a transaction that satisfies `is_one`. A transaction waits for
-    /// the writers of the values it reads, and for the remaining readers of each version that it
-    /// overwrites.
+    /// Whether `txn` waits for a transaction that satisfies `is_one`. A transaction waits for the
+    /// writers of the values it reads, and for the remaining readers of the versions it overwrites.
     fn awaits(&self, txn: TxnId, is_one: &impl Fn(&TxnId) -> bool) -> bool {
         let mut touches = self.store.touches.of(txn).iter().take(SCAN_MAX);
         touches.any(|touch| {
@@ -238,7 +237,7 @@ impl<'h> Run<'h> {
         readers.take(SCAN_MAX).copied().filter(waits)
     }
 
-    /// Raises the priority of `txn` and its blockers after `txn` has missed its deadline.
+    /// Raises the priority of `txn` and the transactions that block it, after a dead end at `txn`.
     fn blame(&mut self, txn: TxnId) {
         self.missed[txn as usize] += 1;
         for at in self.store.touches.range(txn).take(SCAN_MAX) {

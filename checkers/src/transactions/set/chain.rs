@@ -1,8 +1,8 @@
 //! Stores the sets read from one key as chains of nested sets.
 //!
 //! A chain orders its elements so that every stored set is a prefix. For example, `[1 2 3]` stores
-//! `{1}` and `{1 2 3}`. To store `{1 3}` as well, the chain is reordered to `[1 3 2]`. Elements
-//! may move only between the ends of two consecutive stored prefixes.
+//! `{1}` and `{1 2 3}`. To store `{1 3}` as well, the chain is reordered to `[1 3 2]`. An element
+//! never moves into or out of a prefix that is already stored.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Tests that the replay shortcut and the dependency search agree on strict serializability.
+//! Tests that the serial-order fast path and the dependency graph agree on strict serializability.
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn is_found(recording: &Recording) -> bool {
     look(&transactions.history, &mut Budget::unlimited().meter()).is_some()
 }
 
-/// The verdict without the replay shortcut.
+/// The verdict without the fast path.
 fn by_dependencies(recording: &Recording) -> Validity {
     let transactions = taken(recording, &Params::default());
     let meter = &mut Budget::unlimited().meter();

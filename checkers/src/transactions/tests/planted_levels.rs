@@ -22,7 +22,7 @@ pub(super) const TXNS: usize = 60;
 /// A history long enough to show the anomalies that its level allows.
 pub(super) fn planted(level: Level, vocabulary: Vocabulary, seed: u64) -> Recording {
     simulate(match level {
-        // A long fork is rare: clients must read both sites while their states differ.
+        // Long forks are rare, because clients must read both sites while their states differ.
         Level::ParallelSnapshotIsolation => Shape {
             keys: 8,
             ..planted_shape(level, vocabulary, seed, 1200)
@@ -86,8 +86,8 @@ fn assert_satisfied_models_pass(vocabulary: Vocabulary) {
 
 fn assert_violated_models_fail(vocabulary: Vocabulary) {
     for (level, _, broken) in PLANTED {
-        // Registers hide the version order, so dirty writes are undetectable. The lack of locking
-        // still causes dirty reads.
+        // Registers hide the version order, so dirty writes are undetectable. A store without locks
+        // also allows dirty reads, so expect those instead.
         let broken = match (vocabulary, broken) {
             (Vocabulary::Registers, Some(ReadUncommitted)) => ReadCommitted,
             (_, Some(broken)) => broken,

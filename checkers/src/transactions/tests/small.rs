@@ -105,7 +105,7 @@ fn registers_start_at_nil() {
     }
 }
 
-/// Two processes and two commits need not mean one commit per session: here, process 0 has both.
+/// There are as many commits as processes, but process 0 made both, so session order still matters.
 #[test]
 fn a_failed_transaction_does_not_disable_session_order() {
     let mut recording = Recording::default();

@@ -297,7 +297,7 @@ fn matches_version_order_oracle(
         let report = judged(recording, vocabulary, claim);
         let possible = match oracle.is_possible(keeps, cycle) {
             Some(possible) => possible,
-            // These levels allow any read.
+            // Levels that forbid only G0 allow any read.
             None if cycle == Cycle::Writes => continue,
             None => false,
         };

@@ -1,8 +1,8 @@
 //! Conflict-driven clause learning (Marques-Silva & Sakallah 1999).
 //!
 //! Choices are decided in time order, so a long backjump would mostly discard unrelated decisions.
-//! In that case, the solver undoes only one decision level. It still labels the learned literal
-//! with the backjump's target level (Nadel & Ryvchin, *Chronological backtracking*, SAT 2018).
+//! Instead of a long backjump, the solver undoes one decision level, but assigns the learned
+//! literal at the backjump's target level (Nadel & Ryvchin, *Chronological backtracking*, 2018).
 
 use rustc_hash::FxHashSet;
 
@@ -57,9 +57,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Backtracks to `level`. The trail is not sorted by level, so backtracking can undo literals
-    /// that should stay assigned. This method reassigns those literals and returns any resulting
-    /// conflict.
+    /// Backtracks to `level`. The trail is not sorted by level, so this can also undo literals at
+    /// or below `level`. Assigns those literals again and returns any resulting conflict.
     pub(super) fn back_to(
         &mut self,
         level: u32,
