@@ -53,9 +53,9 @@ pub struct Linearizable<V: Vocabulary> {
     witness: bool,
     /// Check sequential consistency instead of linearizability.
     sequential: bool,
-    /// Assume that the writes to each key are linearizable.
+    /// In a sequential check, also require each key's writes to follow real-time order.
     writes_in_time: bool,
-    /// A cheaper checker for a weaker model. Set to `None` if that checker rejects an event.
+    /// A cheaper checker for a model weaker than sequential. Dropped if it rejects an event.
     follows: Option<Box<dyn Checker>>,
 }
 

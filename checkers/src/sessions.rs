@@ -12,10 +12,10 @@
 //! - *Causal*, *causal convergence*, *causal memory*: see [`causal`](crate::sessions::causal).
 //! - *Consistent prefix* is always `unknown`, because each read covers only one register.
 //!
-//! [`own`] defines "older" for the first two guarantees. Writes-follow-reads uses causal order.
-//! Because a read reveals only one write, the checker infers the other visible writes from the
-//! session's earlier operations. It can therefore check monotonic writes and writes-follow-reads
-//! only in sessions that satisfy the first two guarantees.
+//! [`own`] defines "older" for the first two guarantees. Writes-follow-reads uses causal order. A
+//! read reveals only one write, so the checker assumes that a session still sees the writes that it
+//! made or read earlier. This holds only in sessions that satisfy the first two guarantees, so
+//! monotonic writes and writes-follow-reads are checked only in those sessions.
 //!
 //! If several guarantees are claimed, a single write order must satisfy them all. Suppose a session
 //! writes 1, reads 2 and then reads 1. Monotonic reads requires 2 to be the older value, while
@@ -115,8 +115,8 @@ pub fn judge(
     judge::judge(history, claims, "registers", succeeded, budget, violations)
 }
 
-/// Returns the guarantees that must be checked jointly. The result is empty if one of the claims is
-/// strong enough to make a joint check redundant.
+/// Returns the guarantees that must be checked against one common write order. Returns none if a
+/// single claim already requires such an order for all of them.
 fn united(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();
@@ -142,7 +142,7 @@ pub(crate) fn anomaly(guarantee: Model) -> &'static str {
     }
 }
 
-/// Returns the violations of `guarantee`, sorted by unit. Does not assume a shared write order.
+/// Returns the violations of `guarantee`, sorted by reader. Sessions may disagree on write order.
 pub fn violations(
     history: &History,
     guarantee: Model,

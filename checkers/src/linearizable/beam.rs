@@ -4,7 +4,7 @@
 //! exploring the whole subtree. Beam search instead advances many candidate orders in lockstep.
 //! When an operation completes, each candidate is extended until it includes that operation. The
 //! beam prefers candidates that already include the next operations to complete. It also prefers
-//! candidates with many *absorbable* writes. Such a write can either take effect later or be
+//! candidates with many *absorbable* writes: pending writes that can either take effect later or be
 //! treated as already overwritten.
 //!
 //! Beam search can miss a valid order, so it can never prove a violation.
@@ -84,7 +84,7 @@ pub(crate) fn linearization<M: Model>(
     Ok(beam.candidates.first().map(|found| beam.order(found)))
 }
 
-/// Iterates over the set bits.
+/// Iterates over the indices of the 1 bits in `set`.
 fn each(mut set: u128) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
         let slot = (set != 0).then(|| set.trailing_zeros() as usize)?;
@@ -250,14 +250,14 @@ impl<'a, M: Model> Beam<'a, M> {
         Ok(())
     }
 
-    /// Whether an operation observed, or can observe, the blind write that led to `next`.
+    /// Whether an operation observed, or can observe, the blind write between `before` and `next`.
     fn is_acted_on(&self, before: &Candidate<M::State>, next: &Candidate<M::State>) -> bool {
         let has_read = before.pending.count_ones() > next.pending.count_ones() + 1;
         let mut others = each(next.pending & !self.writes);
         has_read || others.any(|other| self.model.step(&next.state, &self.op(other).op).is_some())
     }
 
-    /// Keeps the `width` most promising candidates, spread evenly over their states.
+    /// Keeps `width` candidates: the best one for each state, then the second best, and so on.
     fn best(
         &self,
         mut candidates: Vec<Candidate<M::State>>,

@@ -89,7 +89,7 @@ impl<'a, V: Vocabulary> ByKey<'a, V> {
         }
     }
 
-    /// The key's operations after pruning.
+    /// The key's operations, without those that cannot affect the verdict.
     fn of_key(&self, key: u32) -> Vec<Interval<V::Op>> {
         let calls = self.calls(key);
         let mut ops = Vec::with_capacity(calls.len());

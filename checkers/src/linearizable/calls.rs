@@ -64,7 +64,7 @@ impl<V: Vocabulary> Calls<V> {
             return Err(OpError::new(op, "the history is too long", expected));
         }
         if op.kind == OpType::Invoke {
-            // If another checker rejected the last call, its number is reused. Drop that call.
+            // A call that another checker rejected has the same number as this one. Drop it.
             self.calls.truncate(call.number);
             return self.begin(call, op);
         }
@@ -165,7 +165,7 @@ pub(crate) trait CallLog {
     /// The kind of object, such as "register".
     fn object(&self) -> &'static str;
 
-    /// Returns the call's metadata, leaving `op` empty.
+    /// Returns the call without its operation.
     fn call(&self, call: u32) -> Call<()>;
 
     /// Describes the operation, for example as "read of 3".

@@ -81,10 +81,9 @@ pub fn check(object: &str, specification: Box<dyn Specification>, params: &Param
     Check::new(&[], params, Box::new(checker))
 }
 
-/// A model that rejects nothing is assumed to be broken if at least this many operations succeeded.
+/// If this many operations succeeded and the model rejects nothing, the model is assumed broken.
 const REFUSAL_NEEDED_FROM_OPS: u64 = 30;
-/// The number of operations, and of states, to sample when testing whether a model rejects
-/// anything.
+/// The test of whether a model rejects anything samples this many operations and states.
 const REFUSAL_SAMPLE: usize = 64;
 /// Estimated memory for each byte of a state's JSON text, and for each cached step.
 const BYTES_PER_JSON_BYTE: u64 = 32;
@@ -94,7 +93,7 @@ type StateId = usize;
 
 struct Cache {
     specification: Box<dyn Specification>,
-    /// Each entry lists all states that a nondeterministic object may be in.
+    /// Indexed by `StateId`. An entry lists every state that a nondeterministic object may be in.
     states: Vec<Vec<Json>>,
     ids: FxHashMap<String, StateId>,
     steps: FxHashMap<(StateId, Arc<Operation>), Option<StateId>>,

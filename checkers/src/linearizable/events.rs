@@ -8,7 +8,7 @@ use std::collections::BinaryHeap;
 
 use crate::linearizable::model::Interval;
 
-/// An event, with the index of its operation.
+/// An invocation or a completion, with the index of its operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Node {
     Call(u32),

@@ -13,9 +13,9 @@ use crate::linearizable::refused;
 use crate::linearizable::search::Search;
 use crate::linearizable::trial::has_order;
 
-/// The step limit for finding the possible states after a direct method has found a violation.
+/// The step limit of the search that lists the states in which a known violation occurred.
 const STEPS_MAX: u64 = 1 << 20;
-/// The memory limit for finding the possible states. The search stores every state it visits.
+/// The memory limit of the same search, which stores every state that it visits.
 const BYTES_MAX: u64 = 32 << 20;
 /// The step limit per operation for one shrink attempt. Slower attempts are abandoned.
 const TRY_STEPS_PER_OP: u64 = 20;
@@ -27,7 +27,7 @@ pub(crate) fn try_steps(ops: usize) -> u64 {
     TRY_STEPS + TRY_STEPS_PER_OP * ops as u64
 }
 
-/// Builds the finding for one key. The budget for explanations is split among `count` keys.
+/// Builds the finding for one key. `count` is the number of keys that share the budget.
 pub(crate) fn explain(
     found: &Operations<'_>,
     cause: &Cause,
@@ -72,7 +72,7 @@ pub(crate) fn explain(
     })
 }
 
-/// Whether the stuck operation's result fits an earlier state of the object.
+/// Whether the operation that blocked the search would have been legal in an earlier state.
 fn was_once_correct(object: &Numbered, ops: &[Interval<OpId>], stuck: &Stuck) -> bool {
     let bytes_max = object.bytes() + BYTES_MAX;
     let mut state = object.init();

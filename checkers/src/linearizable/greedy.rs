@@ -2,8 +2,8 @@
 //! with low concurrency, which then need no search.
 //!
 //! Reads are linearized as soon as they are legal. Other operations are normally linearized when
-//! they complete. When an operation A completes, a pending operation B is linearized first if A
-//! needs the effect of B, or if A would make B illegal.
+//! they complete. When operation A completes, a pending operation B goes first if A needs the
+//! effect of B, or if A would make B illegal.
 
 use crate::linearizable::model::{Interval, Model, NEVER};
 
@@ -43,7 +43,7 @@ struct Attempt<'a, M: Model> {
 }
 
 impl<M: Model> Attempt<'_, M> {
-    /// Linearizes all pending operations that complete before `then`.
+    /// Linearizes all pending operations that complete before position `then`.
     fn complete_before(&mut self, then: u32) -> Option<()> {
         let ops = self.ops;
         let finish = |op: &u32| ops[*op as usize].finish;

@@ -20,8 +20,7 @@ use crate::linearizable::summary;
 const SEARCH: &str = "search";
 const BEAM: &str = "beam";
 
-/// The first pass postpones a key after this many search steps per operation. Most keys need at
-/// most one step per operation.
+/// The first pass postpones a key after this many steps per operation. Most keys need at most 1.
 const STEPS_BEFORE_OTHERS: u64 = 4;
 
 /// Beam search takes over after this many search steps per operation.

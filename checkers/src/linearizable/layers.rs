@@ -1,11 +1,11 @@
 //! Linearizability of grow-only objects whose reads return the whole object.
 //!
 //! The reads divide the object's growth into stages, called *layers*. Each operation must take
-//! effect within a range of layers. These ranges define one interval order, and real time defines
-//! another. In an interval order, `a < b` and `c < d` imply `a < d` or `c < b` (Fishburn,
-//! *Intransitive indifference with unequal indifference intervals*, J. Math. Psychology 1970). By
-//! this rule, any cycle in the union of the two orders can be shortened to length two. It is
-//! therefore enough to check pairs of operations, which takes O(n log n).
+//! effect within a range of layers. The history is linearizable unless the order of these ranges
+//! forms a cycle with real-time order. Both are interval orders, in which `a < b` and `c < d` imply
+//! `a < d` or `c < b` (Fishburn, *Intransitive indifference with unequal indifference intervals*,
+//! J. Math. Psychology 1970). This rule shortens any cycle to two operations, so it is enough to
+//! check pairs, which takes O(n log n).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -45,9 +45,8 @@ struct Shrink<'a, O, P, I> {
     allowed: usize,
 }
 
-/// Finds a [`Core`] among the operations that complete by position `before`. `story` is an optional
-/// first guess, and `allowed` limits the total number of operations examined. Returns `None` if the
-/// budget runs out before any core is found.
+/// Finds a [`Core`] among the operations that complete by position `before`, or `None` if the
+/// budget runs out. `story` is a first guess. At most `allowed` operations are examined in total.
 pub(crate) fn core<O: Clone>(
     ops: &[Interval<O>],
     before: u32,
@@ -126,7 +125,7 @@ where
         if !(self.is_impossible)(&tried) {
             return Some(false);
         }
-        // Pruned operations stay irrelevant when more operations are released.
+        // Forget the pruned operations: later attempts release more, and would prune them too.
         let mut rest = tried.iter().peekable();
         let ops = self.ops;
         self.left.retain(|i| {

@@ -43,8 +43,8 @@ use std::hash::Hash;
 /// or illegal in a given state.
 pub trait Model {
     type State: Clone + Eq + Hash;
-    /// A call and its result. Equal operations must be interchangeable, because the search only
-    /// tries them in completion order.
+    /// A call and its result. Equal operations must be interchangeable, because the search tries
+    /// only one order for them: the order in which they complete.
     type Op: Clone + Eq + Hash;
 
     /// Measures the heap memory of a state, in bytes. Set this for large states such as lists or
@@ -110,7 +110,6 @@ pub(crate) fn by_finish<O>(some: impl Iterator<Item = u32>, ops: &[Interval<O>])
     finished.into_iter().map(|(_, op)| op).collect()
 }
 
-/// The verdict for one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision<E> {
     Linearizable,

@@ -1,7 +1,7 @@
 //! A type-erased model whose states and operations are interned as integers.
 //!
-//! The search is slow to compile and needs state ids anyway. Erasing the type lets all models share
-//! one instance of the search and of the explanation code.
+//! The search is slow to compile and needs state ids anyway. With the type erased, the search and
+//! the explanation code are compiled once for all models.
 //!
 //! Transitions between large states are cached on first use. Precomputing all transitions, as
 //! Knossos does, would be wasteful because most are never used.
@@ -23,7 +23,6 @@ pub(crate) type StateId = u32;
 
 const INIT: StateId = 0;
 
-/// A model and its interned operations.
 pub(crate) struct Numbered<'a> {
     object: Box<dyn Object + 'a>,
     /// `reads_only` and `overwrites` are indexed by [`OpId`].

@@ -10,7 +10,7 @@ pub(crate) struct SearchResult {
     pub key: u32,
     pub method: &'static str,
     pub verdict: Verdict,
-    /// The number of configurations searched.
+    /// The number of search nodes visited.
     pub visited: usize,
 }
 
@@ -21,7 +21,7 @@ pub(crate) enum Verdict {
     Unknown(Unfinished),
 }
 
-/// The progress of a check that ran out of budget.
+/// Why a check ran out of budget, and how far it got.
 pub(crate) struct Unfinished {
     pub reason: String,
     pub details: Json,

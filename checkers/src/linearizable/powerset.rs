@@ -8,7 +8,6 @@ use std::hash::Hash;
 
 use crate::linearizable::model::Model;
 
-/// A nondeterministic sequential specification.
 pub trait Nondeterministic {
     type State: Clone + Ord + Hash;
     /// See [`Model::Op`].

@@ -7,8 +7,8 @@
 //! operation of one process, and visited configurations are skipped. The pruning rules are sound:
 //! - A read is placed as soon as it is legal.
 //! - If only one process has operations left on a key, those operations are placed immediately.
-//! - An indefinite operation is tried only if a possible successor needs its effect. Among equal
-//!   indefinite operations, only one is tried.
+//! - An indefinite operation is tried only if an operation that could come next needs its effect.
+//!   Among equal indefinite operations, only one is tried.
 //!
 //! Operations are tried in completion order, so the search is fast if the history is almost
 //! linearizable. If writes are assumed linearizable, each key's writes must keep real-time order.
@@ -41,8 +41,8 @@ pub(crate) struct ProcessOrder<'a, M: Model> {
     at: Vec<usize>,
     open: Vec<Open>,
     states: Vec<M::State>,
-    /// The *actor* of each operation. Definite operations with the same key and process share an
-    /// actor. Each indefinite operation has its own actor.
+    /// The *actor* of each operation. The definite operations of one process on one key form one
+    /// actor. Each indefinite operation is an actor of its own.
     actor_of: Vec<u32>,
     /// The number of unplaced operations of each actor.
     left: Vec<u32>,
@@ -65,9 +65,9 @@ pub(crate) struct ProcessOrder<'a, M: Model> {
 
 /// Real-time constraints on the writes of each key.
 struct RealTimeWrites {
-    /// The position by which each operation must have taken effect.
+    /// The deadline of each operation: the position by which it must have taken effect.
     taken: Vec<u32>,
-    /// The unplaced writes of each key, as `(taken, operation)`.
+    /// The unplaced writes of each key, as `(deadline, operation)`.
     left: Vec<BTreeSet<(u32, u32)>>,
 }
 
@@ -164,7 +164,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self
     }
 
-    /// Whether `op` is a write that is blocked by an unplaced, earlier write to the same key.
+    /// Whether `op` is a write that must wait for an earlier, unplaced write to the same key.
     fn waits(&self, op: u32) -> bool {
         let Some(in_time) = &self.in_time else {
             return false;
@@ -259,8 +259,8 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self.model.step(&self.states[call.key as usize], &call.op)
     }
 
-    /// Places all legal reads. Also places the operations on each key that has only one actor left.
-    /// If such an operation is illegal, returns false, because no other actor can change the key.
+    /// Places all legal reads, and all operations on keys that have only one actor left. Returns
+    /// false if such an actor's next operation is illegal, because nobody else can change the key.
     fn place_without_branching(&mut self) -> bool {
         let mut line = 0;
         let mut since = 0;
@@ -439,7 +439,7 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // The latest start in each process. The process's next definite operation must start later.
+    // The latest start of each process so far. Its next definite operation must start later.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
     // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();

@@ -23,7 +23,7 @@ pub(crate) fn explaining_calls(found: &Operations<'_>, about: u32, meter: &Meter
     for op in others.iter_mut().filter(|op| op.start != about.start) {
         op.finish = NEVER;
     }
-    // Merges both lists and prunes irrelevant operations.
+    // Merges the operations with the failed calls, and drops those that cannot affect `about`.
     let with = |others: &[Interval<OpId>], refused: &[(u32, Interval<OpId>)]| {
         let refused = refused.iter().map(|(_, op)| op);
         let all = others.iter().chain(refused).copied();

@@ -2,7 +2,7 @@
 //!
 //! A read carries the value it returned, and a write carries the new value. A compare-and-set
 //! carries `[old new]`. A read of nil counts as a read of the initial value, unless a client wrote
-//! nil. If no initial value is given, the same rule applies to zero.
+//! nil. If no initial value is given, zero is treated like nil.
 //!
 //! In Knossos histories, a read of nil means that the result was lost, so it matches any value.
 //! [`Params::nil_read_is_unknown`] selects that behaviour.
@@ -25,7 +25,6 @@ use crate::sessions;
 use crate::statistics::availability::is_declined;
 use zones::{Conflict, Zones};
 
-/// An operation on a register, with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RegisterOp {
     Read(ValueId),
@@ -40,7 +39,6 @@ pub enum RegisterOp {
 }
 
 impl RegisterOp {
-    /// The value that the operation writes, if any.
     pub fn written(self) -> Option<ValueId> {
         match self {
             RegisterOp::Write(value) | RegisterOp::Cas { new: value, .. } => Some(value),
@@ -96,7 +94,8 @@ pub(crate) struct Registers {
     nil_read_is_unknown: bool,
     values: Interner,
     init: ValueId,
-    /// Values that are treated as the initial value, unless a client tried to write them.
+    /// Reading one of these values counts as reading the initial value. A value leaves the list
+    /// once a client tries to write it.
     blank: Vec<ValueId>,
 }
 
@@ -221,8 +220,7 @@ impl Vocabulary for Registers {
         let taken = ops.iter().map(|op| {
             let value = op.op.written().filter(|value| writers[value] == 1);
             let found = value.and_then(|value| found.get(&value));
-            // A write cannot take effect before it starts, even if a read returned its value
-            // earlier.
+            // A write cannot take effect before it starts, even if its value was read earlier.
             found.map_or(op.finish, |found| op.finish.min(*found.max(&op.start)))
         });
         taken.collect()
@@ -280,9 +278,9 @@ fn unwritten(ops: &[Interval<RegisterOp>], init: ValueId) -> Option<u32> {
 
 /// Drops indefinite operations whose written value was never observed.
 ///
-/// Dropping such an operation is safe, because every linearization overwrites its value before the
-/// next read. If the new value of an indefinite compare-and-set was observed, its old value counts
-/// as observed too. This rule is applied transitively.
+/// This is safe: in any linearization, such a value is overwritten before the next read. If the new
+/// value of an indefinite compare-and-set was observed, the operation may have taken effect, so its
+/// old value counts as observed too. The same goes for chains of compare-and-sets.
 pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
     if !ops.iter().any(|op| op.is_indefinite()) {
         return;

@@ -12,12 +12,12 @@
 //!   before another blind write, where it has no visible effect. A blind write is therefore tried
 //!   only when it completes or when another operation can observe it.
 //! - Among equal pending operations, only the first to complete is tried.
-//! - An indefinite operation is tried only if a possible successor needs its effect.
+//! - An indefinite operation is tried only if an operation that could come next needs its effect.
 //!
 //! Visited configurations are stored as 128-bit Zobrist hashes (Zobrist, 1970) of the placed set,
 //! the state and the absorbable writes. With `n` configurations, the probability of a collision is
-//! below n²/2¹²⁹. The search also skips a configuration if it has already reached the same point
-//! with a subset of the indefinite operations.
+//! below n²/2¹²⁹. A configuration is also skipped if it equals a visited one, except that it has
+//! used up additional indefinite operations.
 
 mod choices;
 pub(crate) mod memory;
@@ -40,14 +40,13 @@ pub struct Furthest<S> {
     pub prefix: Vec<u32>,
 }
 
-/// Maximum number of states in a [`Furthest`].
 pub const STATES_MAX: usize = 16;
 
 pub struct Search<'a, M: Model> {
     model: &'a M,
     ops: &'a [Interval<M::Op>],
     events: EventList,
-    /// The class of each operation. Equal operations share a class.
+    /// For each operation, its *class*: an id that all equal operations share.
     class_of: Vec<u32>,
     /// Each class's index in `indefinite`, or [`NONE`] if the class has no indefinite operations.
     supply_of: Vec<u32>,
@@ -61,7 +60,7 @@ pub struct Search<'a, M: Model> {
     absorbs_before: u32,
     frames: Vec<Frame<M::State>>,
     choices: Vec<Placed>,
-    /// For each class, the last search node that added it to `choices`, and its index there.
+    /// For each class, its latest entry in `choices`, as `(search node that added it, index)`.
     listed: Vec<(u64, u32)>,
     nodes: u64,
     /// The operation that blocks the search. `stuck_at` is the position of its completion.
@@ -270,8 +269,8 @@ impl<'a, M: Model> Search<'a, M> {
         self.memory.insert(key, used)
     }
 
-    /// The absorbable write with the latest start. This write identifies the whole absorbable set,
-    /// because all earlier pending blind writes are absorbable too.
+    /// The absorbable write with the latest start. It stands for all absorbable writes in the hash,
+    /// because every pending blind write that started earlier is absorbable too.
     fn last_absorbable(&self) -> Option<u32> {
         let mut last = None;
         let mut cursor = self.events.first();

@@ -73,7 +73,7 @@ pub(crate) fn conclude(
     search(judge, &keys, &doubtful, report);
 }
 
-/// Searches the `doubtful` keys one by one, then all keys together.
+/// Searches the `doubtful` keys (not known to be linearizable) singly, then all keys together.
 fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report) {
     let mut alone = judge.on_all_threads(doubtful, |key| JointSearch::of(judge, &[*key]).decide());
     let mut wrong: Vec<(u32, usize)> = Vec::new();

@@ -1,4 +1,4 @@
-//! Tests both register methods against brute force and planted anomalies.
+//! Tests the search and the zone algorithm for registers against brute force and planted anomalies.
 
 mod budgets;
 
@@ -140,7 +140,7 @@ fn intervals(calls: &Calls<Registers>) -> Vec<Interval<RegisterOp>> {
     ops
 }
 
-/// Tests both methods against brute force, and replays their linearizations.
+/// Compares each algorithm with brute force, and replays the linearizations found.
 fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool, TestCaseError> {
     let calls = lowered(recording, params);
     let model = calls.vocabulary.model();
@@ -413,7 +413,7 @@ fn a_read_of_a_failed_write_shows_its_error() {
     assert!(finding.ops.contains(&3), "{:?}", finding.ops);
 }
 
-/// The failed add is identified even among successful ones.
+/// The finding names the failed add, although the read also returned a successful add.
 #[test]
 fn a_read_of_a_failed_add_is_reported() {
     let mut recording = Recording::default();

@@ -18,7 +18,6 @@ pub trait Vocabulary: Send + Sync {
     /// The name of the object in messages, such as "register".
     const OBJECT: &'static str;
 
-    /// Creates the model for one key.
     fn model(&self) -> Self::Model;
 
     /// Parses an invocation. Fails if the arguments are invalid for the function.
@@ -49,7 +48,7 @@ pub trait Vocabulary: Send + Sync {
     /// Describes an operation, such as "read of 3".
     fn describe(&self, op: &Self::Op) -> String;
 
-    /// Describes a state. The text is used in "the register could only have had ... at that point".
+    /// Describes a state, to fill the gap in "the register could only have had ... at that point".
     fn describe_state(&self, state: &<Self::Model as Model>::State) -> String;
 
     /// Removes operations that cannot affect the verdict.

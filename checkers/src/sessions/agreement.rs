@@ -6,7 +6,7 @@
 //! - Read your writes, monotonic reads: the writes that the session made or read earlier.
 //! - Monotonic writes: in addition, the earlier writes of each visible write's session.
 //! - Writes follow reads: in addition, whatever a session had read before a visible write.
-//! - PRAM: the same as monotonic writes. Each write also follows the writes its session saw.
+//! - PRAM: as for monotonic writes. Also, a write is newer than every write its session had seen.
 //! - Causal models: all writes in the causal past.
 //!
 //! For writes-follow-reads and the causal models, the write order must respect causal order. Causal
@@ -50,7 +50,7 @@ impl Agreement {
         }
     }
 
-    /// Finds the violations that depend on this assumption. `found` lists those already known.
+    /// Finds the violations that this assumption adds to those already `found`.
     pub fn violations(
         self,
         history: &History,
@@ -177,7 +177,8 @@ impl OrderCheck<'_> {
         }
     }
 
-    /// Finds violations, given the visibility rules for writes (`written`) and reads (`read`).
+    /// Finds violations. `written` selects the writes that a write must follow, and `read` selects
+    /// the writes that a read must see.
     fn order(
         &self,
         written: Option<Visibility<'_>>,

@@ -33,7 +33,7 @@ struct Open<T> {
 /// Pairs invocations with completions and records one unit per call.
 pub(crate) struct Calls<R: Recording> {
     recording: R,
-    /// Keyed by call number.
+    /// Calls that have not completed, by call number.
     open: FxHashMap<usize, Open<R::Done>>,
     pub succeeded: u64,
 }

@@ -1,9 +1,9 @@
 //! Session guarantees for counters.
 //!
-//! A read returns only a sum, so the individual adds that it saw are unknown. A sum must include
-//! the adds that the guarantee requires. It may also include any add that started before the read
-//! ended. The checker first compares each read with the resulting bounds. Then [`sums`] searches
-//! for a combination of adds that explains each session's reads.
+//! A read returns only a sum, so the individual adds that it saw are unknown. The sum must include
+//! the adds that the guarantee requires, and may include any add that started before the read
+//! ended. This gives each read a lower and an upper bound, which the checker tests first. Then
+//! [`sums`] searches for a combination of adds that explains each session's reads.
 //!
 //! These two steps can prove read-your-writes, monotonic reads and PRAM, separately or combined.
 //! The other guarantees depend on what other sessions saw, so their verdict is at best `unknown`.
@@ -138,7 +138,7 @@ impl check::Checker for Calls<Counters> {
     }
 }
 
-/// The constraints that the claims put on a session's reads. Causal consistency implies monotonic
+/// The adds that the claims require each read to include. Causal consistency implies monotonic
 /// reads.
 fn rule(claims: &[Model]) -> Rule {
     let has = |guarantee: Model| {
@@ -186,8 +186,8 @@ struct Breach {
 }
 
 impl Breach {
-    /// Whether this breach of a bound in a sub-history reproduces `whole`, the original breach.
-    /// Removing adds can tighten a bound, and a breach of a tighter bound does not count.
+    /// Whether this breach, found in a sub-history, reproduces the original breach `whole`.
+    /// Removing adds can tighten a bound, so a breach counts only if its bound is no tighter.
     fn shows(&self, whole: &Breach) -> bool {
         let value = i128::from(self.read.done.value);
         let is_low = value < self.least && self.least <= whole.least;
@@ -418,7 +418,7 @@ impl Counters {
         Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
     }
 
-    /// Finds a minimal set of calls that reproduces `whole[number]` without causing a new breach.
+    /// Finds a minimal set of calls that reproduces the breach `whole[number]` and adds no breach.
     fn minimal(
         &self,
         claim: Model,

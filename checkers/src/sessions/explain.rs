@@ -1,4 +1,4 @@
-//! Builds findings about the units of sessions.
+//! Builds findings about the units (operations or transactions) of sessions.
 
 use serde_json::Value as Json;
 

@@ -11,15 +11,15 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn sessions(&self) -> usize;
 
-    /// The number of ambiguous values, with the name under which the report lists it.
+    /// The name of the report's figure for ambiguous values, and their count.
     fn ambiguous(&self) -> (&'static str, u64);
 
-    /// Returns the total number of impossible reads. Also returns findings for the first few.
+    /// The number of impossible reads, and findings for the first few.
     fn misreads(&self) -> (usize, Vec<Finding>);
 
     fn explain(&self, claim: Model, violation: &Self::Violation) -> Finding;
 
-    /// If finding no violations is not enough to prove `claim`, returns the reason.
+    /// The reason, if any, why `claim` is unproven even if no violation is found.
     fn doubt(&self, claim: Model) -> Option<String>;
 
     /// The extra units needed to reproduce the violation, beyond the units listed in its finding.
@@ -36,7 +36,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
     fn mark(&self, violation: &Self::Violation) -> Mark;
 }
 
-/// Identifies a violation across sub-histories.
+/// Identifies a violation, so that shrinking can recognize it in a sub-history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mark {
     /// The invocation index of the wrong read.

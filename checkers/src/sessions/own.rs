@@ -29,7 +29,7 @@ struct SessionView<'a> {
     session: u32,
     /// For each other session, the position of its latest write that the current session has read.
     known: Vec<u32>,
-    /// Every change to `known`, as `(reading unit, new value)`.
+    /// For each session, every change to its entry in `known`, as `(reading unit, new position)`.
     raised: Vec<Vec<(UnitId, u32)>>,
     /// The session's last write of each key.
     own: FxHashMap<u32, UnitId>,
@@ -122,7 +122,7 @@ impl SessionView<'_> {
         Ok(())
     }
 
-    /// Whether `source` is known to be older than the session's write `own`.
+    /// Whether the write by `source` is known to be older than `own`, a write of this session.
     fn is_older(&self, source: UnitId, own: UnitId) -> bool {
         if source == INIT {
             return true;

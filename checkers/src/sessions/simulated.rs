@@ -119,8 +119,8 @@ fn simulate(broken: Break, shows: Shows, seed: u64) -> Vec<Call> {
         Break::Nothing | Break::Prefix => CALLS,
         _ => CALLS_BROKEN,
     };
-    // Restart sessions periodically. A long-lived session has seen nearly every write, especially
-    // with `Shows::All`, so it can no longer miss a dependency.
+    // Restart sessions periodically. An old session has seen nearly every write, especially with
+    // `Shows::All`, which leaves no dependency for it to miss.
     let life = match (broken, shows) {
         (Break::ReadDependencies, _) | (_, Shows::All) => CALLS,
         _ => count,

@@ -22,7 +22,6 @@ use crate::linearizable::vocabulary::{Contradiction, Direct, Vocabulary};
 /// An element's interned id. Priority queues store the element's numeric value instead.
 pub type Element = i64;
 
-/// An operation on a container, with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ContainerOp {
     Put(Element),
@@ -50,16 +49,16 @@ pub(crate) trait Discipline: Copy + Default + Send + Sync + 'static {
     fn decide(items: &Items<'_>, meter: &mut Meter<'_>)
     -> Result<Option<Contradiction>, Exhausted>;
 
-    /// Guesses which element each take with an unknown result removed, earliest take first. Fails
-    /// if no assignment is linearizable. Returns `None` if this container has no way to guess.
+    /// Guesses which element each take with an unknown result removed. `unknown` lists those takes
+    /// by start. Fails if no guess is linearizable. Returns `None` if guessing is not implemented.
     fn assign(_items: &mut Items<'_>, _unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         None
     }
 }
 
-/// The possible contents of a container.
+/// A model's state, viewed as the elements that the container may hold.
 pub(crate) trait Contents {
-    /// All possibilities, each as a list of elements.
+    /// One list of elements per possibility. A deterministic model has exactly one.
     fn lists(&self) -> Vec<Vec<Element>>;
 }
 

@@ -7,7 +7,6 @@ use crate::linearizable::model::Model;
 use crate::linearizable::models::{number, number_or};
 use crate::linearizable::vocabulary::Vocabulary;
 
-/// An operation on a counter, with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CounterOp {
     Add(i64),

@@ -17,10 +17,8 @@ use crate::linearizable::model::Model;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::{Op, Value};
 
-/// An interned string.
 pub type StringId = u32;
 
-/// An operation on a key, with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum KeyValueOp {
     Get(StringId),

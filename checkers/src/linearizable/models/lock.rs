@@ -17,7 +17,6 @@ use crate::linearizable::model::Model;
 use crate::linearizable::models::number;
 use crate::linearizable::vocabulary::Vocabulary;
 
-/// An operation on a lock, with its owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LockOp {
     /// Holds the fencing token, if known.
@@ -25,7 +24,6 @@ pub enum LockOp {
     Release(ValueId),
 }
 
-/// The holder of a lock and its reentrancy count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Holder {
     owner: ValueId,
@@ -35,7 +33,6 @@ pub struct Holder {
 /// A lock. Its state is the holder and the last token.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Lock {
-    /// Whether the holder may acquire the lock again.
     is_reentrant: bool,
 }
 
@@ -107,7 +104,7 @@ impl<const FENCED: bool> Locks<FENCED> {
         }
     }
 
-    /// The call's value, or its process if the value is nil.
+    /// The owner that a call names: its value, or its process if the value is nil.
     fn owner(&mut self, op: &Op) -> ValueId {
         match &op.value {
             _ if !self.is_owned => 0,

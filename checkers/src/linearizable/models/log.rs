@@ -12,7 +12,6 @@ use crate::linearizable::models::{heap_of, names};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 use crate::{Op, Value};
 
-/// An operation on a log, with its result.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum LogOp {
     /// The value, and its offset if the append returned one.

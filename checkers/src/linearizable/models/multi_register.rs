@@ -9,7 +9,7 @@ use crate::linearizable::models::heap_of;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::{Op, Value};
 
-/// A part of a transaction.
+/// One read or write within a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Micro {
     Read { register: ValueId, value: ValueId },
@@ -74,7 +74,8 @@ pub(crate) struct MultiRegisters {
     values: Interner,
     object: MultiRegister,
     nil_read_is_unknown: bool,
-    /// Values that are treated as the initial value, unless a client tried to write them.
+    /// Reading one of these values counts as reading the initial value. A value leaves the list
+    /// once a client tries to write it.
     blank: Vec<ValueId>,
 }
 

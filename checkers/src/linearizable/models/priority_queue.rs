@@ -18,7 +18,7 @@ use crate::linearizable::vocabulary::Contradiction;
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PriorityQueue;
 
-/// Elements are sorted in descending order.
+/// Elements are sorted in descending order, so the smallest is last.
 impl Line for PriorityQueue {
     fn place(held: &[Element], element: Element) -> usize {
         held.partition_point(|other| *other > element)

@@ -16,7 +16,6 @@ use crate::linearizable::models::{heap_of, names};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 use crate::{Op, Value};
 
-/// An operation on a set, with its result.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum SetOp {
     Add(ValueId),

@@ -299,7 +299,7 @@ fn key_values_and_ops() -> (KeyValues, Vec<KeyValueOp>) {
     (vocabulary, ops)
 }
 
-/// All operations on three elements. A take with an unknown result is always indefinite.
+/// All operations on three elements, except `TakeAny`, which is always indefinite.
 fn repeated() -> Vec<ContainerOp> {
     let each = (0..3).flat_map(|e| [ContainerOp::Put(e), ContainerOp::Take(e)]);
     each.chain([ContainerOp::Empty]).collect()
@@ -322,7 +322,7 @@ fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
 
 fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
-    // Steps without `honest` may remove an element twice, which tests duplicate removals.
+    // A step without `honest` may remove an element that was already removed.
     let ops = run(&vocabulary, steps, distinct());
     agree(&vocabulary, ops)?;
     agree(&vocabulary, run(&vocabulary, steps, repeated))?;

@@ -8,8 +8,8 @@ use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
 type Ops<'a> = &'a [Interval<RegisterOp>];
 
-/// These constants are values for [`Contradiction::fault`]. For these values, the first piece of
-/// `reason` is a short clause for the summary, and the remaining pieces are the proof.
+/// Phrases for [`Contradiction::fault`]. With these phrases, the first piece of `reason` is a short
+/// clause for the summary, and the remaining pieces are the proof.
 pub(crate) const STALE: &str = "is stale";
 pub(crate) const UNWRITTEN: &str = "found a value that was never written";
 pub(crate) const REPLACED_TWICE: &str = "replaced a value a second time";
@@ -115,8 +115,8 @@ fn early(
     found
 }
 
-/// Explains a read of an overwritten value. The last entry in `story` is the stale operation. The
-/// entry before it is the operation that proves the value was overwritten.
+/// Explains a stale read, from the fields of [`Conflict::Crossed`]. The resulting `story` ends with
+/// `b_end`, which proves that the value was overwritten, and the stale operation `a_begin`.
 fn crossed(
     ops: Ops<'_>,
     value: &dyn Fn(ValueId) -> String,

@@ -48,14 +48,14 @@ const NONE: u32 = u32::MAX;
 
 #[derive(Clone, Copy)]
 struct Cluster {
-    /// `NONE` for the initial value.
+    /// The operation that wrote the value, or `NONE` for the initial value.
     writer: u32,
     reads_finish: At,
     reads_start: At,
     /// The compare-and-set that replaced the value.
     consumer: u32,
     block: u32,
-    /// Position in its block.
+    /// The cluster's index within its block.
     place: u32,
 }
 
@@ -230,7 +230,7 @@ impl<'a> Zones<'a> {
         Ok(())
     }
 
-    /// The blocks with a forward zone, sorted by the start of the zone.
+    /// The blocks with a forward zone, sorted by their earliest finish.
     fn forward(&self) -> Vec<u32> {
         let mut forward: Vec<u32> = (0..self.zones.len() as u32)
             .filter(|&zone| self.zones[zone as usize].is_forward())
@@ -241,8 +241,8 @@ impl<'a> Zones<'a> {
 
     /// Returns a linearization as operation indices. [`Zones::decide`] must have succeeded.
     ///
-    /// Blocks are ordered by the start of their zone. A backward zone that starts inside a forward
-    /// zone goes after that forward zone.
+    /// Blocks are ordered by the left end of their zone. If the left end of a backward zone lies
+    /// inside a forward zone, the forward zone goes first.
     pub fn linearization(&self) -> Vec<u32> {
         let forward = self.forward();
         let rank: Vec<(u32, bool)> = self

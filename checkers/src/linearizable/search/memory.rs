@@ -11,7 +11,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 /// Above this many kinds, indefinite operations are hashed instead of counted, to save memory.
 const KINDS_MAX: usize = 64;
 
-/// The end of a list of counts.
+/// Marks the end of a linked list in `Counts`.
 const NONE: u32 = u32::MAX;
 
 pub(crate) enum Visited {
@@ -20,7 +20,8 @@ pub(crate) enum Visited {
     Counts(Counts),
 }
 
-/// Maps a configuration's hash to a linked list. Each entry holds the usage counts of one visit.
+/// Maps a configuration's hash to a linked list of visits. Each visit records how many indefinite
+/// operations of each kind it had used.
 pub(crate) struct Counts {
     first: FxHashMap<u128, u32>,
     /// Holds `kinds` consecutive counts per list entry.

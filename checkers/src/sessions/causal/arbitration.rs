@@ -22,8 +22,8 @@ use crate::graph::{GraphBuilder, Kinds};
 use crate::history::sorting::sort_by_number;
 pub use sight::{Visibility, VisibleWrites};
 
-/// Edge kinds for an edge from write A to write B. `KNOWN`: A was visible to B. `REAL_TIME`: A took
-/// effect before B started. `SEEN`: a read saw both writes and returned B.
+/// The reasons for an edge from write A to write B. `KNOWN`: B's writer had seen A. `REAL_TIME`: A
+/// took effect before B started. `SEEN`: a read saw both writes and returned B.
 const KNOWN: Kinds = 1;
 const REAL_TIME: Kinds = 1 << 1;
 const SEEN: Kinds = 1 << 2;
@@ -100,15 +100,15 @@ pub struct Arbitration<'h> {
     history: &'h History,
     /// Present if writes are linearizable.
     times: Option<&'h Times>,
-    /// Whether to check reads of the initial value. Only joint checks need this; for a single
-    /// guarantee, the per-session check covers these reads.
+    /// Whether to check reads of the initial value. Needed only if several guarantees are checked
+    /// jointly. For a single guarantee, the per-session check covers these reads.
     pub counts_initial: bool,
     /// The constraint graph over write ids.
     order: GraphBuilder,
     /// The read that caused each `SEEN` edge.
     readers: Vec<Reason>,
-    /// Stale reads. Each returned the initial value despite a visible write, or returned a write
-    /// that took effect before another visible write began.
+    /// Reads that are stale in every write order: they returned the initial value despite a visible
+    /// write, or a value that took effect before another visible write began.
     stale: Vec<Overwritten>,
 }
 
@@ -165,7 +165,7 @@ impl<'h> Arbitration<'h> {
         Ok(())
     }
 
-    /// Orders the write that each read returned after the other visible writes. Skips the sessions
+    /// For each read, orders the returned write after the other visible writes. Skips the sessions
     /// in `except`, which must be sorted.
     pub fn keep_read(
         &mut self,

@@ -3,7 +3,7 @@
 use super::history::UnitId;
 use crate::check::budget::{Exhausted, Meter};
 
-/// Requires `before` to precede `after`.
+/// Requires the unit (operation or transaction) `before` to precede the unit `after`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Constraint {
     pub after: UnitId,

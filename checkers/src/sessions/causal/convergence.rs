@@ -25,12 +25,12 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_by_number;
 
-/// A bad pattern.
+/// One of the bad patterns described in the module docs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Violation {
     /// Session order and reads-from are cyclic (CyclicCO).
     CyclicOrder(Vec<Step>),
-    /// A unit read a value that a write in its causal past had already overwritten.
+    /// An operation read a value that a write in its causal past had already overwritten.
     Overwritten(Overwritten),
     /// The ordering constraints are cyclic (CyclicCF, CyclicHB).
     CyclicConflicts(Vec<Step>),
@@ -73,7 +73,7 @@ impl Causality {
     }
 }
 
-/// Finds a visible write that is causally newer than the source of the suspect read.
+/// Finds a write that the read should have seen and that causally follows the write it returned.
 fn overwritten(
     history: &History,
     clocks: &Clocks,
@@ -112,9 +112,8 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Finds reads that miss a write although a unit in the reader's causal past had read that write.
-/// Ignores the writes that the reader's own session made or read, since other guarantees cover
-/// them. The result is sorted by unit.
+/// Finds reads that miss a write which an operation in their causal past had read, sorted by unit.
+/// Ignores writes that the reader's own session made or read: other guarantees cover those.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,
@@ -181,9 +180,8 @@ pub fn arbitrate_within(
     refine_order(history, &causality.sorted, constraints, meter, sweep)
 }
 
-/// Refines the order `causal` until it satisfies all constraints. The callback `sweep` checks a
-/// candidate order and records any new constraints. It returns only the violations that no
-/// reordering can fix.
+/// Reorders `causal` until it satisfies all constraints. `sweep` checks a candidate order, adds the
+/// constraints that it finds, and returns the violations that no reordering can fix.
 pub(crate) fn refine_order<S>(
     history: &History,
     causal: &[UnitId],
@@ -216,7 +214,7 @@ where
     }
 }
 
-/// Orders the last visible write of each session before the source of the suspect read.
+/// Orders the write that the read returned after each session's last visible write to the key.
 fn conflicts(history: &History, suspect: &Suspect, constraints: &mut Vec<Constraint>) {
     if suspect.read.source == INIT {
         return;

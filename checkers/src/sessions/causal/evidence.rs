@@ -195,8 +195,8 @@ impl History {
         }
     }
 
-    /// Describes how a reader saw the two writes of `step`. Also returns a title for the finding,
-    /// which is used if the cycle involves only this reader.
+    /// Describes how a reader saw the two writes of `step`. The second result is the finding's
+    /// title if no other reader is involved in the cycle.
     fn view(&self, step: &Step) -> Option<(String, &'static str)> {
         let reader = conflicting_reader(step)?;
         let known = path::path(self, &[], step.source, reader);

@@ -1,4 +1,4 @@
-//! A register history as sessions of units and a reads-from relation.
+//! A register history: sessions of *units* (operations or transactions), and who read from whom.
 //!
 //! Values are unique per key, so each read identifies its *source*, the unit that wrote the value.
 //! A read that no order can explain becomes a [`Misread`] and adds no edge. If a value was written
@@ -76,7 +76,7 @@ pub struct Misread {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Access {
     pub key: u32,
-    /// The id of the (key, value) pair.
+    /// The id of the *version*, a (key, value) pair.
     pub version: u32,
     pub is_write: bool,
 }
@@ -84,7 +84,7 @@ pub struct Access {
 /// Builds a [`History`] from units in completion order.
 #[derive(Debug)]
 pub struct Recorder {
-    /// The values that a read of an unwritten key may return. The first is canonical.
+    /// The values that a read of an unwritten key may return. Reports show the first one.
     initial: Vec<ValueId>,
     keys: Interner,
     values: Interner,
@@ -94,7 +94,7 @@ pub struct Recorder {
     /// Each unit stores its end offset in `accesses`.
     units: Units<u32>,
     accesses: Vec<Access>,
-    /// True if timing can be compared only between units of the same session.
+    /// True if the history does not say how the units of different sessions are ordered in time.
     pub timeless: bool,
 }
 
@@ -213,7 +213,6 @@ impl History {
         (self.position(unit) > 1).then(|| unit - 1)
     }
 
-    /// Whether the history lacks timing information across sessions.
     pub fn is_timeless(&self) -> bool {
         self.data.timeless
     }
@@ -245,12 +244,12 @@ impl History {
         reads.filter(|read| read.source != INIT).count()
     }
 
-    /// The unit's external reads, in program order.
+    /// The unit's reads, in program order, except for reads of its own writes.
     pub fn reads(&self, unit: UnitId) -> &[Read] {
         self.data.reads.of(unit)
     }
 
-    /// The `(key, source)` of each external read, excluding reads of the initial value.
+    /// The `(key, source)` of each read in [`Self::reads`] that did not return the initial value.
     pub fn reads_from(&self, unit: UnitId) -> impl Iterator<Item = (u32, UnitId)> + Clone {
         let written = self.reads(unit).iter().filter(|read| read.source != INIT);
         written.map(|read| (read.key, read.source))

@@ -1,13 +1,12 @@
 //! Finds reads that may be stale with respect to their causal past.
 //!
 //! Take any topological sort of the causal order. A read is up to date if it returns the visible
-//! write that sorts last. Only the remaining reads need an exact check.
+//! write that sorts last. Any other read is a *suspect* and needs an exact check.
 
 use super::history::{History, INIT, Read, UnitId};
 use super::order::{Clocks, ranks};
 use crate::check::budget::{Exhausted, Meter};
 
-/// A read that did not return the last visible write.
 #[derive(Debug, Clone, Copy)]
 pub struct Suspect<'a> {
     pub unit: UnitId,
@@ -22,8 +21,8 @@ pub fn knows(history: &History, past: &[u32], unit: UnitId) -> bool {
     past[history.session_of(unit) as usize] >= history.position(unit)
 }
 
-/// Merges the sources of `unit` and their clocks into `past`. Whenever a session's entry advances,
-/// calls `learn` with the session and the range of newly visible units.
+/// Adds the units that `unit` read from, and their pasts, to the vector clock `past`. Whenever a
+/// session's entry advances, calls `learn` with the session and its newly visible positions.
 #[inline]
 pub fn merge_sources(
     history: &History,
@@ -194,8 +193,7 @@ impl LatestWrites {
         }
     }
 
-    /// Marks a write as visible if `unit` read it. If `unit` belongs to `session`, also marks the
-    /// writes that `unit` made.
+    /// Makes visible the writes that `unit` read. If `unit` is in `session`, also those it made.
     #[inline]
     fn reveal(&mut self, history: &History, session: u32, unit: UnitId, rank: &[u32]) {
         if history.session_of(unit) == session {
@@ -211,8 +209,8 @@ impl LatestWrites {
     }
 }
 
-/// Calls `suspect` for every read whose source ranks below a visible write. The visible writes are
-/// the session's own writes and all writes read in the causal past. Takes O(reads × sessions) time.
+/// Calls `suspect` for every read that returns a write of lower `rank` than a visible write.
+/// Visible means written by the session or read in its causal past. Takes O(reads × sessions) time.
 pub fn sweep_reads(
     history: &History,
     clocks: &Clocks,

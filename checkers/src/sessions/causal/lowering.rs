@@ -1,4 +1,4 @@
-//! Converts register operations and transactions to units.
+//! Converts register operations and transactions to *units*, which are lists of reads and writes.
 
 use super::history::{Access, History, Outcome, Recorder};
 use crate::check::{InitialValue, OpError, Params, keys};
@@ -10,11 +10,9 @@ const FUNCTIONS: &[&str] = &["read", "write", "cas", "txn"];
 
 const MICRO_OPS: &str = "a list of micro-operations [f key value], where f is r or w";
 
-/// Records each operation as one unit.
-///
-/// The value of a `read` or `write` is the value read or written. The value of a `cas` is `[old
-/// new]`, and the value of a `txn` is a list of `[r key value]` and `[w key value]`. A successful
-/// `cas` is recorded as a read of `old` and a write of `new`.
+/// The value of a `read` or `write` is the value read or written. A `txn` carries a list of
+/// `[r key value]` and `[w key value]`. A `cas` carries `[old new]`; if it succeeds, it is recorded
+/// as a read of `old` and a write of `new`.
 pub(crate) struct Lowering {
     recorder: Recorder,
     initial: InitialValue,
@@ -53,7 +51,7 @@ impl Recording for Lowering {
                     let problem = format!("the arguments of a cas are {}", op.value);
                     return Err(OpError::new(op, problem, "[old new]"));
                 };
-                // The read counts only if the compare-and-set succeeded.
+                // This read is ignored later unless the compare-and-set succeeded.
                 accesses.push(recorder.read(key, old));
                 accesses.push(recorder.write(key, new));
             }

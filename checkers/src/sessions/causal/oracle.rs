@@ -189,7 +189,7 @@ pub(crate) fn is_fresh(
     })
 }
 
-/// Whether some commit order puts each read's source last among the writers visible to the read.
+/// Whether, in some commit order, every read returns the last write that is visible to it.
 pub(crate) fn has_commit_order(
     history: &History,
     sees: impl Fn(UnitId, UnitId, usize) -> bool,

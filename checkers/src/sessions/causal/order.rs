@@ -28,7 +28,7 @@ pub fn sort(
     sort_by(history, constraints, &|unit| history.turn(unit), meter)
 }
 
-/// Like [`sort`], but breaks ties by `turn`.
+/// Like [`sort`], but among the units that may come next, picks the one with the smallest `turn`.
 fn sort_by(
     history: &History,
     constraints: &[Constraint],
@@ -88,7 +88,7 @@ pub fn ranks(sorted: &[UnitId]) -> Vec<u32> {
     rank
 }
 
-/// The offset of each unit's constraints, followed by the total count.
+/// For each unit, the index of its first entry in `constraints`. The total count comes last.
 fn first_constraints(history: &History, constraints: &[Constraint]) -> Vec<u32> {
     let mut at = 0;
     let first = |unit: UnitId| {
@@ -230,7 +230,7 @@ impl Clocks {
         self.learn(history, unit, past);
     }
 
-    /// Merges the sources of `unit` and their clocks into `clock`.
+    /// Adds the units that `unit` read from, and their pasts, to `clock`.
     #[inline]
     fn learn(&self, history: &History, unit: UnitId, clock: &mut [u32]) {
         for (_, source) in history.reads_from(unit) {

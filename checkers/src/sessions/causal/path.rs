@@ -30,7 +30,7 @@ impl From<&Constraint> for Step {
     }
 }
 
-/// The incoming edges of `unit`, derived from `reads` and `constraints`, which must be sorted.
+/// The edges into `unit`, from its `reads` and from the sorted `constraints`.
 pub fn steps_to<'a>(
     unit: UnitId,
     reads: &'a [Read],

@@ -6,10 +6,10 @@
 //! 1995). For PRAM, it extends session order and the session's own reads-from edges (Lipton &
 //! Sandberg 1988).
 //!
-//! If a write precedes a read of the same key, the write must also precede the read's source. The
-//! checker adds such constraints until it reaches a fixed point. A serialization exists unless the
-//! constraints form a cycle or a read returns the initial value after a write. See CyclicHB and
-//! WriteHBInitRead in Bouajjani et al., POPL 2017, and the read-write closure in Wei et al.,
+//! If a write precedes a read of the same key, it must also precede the write that the read
+//! returned. The checker adds such constraints until it reaches a fixed point. A serialization
+//! exists unless they form a cycle or a read returns the initial value after a write. See CyclicHB
+//! and WriteHBInitRead in Bouajjani et al., POPL 2017, and the read-write closure in Wei et al.,
 //! *Verifying PRAM consistency over read/write traces*, 2013.
 //!
 //! The checker works in passes, which avoids computing a transitive closure. Each pass builds a
@@ -145,7 +145,7 @@ impl Pass<'_> {
         });
     }
 
-    /// Returns the direct predecessor of `unit` at index `at`, and the edge between them.
+    /// Returns the `at`-th direct predecessor of `unit`, and the edge between them.
     fn before(&self, unit: UnitId, at: usize) -> Option<(UnitId, Option<Step>)> {
         let previous = self.history.previous(unit);
         if let (Some(previous), 0) = (previous, at) {

@@ -7,7 +7,7 @@ use crate::graph::components::components;
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{GraphBuilder, Kinds, WR, WW};
 
-/// Defines which units are in a unit's past.
+/// Defines which units (operations or transactions) are in a unit's past.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Past {
     /// Units that the session has read from, and their pasts. Used for writes-follow-reads.

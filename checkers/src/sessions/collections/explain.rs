@@ -153,7 +153,7 @@ impl History {
         self.of_read(guarantee, title, summary, units, read)
     }
 
-    /// Explains a cycle in which each unit must precede the next. Waypoints are skipped.
+    /// Explains a cycle in which each operation must precede the next. Skips auxiliary graph nodes.
     fn cycle(&self, cycle: &[Edge]) -> Finding {
         let is_unit = |unit: u32| (unit as usize) < self.units();
         let mut sentences = Vec::new();

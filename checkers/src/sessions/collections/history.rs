@@ -131,7 +131,7 @@ pub(super) struct Add {
     pub element: u32,
 }
 
-/// A read, with the range of its elements in `shown`.
+/// A read. Its elements are `Collections::shown[begin..end]`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Read {
     pub unit: u32,
@@ -194,7 +194,7 @@ impl History {
 
 /// Selects the recorded units that took effect, and numbers them.
 struct Numbering {
-    /// Maps each entry to the unit that added it. The flag is set if several units added it.
+    /// The unit that added each (key, element) pair, and whether another unit added it too.
     adders: FxHashMap<Entry, (u32, bool)>,
     aborted: FxHashMap<Entry, Span>,
     counts: Vec<bool>,

@@ -73,7 +73,7 @@ pub(super) struct Rules<'h> {
     is_serial: bool,
     index: Index,
     clocks: Option<Clocks>,
-    /// For each add, the `stamp` of the last read that returned it.
+    /// For each add, the `stamp` (serial number) of the last read that returned it.
     present: Vec<u32>,
     stamp: u32,
     /// The number of units of each session that are visible to the current session.
@@ -114,7 +114,7 @@ pub(super) fn violations_together(
     judge(history, equivalent, is_ordered, false, meter)
 }
 
-/// If `is_serial` is set, also checks that a serial order explains each session's reads.
+/// If `is_serial` is set, also checks that one order of operations explains all reads of a session.
 fn judge(
     history: &History,
     guarantee: Model,
@@ -244,9 +244,8 @@ impl Rules<'_> {
         Ok(None)
     }
 
-    /// Returns `(session, n)` pairs. The read must include every element that the first `n` units
-    /// of `session` added. For monotonic reads and writes-follow-reads, it must instead include
-    /// every element that those units read.
+    /// Returns `(session, n)` pairs. The read must include every element that the first `n`
+    /// operations of `session` added (or read, for monotonic reads and writes-follow-reads).
     fn must(&mut self, session: u32, read: &Read) -> Vec<(u32, u32)> {
         use Model::*;
         let history = self.history;

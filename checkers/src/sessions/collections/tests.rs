@@ -175,7 +175,7 @@ impl Oracle<'_> {
             .collect()
     }
 
-    /// Whether each read includes all the adds that `asks` requires, in the required order.
+    /// Whether each read includes all the adds that the predicate `asks` requires, in that order.
     fn each_closed(&self, asks: &dyn Fn(usize, usize, usize) -> bool) -> bool {
         let adds: Vec<usize> = (0..self.shapes.len())
             .filter(|at| self.is_add(*at))

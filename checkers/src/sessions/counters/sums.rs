@@ -1,9 +1,8 @@
 //! Checks that each counter read is the sum of its required adds and a subset of the other adds.
 //!
 //! Subset sum is NP-complete (Karp 1972), so the search is exhaustive only if there are few adds.
-//! Otherwise, the checker uses dynamic programming on each read, provided the range of sums is
-//! small. If reads must be monotonic, it chooses adds greedily instead, and may fail to reach a
-//! verdict.
+//! With more adds, monotonic reads are checked greedily, which may be inconclusive. Other reads are
+//! checked one by one with dynamic programming, provided the range of sums is small.
 
 use std::collections::BTreeMap;
 
@@ -108,7 +107,7 @@ struct Choices<'a> {
 impl Choices<'_> {
     fn new(adds: &[Add]) -> Choices<'_> {
         let adds = &adds[..adds.len().min(TRIED_MAX)];
-        // For each add, the mask of earlier adds in its session.
+        // For each add, the mask of the earlier acknowledged adds of its session.
         let earlier = adds.iter().enumerate().map(|(at, add)| {
             let before = adds[..at].iter().enumerate();
             let same =
@@ -167,7 +166,8 @@ impl Choices<'_> {
     }
 }
 
-/// The available adds. `left` counts the optional adds by amount. `sum` totals the required adds.
+/// The adds that a read may include. `left` counts the optional adds by amount, and `sum` is the
+/// total of the required adds.
 #[derive(Default)]
 struct Pool {
     left: BTreeMap<i128, i128>,

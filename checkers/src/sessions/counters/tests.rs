@@ -200,7 +200,7 @@ fn correct_counters_are_never_flagged() {
     }
 }
 
-/// Only these two guarantees are tested, because a sum hides which adds it includes.
+/// A sum hides which adds it includes, so the other two guarantees cannot be tested.
 #[test]
 fn read_your_writes_and_monotonic_reads_violations_are_caught() {
     counters(

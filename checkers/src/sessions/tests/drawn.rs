@@ -17,7 +17,7 @@ const KEYS: i64 = 2;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Does {
     Write,
-    /// An index into the key's values, including the initial one.
+    /// Holds an index that selects the value to return, which may be the initial value.
     Read(usize),
     Cas(usize),
 }
@@ -80,7 +80,7 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             values[call.key as usize].push(at as i64 + 1);
         }
     }
-    // Each entry is (time when the process is free, session count, replacement count).
+    // Per client: when it is free, its session number, and how often it got a new process id.
     let mut lanes = [(0, 0, 0); PROCESSES as usize];
     let mut calls = Vec::new();
     for (at, call) in (0..).zip(drawn) {

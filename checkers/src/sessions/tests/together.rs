@@ -31,8 +31,8 @@ impl Together<'_> {
             session.take_while(move |other| *other < of)
         };
         let sources = |of: UnitId| history.reads_from(of).map(|(_, source)| source);
-        // Assume that sessions never forget a write. Without this assumption, monotonic writes and
-        // writes-follow-reads would allow any result for a single read.
+        // Assume that sessions never forget a write. Otherwise, monotonic writes and
+        // writes-follow-reads would allow a read to return anything.
         let mut open: Vec<UnitId> = earlier(unit).flat_map(sources).collect();
         open.extend(earlier(unit).filter(|own| !history.writes(*own).is_empty()));
         open.extend(sources(unit));

@@ -2,9 +2,9 @@
 //! a *leftover* element. An element is a leftover if no definite take returned it.
 //!
 //! Two tests decide most histories. First, assume that these takes did nothing: if a linearization
-//! exists, the history is valid. Second, assume that the earliest of these takes could remove all
-//! leftover elements: if there is still no linearization, the history is invalid. In the remaining
-//! cases, [`Discipline::assign`] tries to match the leftover elements to the takes.
+//! exists, the history is valid. Second, let the earliest such take remove any number of leftovers:
+//! if there is still no linearization, the history is invalid. If neither test decides,
+//! [`Discipline::assign`] tries to match the leftovers to the takes.
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{Discipline, Items};

@@ -1,5 +1,4 @@
-//! Checks a log with the [layers] method when operation results reveal the order of its
-//! entries.
+//! Checks a log with the [layers] method, if the results reveal the order of its entries.
 //!
 //! The observed offsets must have no gaps, and each value must be appended only once. Otherwise the
 //! general search is used. Unobserved entries are ordered after all observed entries.
@@ -131,8 +130,8 @@ impl<'a> Known<'a> {
         read.or_else(|| self.more.get(&place).copied())
     }
 
-    /// Returns the operation's layers, or `None` if unknown. In layer 2n the log has n entries, and
-    /// layer 2n + 1 appends the next entry.
+    /// Returns the operation's layers, or `None` if unknown. In layer 2n the log has n entries. The
+    /// next entry is appended in layer 2n + 1.
     fn layers(&self, op: &LogOp) -> Result<Option<Layers>, &'static str> {
         let length = self.length();
         Ok(Some(match op {
@@ -146,7 +145,7 @@ impl<'a> Known<'a> {
                 [2 * shown.len() as u32; 2]
             }
             LogOp::Get(place, NIL) if *place < length => [0, 2 * place],
-            // The log may have reached this offset if there are enough unobserved appends.
+            // Nil is always right if there are too few unobserved appends to reach this offset.
             LogOp::Get(place, NIL) => {
                 if place - length >= self.unseen {
                     [0, LAST]

@@ -1,4 +1,4 @@
-//! Checks a grow-only set with the [layers] method. Each read must be a subset of all larger ones.
+//! Checks a grow-only set with the [layers] method. A read must be a subset of every larger read.
 //!
 //! An element must be added after the last read that lacks it and before the first read that
 //! contains it. If an element is added several times, only the earliest add must fall in that

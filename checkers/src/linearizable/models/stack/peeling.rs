@@ -13,8 +13,8 @@
 //!    throughout. Its push must start before L and its pop must end after R. By (1), any such
 //!    element can be chosen and removed.
 //!
-//! The algorithm removes bottom elements until no elements remain, or until a part has no possible
-//! bottom. Elements are ranked by the end of their push, so each step takes O(log n).
+//! The algorithm removes bottom elements until none remain, or until a part has no possible bottom.
+//! An element's *rank* is its index in order of push completion. Each step takes O(log n).
 
 use std::iter;
 use std::ops::Range;
@@ -49,8 +49,8 @@ struct Stays {
     coverage: Coverage,
     /// The start of each element's pop.
     to: RangeMax,
-    /// The start of the push, for each element that is not yet a candidate for the bottom. Each is
-    /// stored as `NEVER - start`, so that the maximum is the earliest start.
+    /// The start of each element's push, until the element becomes a candidate for the bottom.
+    /// Stored as `NEVER - start`, so that the maximum is the earliest start.
     push_start: RangeMax,
     /// The end of each candidate's pop. A candidate was pushed early enough to be at the bottom.
     pop_finish: RangeMax,
@@ -114,8 +114,8 @@ impl Stays {
         }
     }
 
-    /// Finds a bottom element for a part without gaps. The part's first element must still be
-    /// present.
+    /// Finds an element that can be at the bottom throughout `part`, a range of ranks whose stays
+    /// leave no gap. The element at `part.start` must not have been removed.
     fn bottom(&mut self, part: &Range<usize>) -> Option<usize> {
         let from = self.stays[part.start].from;
         let (to, _) = self.to.among(part);

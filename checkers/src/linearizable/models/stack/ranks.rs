@@ -1,11 +1,10 @@
-//! Segment trees that answer the stack checker's range queries in logarithmic time.
+//! Segment trees for the stack checker's range queries. A *rank* is the index of a leaf.
 
 use std::ops::Range;
 
 /// Added to the count of a removed rank, so that the rank always looks covered.
 const TAKEN_OUT: i32 = i32::MAX / 2;
 
-/// A range-maximum tree.
 pub(super) struct RangeMax {
     /// Heap layout: the leaf of rank `r` is node `leaves + r`. Each node packs a value and its rank
     /// into one integer for fast comparison.

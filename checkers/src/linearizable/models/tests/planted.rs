@@ -140,7 +140,6 @@ fn anomalies_in_locks_are_found() {
     plant(&Semaphores::new(&two_permits()), semaphore_ops, &permits);
 }
 
-/// Records a call by process 0.
 fn call(recording: &mut Recording, f: &'static str, arguments: Value, result: Value) {
     recording.invoke(0, f, arguments);
     recording.event(Process::Client(0), OpType::Ok, f, result);

@@ -27,7 +27,7 @@ pub struct VisibleWrites<'a> {
     history: &'a History,
     sight: Visibility<'a>,
     session: u32,
-    /// The number of visible units of each session.
+    /// For each session, how many of its units (operations or transactions) are visible.
     past: Vec<u32>,
     keys: Keys,
 }
@@ -135,8 +135,8 @@ struct SeenOfKey {
 }
 
 impl Keys {
-    /// Marks writes as visible. `sight` selects the writes that `unit` made, the writes that it
-    /// read, or both.
+    /// Makes visible the writes that `unit` made, those that it read, or both, depending on
+    /// `sight`.
     fn reveal(&mut self, history: &History, sight: Visibility<'_>, unit: UnitId, is_own: bool) {
         let (shows_writes, shows_reads) = match sight {
             Visibility::OwnWrites | Visibility::Sessions | Visibility::Past(_) => (true, false),
@@ -156,8 +156,8 @@ impl Keys {
         }
     }
 
-    /// Marks a write as visible. If the last entry is from the same session, keeps only the newer
-    /// write of the two.
+    /// Marks a write as visible. If the key's last visible write is from the same session, keeps
+    /// only the newer of the two.
     fn see(&mut self, history: &History, key: u32, unit: UnitId) {
         let seen = &mut self.seen[key as usize];
         let began = |unit: UnitId| history.began(unit);

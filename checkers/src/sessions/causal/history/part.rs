@@ -88,7 +88,7 @@ impl Judged for History {
         })
     }
 
-    /// For a conflict cycle, returns the units on the path from the older write to the reader.
+    /// For each conflict in a cycle, the units through which the reader saw the older write.
     fn between(&self, violation: &Violation, meter: &mut Meter) -> Result<Vec<UnitId>, Exhausted> {
         let Violation::CyclicConflicts(steps) = violation else {
             return Ok(Vec::new());

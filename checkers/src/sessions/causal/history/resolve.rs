@@ -1,4 +1,4 @@
-//! Resolves the source of every recorded read.
+//! Finds the unit (operation or transaction) that wrote the value of each recorded read.
 
 use super::{
     Access, Fault, History, INIT, Misread, Outcome, Read, Recorder, Registers, UnitId, Write,
@@ -6,10 +6,10 @@ use super::{
 use crate::graph::rows::Rows;
 use crate::sessions::history::Recorded;
 
-/// No unit writes the version.
+/// A unit index that means "no unit".
 const NOBODY: u32 = u32::MAX;
 
-/// The writer of a version. `unit` is an index in recording order.
+/// The writer of a version, which is a (key, value) pair. `unit` is an index in recording order.
 #[derive(Debug, Clone, Copy)]
 struct Writer {
     unit: u32,
@@ -27,7 +27,7 @@ const NO_WRITER: Writer = Writer {
     is_shared: false,
 };
 
-/// The latest write to a key. Only valid while `unit` is the current unit.
+/// The latest write to a key by `unit`. Slots are not cleared, so those of other units are stale.
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     unit: u32,
@@ -200,7 +200,7 @@ impl Recorder {
         }
     }
 
-    /// Finds the source of an external read by the recorded unit `at`.
+    /// Finds the source of a read by the recorded unit `at`, which had not yet written the key.
     fn source(&self, at: u32, version: u32, writers: &[Writer], ids: &[UnitId]) -> Source {
         let writer = writers[version as usize];
         let is_written = writer.unit != NOBODY;

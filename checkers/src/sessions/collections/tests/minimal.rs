@@ -43,7 +43,7 @@ impl Part {
         part
     }
 
-    /// Whether the sub-history reproduces `whole`. If `whole` blames a read, that read must match.
+    /// Whether the sub-history reproduces the finding `whole`, and blames the same read, if any.
     fn shows(&self, guarantee: Model, is_ordered: bool, whole: &Finding) -> bool {
         let is_of_a_read = whole.anomaly != "cyclic-causality" && guarantee != Prefix;
         let report = report(&self.recording, guarantee, is_ordered);
