@@ -145,9 +145,8 @@ trait Grammar {
     /// Called when the reader skips an unreadable line.
     fn skipped_line(&mut self) {}
 
-    /// Whether it is safe to drop a truncated operation at the end of the file. Formats grouped by
-    /// session return false: the missing tail of such a file may hold whole sessions, not just the
-    /// latest operations.
+    /// Whether it is safe to drop a truncated operation at the end of the file. It is unsafe if the
+    /// file is grouped by session, because whole sessions may be missing.
     fn tears(&self) -> bool {
         true
     }

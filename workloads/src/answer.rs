@@ -129,7 +129,7 @@ impl Call {
         fits.map(Some).ok_or(returns.in_words())
     }
 
-    /// Fills in the transaction's read results. Returns `None` if `value` has different steps.
+    /// Fills in the transaction's read results. Returns `None` if `value` does not match the steps.
     fn completed(&self, value: &Value) -> Option<Value> {
         let Call::Txn { ops } = self else {
             return None;

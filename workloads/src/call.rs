@@ -48,8 +48,7 @@ pub enum Call {
     Dequeue,
     /// Removes all elements from the queue.
     Drain,
-    /// Acquires the lock, and may return a fencing token. A client holds at most one lock at a
-    /// time.
+    /// Acquires the lock, and may return a fencing token. A client holds at most one lock.
     Acquire { lock: i64 },
     /// Releases the lock. The store declines if the client does not hold it.
     Release { lock: i64 },
@@ -116,8 +115,8 @@ impl Step {
         matches!(self, Step::Read { .. } | Step::ReadRegister { .. })
     }
 
-    /// The step as recorded in a history. `found` is the result of a read. For a register, `found`
-    /// holds the value, or is empty if the register is unset.
+    /// The step as recorded in a history. `found` is the result of a read: a list's elements, a
+    /// register's value as `[value]`, or `[]` for an unset register.
     pub fn value(&self, found: Option<&[i64]>) -> Value {
         let (f, argument) = match *self {
             Step::Append { element, .. } => ("append", Value::Int(element)),

@@ -137,7 +137,7 @@ impl Pattern {
     }
 }
 
-/// Draws one call from each pattern.
+/// Generates one call from each pattern.
 fn draw(patterns: &[Pattern], last_unique: &mut i64) -> Result<Vec<Call>, String> {
     let mut runner = TestRunner::deterministic();
     let call = |pattern: &Pattern| {

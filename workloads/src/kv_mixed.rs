@@ -103,14 +103,14 @@ impl Workload for Mixes {
             1 => prop_oneof![19 => self.read(), 1 => self.update(n)].boxed(),
             // C: read only.
             2 => self.read(),
-            // D: new keys are read most.
+            // D: read latest, favoring the newest keys.
             3 if !is_insert => {
                 let latest = move |rank| Call::Read {
                     key: newest(n) - rank,
                 };
                 self.rank().prop_map(latest).boxed()
             }
-            // E: ranges.
+            // E: range scans, as reads of consecutive keys.
             4 if !is_insert => Just(Call::Read {
                 key: n as i64 % KEYS,
             })

@@ -10,7 +10,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Most clients hold a lock at any given time, so most faults affect a lock holder.
+/// Keeps the locks held most of the time, so that most faults affect a lock holder.
 #[derive(Debug, Clone)]
 pub struct Locks;
 

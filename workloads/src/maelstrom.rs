@@ -66,7 +66,7 @@ impl Kind {
     }
 }
 
-/// Maelstrom assumes writes-follow-reads ordering on every key.
+/// Maelstrom's assumption: if a transaction reads a key and then writes it, the write is newer.
 pub fn assumed() -> Assume {
     Assume {
         wfr_keys: true,

@@ -29,8 +29,8 @@ impl Default for Registers {
     }
 }
 
-/// A compare-and-set picks its expected value from this many recent operations on the same key. The
-/// number is chosen so that both success and failure are common.
+/// A compare-and-set guesses the register's value from the last `CAS_GUESSES` operations on its
+/// key. This number makes both success and failure common.
 const CAS_GUESSES: u64 = 4;
 
 impl Registers {

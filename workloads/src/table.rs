@@ -94,7 +94,7 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
 ];
 
-/// Looks in [`WORKLOADS`], and then among the workloads for Maelstrom nodes.
+/// Looks up a workload by name, first in [`WORKLOADS`] and then among the Maelstrom workloads.
 pub fn workload_named(name: &str) -> Option<&'static WorkloadKind> {
     WORKLOADS
         .iter()

@@ -85,7 +85,7 @@ impl Workload for Transactions {
     }
 
     fn final_reads(&self, issued: u64) -> Vec<Call> {
-        // Read the last two generations of keys. Earlier keys were already read many times.
+        // Read only the current and previous active keys. Older keys were read many times.
         let end = self.keys_from(issued.saturating_sub(1)) + self.active_keys;
         let begin = (end - 2 * self.active_keys).max(0);
         (begin..end).map(|key| self.read_alone(key)).collect()

@@ -6,7 +6,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Limits the number of events that a new client must replay.
+/// The key changes after this many operations, so that a new client has few events to replay.
 const OPS_PER_KEY: u64 = 1000;
 
 /// Writes and watches one register at a time. Operation `n` writes the value `n`.

@@ -25,7 +25,6 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// Creates a claim for `model` with default parameters.
     pub fn of(model: &'static str) -> Claim {
         Claim {
             model,

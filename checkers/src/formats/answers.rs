@@ -9,7 +9,7 @@ use crate::history::{Op, OpType, Process, Value};
 
 use super::fields::UNNAMED;
 
-/// The pending invocation of each process.
+/// The function and key of each process's pending invocation.
 #[derive(Default)]
 pub(super) struct Answers {
     open: FxHashMap<Process, (Cow<'static, str>, Option<Value>)>,

@@ -49,8 +49,8 @@ pub(super) fn of(format: &Format, text: &str) -> Beginning {
                 is_held |= used > 1;
                 used
             }
-            // Some grammars buffer all operations until the end of the input. `text` is only the
-            // start of the input, so running out of text is expected.
+            // Some grammars yield no operation until the input ends. `text` is only the start of
+            // the input, so it may end before such a grammar has yielded anything.
             Err(fault) if fault.incomplete && is_held => return Beginning::Readable,
             Ok(Step::End) | Err(_) => return beginning,
         };

@@ -78,7 +78,7 @@ impl Grammar for Records {
             })?;
             match words(line) {
                 Some(["C", committed]) if committed == id => kind = OpType::Ok,
-                // The next transaction starts before this one has committed.
+                // Another transaction starts, so the current transaction has no commit record.
                 Some(["S", _]) => break,
                 None if line == SESSION_END => break,
                 None => match micro_op(line) {

@@ -43,7 +43,6 @@ fn detect(text: &str) -> bool {
     }
 }
 
-/// The text after an opening bracket.
 fn after(text: &str, bracket: char) -> Option<&str> {
     text.strip_prefix(bracket).map(str::trim_start)
 }

@@ -59,7 +59,6 @@ fn begins(line: &str) -> Option<Begins> {
     (rest.is_empty() || rest == "[]").then_some(begins)
 }
 
-/// A partially parsed event.
 #[derive(Default)]
 struct Event {
     writes: Option<bool>,

@@ -109,7 +109,7 @@ impl ParseError {
         self
     }
 
-    /// Marks the error as final: the line has ended, so more text cannot help.
+    /// Clears the `incomplete` flag: the line has ended, so more text cannot help.
     pub fn ended_by_line(mut self: Box<ParseError>) -> Box<ParseError> {
         if self.incomplete {
             self.incomplete = false;

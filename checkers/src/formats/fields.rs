@@ -79,7 +79,7 @@ impl Field {
 
 pub(super) type FieldSet = u16;
 
-/// A field name and its terminator, packed into the low bytes of a word.
+/// A common field name and the byte after it, packed into a `u64` for fast comparison.
 #[derive(Clone, Copy)]
 struct Usual {
     field: Field,
@@ -106,7 +106,7 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
         (Field::Value, b"value"),
         (Field::Key, b"key"),
     ];
-    // Empty slots never match, because `word` has a bit outside `mask`.
+    // An empty slot never matches: input masked with 0 cannot equal 1.
     let mut slots = [Usual {
         field: Field::Index,
         length: 0,

@@ -72,7 +72,7 @@ pub(super) struct InOrder {
     names: FxHashMap<i64, ClientState>,
     /// The process of each call.
     processes: Vec<i64>,
-    /// A process ID above all IDs in use.
+    /// The next unused process ID.
     free: i64,
 }
 
@@ -128,7 +128,7 @@ impl InOrder {
             op.value = std::mem::take(&mut call.argument);
         } else if let Some(end) = call.end.take() {
             (op.kind, op.value, op.error) = (end.kind, end.value, end.error);
-            // A process ID is never reused after an unknown outcome.
+            // After an unknown outcome, the process stays busy, so its ID is never reused.
             let name = self.names.get_mut(&call.client);
             if let Some(name) = name.filter(|name| name.process == process) {
                 name.is_busy = op.kind == OpType::Info;

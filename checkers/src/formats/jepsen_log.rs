@@ -127,7 +127,7 @@ impl Grammar for Lines {
     }
 
     fn may_be_torn(&self, text: &str) -> bool {
-        // A number or name still parses when truncated, so we distrust any final one except `nil`.
+        // A truncated number or name still parses, so it may be incomplete. `nil` is the exception.
         text.ends_with(|c: char| c.is_alphanumeric()) && !text.ends_with("nil")
     }
 }

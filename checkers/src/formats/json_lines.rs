@@ -85,7 +85,7 @@ impl Grammar for Lines {
 }
 
 impl Lines {
-    /// Retries parsing with the following lines included. `cut` is the original error.
+    /// Parses an operation that spans lines. `cut` is the error from parsing only its first line.
     fn long(
         &mut self,
         text: &str,

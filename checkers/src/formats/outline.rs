@@ -54,7 +54,7 @@ pub(super) struct Outline {
     keys: Vec<(Short, Field)>,
     seen: FieldSet,
     kinds: Vec<(Short, OpType)>,
-    /// The function names seen so far, as written in the file.
+    /// The function names seen so far, each as raw text and as a parsed name.
     functions: Vec<(Short, &'static str)>,
     /// The number of consecutive mispredicted operations.
     missed: u64,
@@ -155,8 +155,8 @@ impl Outline {
         Some(text.len() - rest.len() + 1)
     }
 
-    /// Updates the predicted keys after a valid operation missed the fast path. An isolated miss is
-    /// ignored. If the keys keep changing, updates back off exponentially.
+    /// Records that a valid operation missed the fast path. Learns the keys from `text` on the 2nd,
+    /// 4th, 8th, … consecutive miss, so that irregular files cause little extra work.
     pub fn learn<'t, M: Maps<'t>>(&mut self, text: &'t str, scratch: &'t mut Scratch) {
         self.missed += 1;
         if self.missed > 1 && self.missed.is_power_of_two() {

@@ -16,7 +16,7 @@ pub(super) trait Notation {
     const KINDS: [(OpType, &'static [u8]); 4];
     /// Whether an operation may span lines.
     const SPANS_LINES: bool;
-    /// The text before the key of each kind of micro-operation.
+    /// The text that starts each kind of micro-operation, such as `[:append ` in EDN.
     const BEGINS: [(MicroF, &'static [u8]); 5];
     /// The byte that separates list items.
     const SEPARATOR: u8;
@@ -76,7 +76,7 @@ impl Cursor<'_> {
         let at = self.at;
         let mut into = self.scratch_packed();
         into.keywords = N::KEYWORDS;
-        // Every value takes at least two bytes, so limiting the length also limits the value count.
+        // A transaction has fewer values than bytes, so checking its length enforces the limit.
         if self.micro_ops::<N>(&mut into).is_some() && self.at - at <= OP_VALUES_MAX {
             return Some(Value::Packed(into));
         }

@@ -56,7 +56,7 @@ struct Line {
     value: i64,
     session: i64,
     transaction: i64,
-    /// In bytes, excluding the newline.
+    /// The line's length in bytes, excluding the newline.
     length: usize,
 }
 

@@ -205,7 +205,6 @@ fn not_utf8(byte: u8) -> String {
 }
 
 impl OpReader {
-    /// The format, whether given or detected.
     pub fn format(&self) -> &'static Format {
         self.format
     }

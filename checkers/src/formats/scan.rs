@@ -250,7 +250,8 @@ const HIGH_BITS: u64 = LOW_BITS << 7;
 #[inline]
 pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
     let word = u64::from_le_bytes(bytes) ^ (LOW_BITS * u64::from(b'0'));
-    // Digits are now 0–9, so flag each byte of 10 or more. Carries affect only later bytes.
+    // The XOR maps digits to 0–9, so a byte of 10 or more is a non-digit. Set its high bit. A carry
+    // may corrupt later bytes, but only the first non-digit matters.
     let others = (word.wrapping_add(LOW_BITS * (0x80 - 10)) | word) & HIGH_BITS;
     let length = others.trailing_zeros() as usize / 8;
     // Shift the last digit into the top byte, which pads the number with leading zeros.
@@ -283,8 +284,8 @@ fn equal(word: u64, byte: u8) -> u64 {
     zero_where_equal.wrapping_sub(LOW_BITS) & !zero_where_equal
 }
 
-/// Scans eight bytes at a time with Mycroft's zero-byte test. Most strings need only one step.
-/// Carries can cause false matches, but only after the first real match.
+/// Finds the first special byte, testing eight bytes at a time with `marks` (Mycroft's zero-byte
+/// test). `marks` may report false matches, but only after the first real match.
 #[inline]
 fn first_special(
     bytes: &[u8],

@@ -62,7 +62,7 @@ impl Scratch {
     }
 
     fn recycle_list(&mut self, mut members: Vec<Value>) {
-        // Integers need no destructor, and calling `drop` would cost more than parsing.
+        // Forget integers instead of dropping them: `drop` costs more than parsing an integer.
         while let Some(last) = members.last() {
             let is_number = matches!(last, Value::Int(_));
             match members.pop() {

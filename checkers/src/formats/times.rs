@@ -4,9 +4,9 @@ use chrono::{DateTime, NaiveDateTime};
 
 use crate::history::Value;
 
-/// The number of seconds in a day. A whole-number float such as `12.0` is read as seconds if it is
-/// below this limit or within [`DATES`]. Otherwise it is read as nanoseconds, because some
-/// languages write all numbers as floats.
+/// The number of seconds in a day. A float without a unit is normally read as seconds. But some
+/// languages write nanoseconds as floats too. A whole number is therefore read as nanoseconds if it
+/// is at least this large and is not in [`DATES`].
 const SECONDS_MAX: f64 = 86_400.0;
 /// The range of Unix timestamps from 2010 to 2050, in seconds.
 const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;

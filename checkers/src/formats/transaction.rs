@@ -76,8 +76,8 @@ impl Transaction {
         Step::Op { used: end.used }
     }
 
-    /// Yields the pending completion, if any, or [`Step::End`] if `text` is empty. Otherwise starts
-    /// a new transaction and returns `None`.
+    /// Yields the pending completion, or else [`Step::End`] if `text` is empty. If neither applies,
+    /// clears the transaction and returns `None`.
     pub fn due(&mut self, text: &str, op: &mut Op, context: Context) -> Option<Step> {
         let due = self.complete(op, context);
         let due = due.or_else(|| text.is_empty().then_some(Step::End));
@@ -102,7 +102,7 @@ impl Transaction {
             process: Process::Client(self.session),
             f: Cow::Borrowed("txn"),
             value: match context.packs {
-                // Omit the invocation's value: with packing, callers use the value of the `ok`.
+                // Callers that enable packing read a committed transaction from its `ok` event.
                 true if kind == OpType::Invoke && self.completion == Some(OpType::Ok) => Value::Nil,
                 true => self.packed(kind),
                 false => self.list(kind),

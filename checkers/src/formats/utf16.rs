@@ -7,7 +7,6 @@ use super::pieces::{Pieces, joined, peeked};
 /// Decodes a code unit in one byte order.
 type Order = fn([u8; 2]) -> u16;
 
-/// Bytes decoded at a time.
 const PIECE_BYTES: u64 = 64 << 10;
 
 /// Converts the input to UTF-8 if it looks like UTF-16, with or without a byte-order mark.

@@ -10,7 +10,7 @@ pub trait OpWriter {
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable>;
 }
 
-/// An infallible writer.
+/// Any function with this signature is a writer that never fails.
 impl<W: FnMut(&Op, &mut Vec<u8>)> OpWriter for W {
     fn write(&mut self, op: &Op, out: &mut Vec<u8>) -> Result<(), Unwritable> {
         self(op, out);

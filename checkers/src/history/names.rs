@@ -6,7 +6,6 @@ use std::ptr;
 
 pub(crate) type NameId = u32;
 
-/// A name, borrowed if it is a string literal.
 pub(crate) type Name = Cow<'static, str>;
 
 /// Names, numbered in order of first appearance.

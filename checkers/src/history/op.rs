@@ -58,7 +58,6 @@ pub enum Process {
 impl Process {
     pub const NEMESIS: Process = Process::Named(Cow::Borrowed("nemesis"));
 
-    /// The client's number, or `None` for a named process.
     pub fn client(&self) -> Option<i64> {
         match self {
             Process::Client(id) => Some(*id),

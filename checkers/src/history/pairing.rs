@@ -20,7 +20,7 @@ use crate::history::{Op, OpType, Process};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CallId {
-    /// The number of calls that started earlier.
+    /// The call's 0-based number, in order of starting.
     pub number: usize,
     pub process: i64,
 }
@@ -76,7 +76,6 @@ pub struct Warnings {
 }
 
 impl Warnings {
-    /// The number of warnings kept per kind.
     pub const KEPT_MAX: u64 = 4;
 
     pub fn count(&self) -> u64 {

@@ -1,8 +1,8 @@
 //! Sorts by integer keys, sharing the compiled sort code between element types.
 //!
-//! If the sort were instantiated for every element type, the copies would make up an eighth of the
-//! compiled code. Instead, each key is packed with its index into one integer, which is also faster
-//! to compare.
+//! A generic sort is compiled once per element type, and those copies would make up an eighth of
+//! the compiled code. This module instead packs each key and its index into one integer and sorts
+//! the integers, which is also faster.
 
 /// A stable sort by an integer key.
 pub(crate) fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {

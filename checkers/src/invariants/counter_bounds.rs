@@ -45,7 +45,7 @@ struct Call {
     is_read: bool,
     is_final: bool,
     at: Moment,
-    /// The adds acknowledged before this read began.
+    /// The sums of the adds that were acknowledged before this read began.
     acknowledged: Sums,
 }
 

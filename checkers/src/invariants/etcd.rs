@@ -68,7 +68,7 @@ struct Call {
 }
 
 impl Call {
-    /// The sort key of the request. Within a revision, the write sorts before the reads.
+    /// The request's place in revision order, as `(revision, is_read)`. Writes sort before reads.
     fn rank(&self) -> Option<(i64, bool)> {
         let answer = self.answer.as_ref()?;
         self.request

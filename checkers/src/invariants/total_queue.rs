@@ -30,7 +30,6 @@ pub struct TotalQueue {
     /// The number of dequeues with an unknown outcome. Each may have removed an element.
     unseen_dequeues: u64,
     unseen_drains: u64,
-    /// The number of drains invoked.
     drains: u64,
     answered_drains: u64,
 }

@@ -63,7 +63,7 @@ impl Watch {
             return;
         }
         let asked = self.attempts.asked(call);
-        // The written value may itself be a pair.
+        // A pair is `[value revision]`, unless the client wrote that same pair as its value.
         let revised = match op.value.as_items() {
             Some([value, revision]) if asked != Some(reported) => {
                 revision.as_int().map(|revision| (value, revision))
@@ -177,8 +177,7 @@ impl Watch {
         }
     }
 
-    /// Builds a finding. The last of `events` is the offending event. It may be preceded by an
-    /// event that it contradicts.
+    /// Builds a finding. `events` is `[offending]` or `[contradicted, offending]`.
     fn finding(
         &self,
         anomaly: &'static str,

@@ -1,4 +1,4 @@
-//! Routes each claimed consistency model to a checker, and combines the checkers' reports.
+//! Routes each *claim* (a consistency model to check) to a checker, and combines the reports.
 
 use crate::Op;
 use crate::check::budget::Budget;
@@ -22,19 +22,19 @@ pub enum Judged {
     Bank,
     /// Linearizability and sequential consistency.
     Objects,
-    /// Single-register models.
+    /// Linearizability, sequential consistency, causal models and session guarantees.
     Registers,
-    /// Single-object models. Session guarantees apply if the set only grows.
+    /// Like `Registers`, plus consistent prefix. Session guarantees apply if the set only grows.
     Sets,
     /// Like `Sets`, but sequential consistency is unsupported.
     GrowingSets,
     /// Like `Sets`, but reads also reveal the order of the elements.
     Logs,
-    /// Single-object models. Reads return only sums, so session guarantees are only partly checked.
+    /// Like `Registers`, but session guarantees are only partly checked, as reads return only sums.
     Counters,
-    /// Transactional models, and models that apply to a single list.
+    /// Transactional models, causal models and session guarantees, on lists.
     Lists,
-    /// Transactional models, and models that apply to a single register.
+    /// Transactional models, causal models and session guarantees, on registers.
     RegisterTransactions,
     /// Transactional models.
     Transactions,
@@ -139,7 +139,7 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
 struct Combined {
     /// The data type's name in the report.
     object: &'static str,
-    /// Never empty.
+    /// Each checker with its claims. Never empty.
     parts: Vec<(Vec<Model>, Box<dyn Checker>)>,
 }
 

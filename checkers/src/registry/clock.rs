@@ -15,7 +15,7 @@ pub struct TimeUnit {
     pub name: &'static str,
     in_full: &'static str,
     nanos: i64,
-    /// The largest plausible latency of a fast operation, in this unit.
+    /// The largest plausible value of [`fast_call`], in this unit.
     fast_max: i64,
 }
 
@@ -69,7 +69,7 @@ impl TimeUnit {
     }
 }
 
-/// Returns a clock if times need conversion. Also returns a note if the unit was guessed.
+/// Returns the time conversion, if one is needed, and a note for the user if the unit was guessed.
 pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Option<String>) {
     let times: Vec<i64> = ops.iter().filter_map(|op| op.time).collect();
     let Some(first) = times.first() else {

@@ -87,7 +87,7 @@ impl ModelKind {
         !has_own_keys && !["bank", "long-fork"].contains(&self.name)
     }
 
-    /// Creates a check for the claims in `params`.
+    /// Creates a check for the consistency models in `params`.
     pub fn checker(&self, params: &Params) -> Check {
         let (judged, build) = (self.judged, self.build);
         let checker = if self.knows_keys() {
@@ -112,7 +112,7 @@ pub static CUSTOM: ModelKind = ModelKind {
     build: |_| Box::new(NoModel),
 };
 
-/// This is a `static` because every use of a `const` would compile another copy of the checkers.
+/// All models. A `const` would compile another copy of the checkers wherever it is used.
 pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "bank",

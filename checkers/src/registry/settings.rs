@@ -119,7 +119,7 @@ impl Setting {
         }
         let mut used = procedures.iter().map(|by| self.is_used(kind, *by));
         match self {
-            // A checker that ignored this setting would mistake file order for real time.
+            // Every checker must support this setting, or it would treat file order as real time.
             Setting::SessionsOnly => used.all(|is_used| is_used),
             _ => used.any(|is_used| is_used),
         }

@@ -21,7 +21,7 @@ pub(super) fn numbers(value: Value) -> Value {
     }
 }
 
-/// Classifies how often a value is written as a number but read back as a string.
+/// How many of the numbers that clients wrote as integers are read back as strings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Texts {
     /// No read returns a numeric string, or clients also write numeric strings.

@@ -221,7 +221,7 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
     pairs >= PAIRS_MIN && keys.len() * 2 <= pairs
 }
 
-/// Treats a function as `add-and-get` if it returns the counter's new total.
+/// Maps each function that returns the counter's new total to `add-and-get`.
 fn count_totals(words: &mut Words, ops: &[Op]) {
     let mut asked = std::collections::HashMap::new();
     let mut totals: Vec<&str> = Vec::new();
@@ -276,7 +276,7 @@ fn infer_initial(
     Some((held, note))
 }
 
-/// Computes the initial value if the first operation is an `add-and-get` with no concurrent calls.
+/// Infers a counter's initial value if the history starts with an `add-and-get` and its result.
 fn opening(ops: &[Op]) -> Option<Value> {
     let [asked, answered, ..] = ops else {
         return None;

@@ -51,7 +51,7 @@ fn hexadecimal(negative: bool, digits: &str) -> Result<Value, &'static str> {
     Ok(Value::Int(if negative { -magnitude } else { magnitude }))
 }
 
-/// `signed` is the text of the number. `magnitude` is that text without the sign.
+/// Parses an integer. `signed` is its full text, and `magnitude` is the text without the sign.
 fn integer(signed: &str, magnitude: &str) -> Result<Value, &'static str> {
     if !is_integer(magnitude) {
         return Err("an integer without leading zeros");
@@ -85,7 +85,7 @@ fn float(signed: &str, magnitude: &str) -> Result<Value, &'static str> {
     }
 }
 
-/// Digits without a leading zero.
+/// Whether the text is digits without a leading zero.
 fn is_integer(text: &str) -> bool {
     let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     digits && (text.len() == 1 || !text.starts_with('0'))

@@ -61,8 +61,8 @@ impl Field {
     }
 }
 
-/// Combines named arguments into one value. The result is a transfer if `amount` is present, and a
-/// compare-and-set pair otherwise.
+/// Combines named arguments into one value: `{:from … :to … :amount …}` if there is an `amount`,
+/// and the compare-and-set pair `[old new]` otherwise.
 pub(in crate::formats) fn argument(object: &Value) -> Option<Value> {
     let old = other_names::named(object, &OLDS)?.clone();
     let new = other_names::named(object, &NEWS)?.clone();
@@ -184,8 +184,8 @@ impl Fields<'_> {
         }
     }
 
-    /// Sets the event type from `word`. Some tools record the outcome on the invocation too, so an
-    /// event marked as an invocation remains one even if it has an outcome.
+    /// Sets the event type from `word`. Some tools also record the outcome on the invocation. If
+    /// one alias says "invoke" and another gives an outcome, the event is an invocation.
     fn guess_kind(&mut self, word: &str) {
         let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
             return;

@@ -84,7 +84,7 @@ fn name() -> impl Strategy<Value = Cow<'static, str>> {
     ]
 }
 
-/// Names of non-client processes. None ends in a digit, or it could be mistaken for a client.
+/// Names of non-client processes. A name that ends in a digit could be mistaken for a client's.
 fn worker() -> impl Strategy<Value = Cow<'static, str>> {
     name().prop_filter("a client", |name| {
         !name.ends_with(|c: char| c.is_ascii_digit())

@@ -68,7 +68,6 @@ pub struct MicroOps {
 }
 
 impl MicroOps {
-    /// Empties the transaction but keeps its capacity.
     pub fn clear(&mut self) {
         self.ops.clear();
         self.digits.clear();
@@ -143,7 +142,7 @@ pub fn natural(digits: &[u8]) -> Option<i64> {
     })
 }
 
-/// A natural number that does not fit 64 bits.
+/// Converts digits that overflow `i64` to a [`Value::BigNumber`].
 pub fn big(digits: &[u8]) -> Value {
     let text: String = digits.iter().map(|byte| char::from(*byte)).collect();
     Value::BigNumber(text.into())

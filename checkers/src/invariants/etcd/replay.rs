@@ -161,7 +161,7 @@ pub(super) struct Replay<'a> {
     unanswered: FxHashMap<Text, Vec<u32>>,
     /// Lease revocations, which delete keys without naming them.
     revocations: Vec<u32>,
-    /// For each revision, in order: the first event that reported at least that revision.
+    /// `(revision, event)` pairs, sorted by revision. See [`Replay::known_by`].
     first_known: Vec<(i64, u32)>,
 }
 
@@ -290,7 +290,7 @@ impl<'a> Replay<'a> {
         if self.explain(revision, seen) {
             return;
         }
-        // A delete needs no request if the key's lease may have expired.
+        // An expiring lease deletes its keys without any request.
         let is_expiry = seen.iter().all(|change| {
             let held = self.store.keys.get(&change.key);
             change.value.is_none() && held.is_some_and(|held| held.lease != 0)
@@ -304,8 +304,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Finds and runs an unanswered request that explains `seen`. Returns false if no request
-    /// matches.
+    /// Finds and runs an unanswered request that makes the watched changes `seen`, or returns
+    /// false.
     ///
     /// An exact match is preferred. A request with extra changes also matches, because clients may
     /// watch only some keys. An unanswered request may take effect at any time after it starts.
@@ -333,7 +333,7 @@ impl<'a> Replay<'a> {
         false
     }
 
-    /// The first event that showed this revision or a later one.
+    /// The position of the first answer that reported this revision or a later one.
     fn known_by(&self, revision: i64) -> u32 {
         let after = self
             .first_known

@@ -42,7 +42,7 @@ pub(super) struct Range {
     pub end: Text,
     /// The row limit, or 0 for none.
     pub limit: i64,
-    /// The placeholder value of every row in a keys-only request.
+    /// In a keys-only request, the placeholder that replaces every row's value.
     pub hidden: Option<ValueId>,
 }
 

@@ -19,7 +19,7 @@ use crate::check::report::Finding;
 use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
-/// Anomaly names for backward and forward jumps, both within and between operations.
+/// Anomaly names, as `[backward jump, forward jump]`, within one operation and between operations.
 struct Names {
     within: [&'static str; 2],
     between: [&'static str; 2],

@@ -21,7 +21,7 @@ pub(super) struct Orders {
     /// Each key's values by position. `positions` is the inverse.
     pub by_position: BTreeMap<ValueId, Vec<ValueId>>,
     positions: FxHashMap<Entry, u32>,
-    /// The first operation that sent each message. Failed operations are used only as a fallback.
+    /// The first operation that sent each message without failing, or else the last failed send.
     pub writers: FxHashMap<Entry, u32>,
     /// Messages returned by successful polls.
     read: FxHashSet<Entry>,
@@ -241,7 +241,7 @@ impl Orders {
     }
 }
 
-/// Finds the operations that first reported `pairs`. Only the first two pairs are looked up.
+/// Finds the first operation that reported each `(offset, value)` pair. Stops after two pairs.
 fn sightings(
     history: &History,
     key: ValueId,
