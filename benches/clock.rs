@@ -93,7 +93,7 @@ mod linux {
         format!("{wall:.1}, {monotonic:.1}")
     }
 
-    /// The time a shell takes to run `/bin/true`, best of several rounds.
+    /// The time a shell takes to run `/bin/true` once, in the best of several rounds.
     fn execution_time(clock: Option<&Clock>) -> Duration {
         let script = format!("for i in $(seq {EXECUTIONS}); do /bin/true; done");
         let rounds = (0..EXECUTION_ROUNDS).map(|_| {

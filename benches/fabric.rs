@@ -48,7 +48,6 @@ mod linux {
         to: NodeId(1),
     };
 
-    /// Median latency and throughput of one backend.
     struct Measured {
         round_trip: Duration,
         gbit_per_s: f64,
@@ -169,7 +168,6 @@ mod linux {
         }
     }
 
-    /// The median round-trip time of one byte.
     fn round_trip((mut client, mut server): (TcpStream, TcpStream)) -> Duration {
         std::thread::scope(|scope| {
             scope.spawn(move || {
@@ -219,7 +217,7 @@ mod linux {
         took: Duration,
     }
 
-    /// Sends datagrams as fast as possible.
+    /// Sends datagrams as fast as possible for `STREAM`.
     fn flood((sender, receiver): &Datagrams, datagram: &[u8]) -> Flood {
         std::thread::scope(|scope| {
             let reader = scope.spawn(|| {

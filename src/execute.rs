@@ -33,7 +33,6 @@ use crate::targets;
 use crate::verdict;
 use virtual_time::Kernel;
 
-/// Creates the progress display for one run.
 pub type ProgressOf = fn() -> Box<dyn Progress>;
 
 pub struct Options {
@@ -67,7 +66,7 @@ pub fn execute(mut plan: Plan, options: &Options) -> Result<Results, String> {
     let kernel = Kernel::for_run(&mut plan.setting)?;
     let setting = plan.setting.clone();
     let dir = outcome::begin(&options.store, &plan, started)?;
-    // If locking fails, the run continues, but listings show it as killed until it finishes.
+    // The lock marks the run as live. Without it, listings show the run as killed until it ends.
     let _held = dir.hold();
     options
         .log

@@ -109,7 +109,6 @@ pub struct Mode {
 }
 
 impl Mode {
-    /// Creates the mode for a family that has no variants.
     const fn unnamed(strength: Strength) -> Mode {
         Mode {
             name: "",
@@ -118,7 +117,7 @@ impl Mode {
         }
     }
 
-    /// Creates the mode for a family that has no variants and takes no strength.
+    /// The only mode of a family that has no variants and no parameter.
     const fn plain(outage: Outage, inject: Inject) -> Mode {
         Mode::unnamed(Strength::Plain { outage, inject })
     }
@@ -127,7 +126,7 @@ impl Mode {
 /// A fault's parameter: the value after `=` in `--nemesis`.
 #[derive(Debug)]
 pub enum Strength {
-    /// No parameter. The function creates the action.
+    /// No parameter. The function creates the mode's only action.
     Only(fn() -> Arc<dyn Action>),
     /// No parameter. `inject` implements the fault.
     Plain { outage: Outage, inject: Inject },
@@ -152,7 +151,6 @@ pub enum Strength {
 pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     fn family(&self) -> &'static Family;
 
-    /// The part of the cluster that is unavailable during the fault.
     fn outage(&self) -> Outage {
         Outage::Nothing
     }

@@ -42,7 +42,7 @@ pub struct Setting {
     pub version: u32,
     pub seed: u64,
     pub target: String,
-    /// The planted bug of an embedded store.
+    /// The bug to switch on in an embedded store, if any.
     pub bug: Option<String>,
     /// Target options, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -58,7 +58,7 @@ pub struct Setting {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leaderless: bool,
     pub workload: String,
-    /// The definition of a workload that comes from the target file.
+    /// The workload's definition, if the target file defines it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom_workload: Option<CustomWorkload>,
     /// Overrides the workload's model with a built-in model (by name) or a program (by path).
@@ -240,7 +240,7 @@ pub enum PlanError {
     TooLong { ops: u64, max: u64 },
 }
 
-/// The address scheme and the fabric support at most this many nodes.
+/// The largest supported cluster.
 pub const NODES_MAX: u64 = 32;
 pub const CONCURRENCY_MAX: u64 = 10_000;
 pub const RATE_PER_S_MAX: u64 = 10_000_000;
@@ -342,7 +342,7 @@ fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
     (0..setting.ops()).map(draw).collect()
 }
 
-/// Schedules call number `n` of the load.
+/// Schedules the `n`th call of the load at the configured rate.
 fn paced(setting: &Setting, n: u64, call: Call) -> PlannedOp {
     PlannedOp {
         at_us: n * 1_000_000 / u64::from(setting.rate_per_s),

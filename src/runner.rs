@@ -84,7 +84,6 @@ impl RunContext {
         testbed.map_or(Ok(()), |testbed| testbed.heal_all())
     }
 
-    /// Allocates an unused process id.
     fn new_process(&self) -> i64 {
         self.next_process.fetch_add(1, Ordering::Relaxed)
     }
@@ -97,7 +96,6 @@ pub struct RunInputs {
     pub progress: Box<dyn Progress>,
 }
 
-/// Receives progress updates during a run.
 pub trait Progress: Send + Sync {
     fn phase(&self, phase: Phase);
     fn load(&self, load: LoadSoFar);
@@ -105,7 +103,6 @@ pub trait Progress: Send + Sync {
     fn fault(&self, text: &str);
 }
 
-/// Progress of the load phase.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct LoadSoFar {
     pub elapsed: Duration,
@@ -299,7 +296,7 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
                 None => break,
             },
             due = ticks.tick() => {
-                // Time spent blocked on progress output is not a stall: the workers keep running.
+                // A late tick counts as a stall, unless progress output delayed it.
                 facts.standstill = facts.standstill.max(due.max(reported).elapsed());
                 context.progress.load(LoadSoFar {
                     elapsed: start.elapsed(),

@@ -59,9 +59,9 @@ impl Cluster {
                 self.start_process(node, process)?;
                 if in_order {
                     self.until_serves(node, process, deadline).await?;
-                    // The node may have copied data from nodes that started earlier. Sync the disk
-                    // so that the copy survives the first power cut. Servers that start in parallel
-                    // must sync their own files.
+                    // The node may have copied data from nodes that started earlier. Sync its disk
+                    // so that the copy survives a power cut. We do this only for servers that start
+                    // in order; servers that start in parallel must sync their own files.
                     self.disks.sync(node)?;
                 }
             }

@@ -72,8 +72,8 @@ impl Cluster {
         })
     }
 
-    /// Measures how far the node's clock is ahead of the host's, in nanoseconds. Both clocks are
-    /// compared with the shared monotonic clock, so a slow response does not affect the result.
+    /// Measures how far the node's clock is ahead of the host's, in nanoseconds. Each side
+    /// subtracts the shared monotonic time from its wall time, so the response time cancels out.
     fn measure_clock_offset(&self, node: NodeId) -> Result<i64, String> {
         let argv = ["{faultbench}", "time"].map(Template::of);
         let (mut process, output) = self.task(node, &argv)?.start_with_stdout()?;

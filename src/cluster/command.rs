@@ -51,7 +51,6 @@ pub struct NodeTask {
     command: NodeCommand,
     /// The user that the command appears to run as; the current user if `None`.
     pub user: Option<User>,
-    /// The command's timeout.
     pub within: Duration,
     cwd: PathBuf,
     log: PathBuf,
@@ -78,7 +77,7 @@ impl NodeTask {
 
     /// Runs the command and returns its output, which is also appended to the log.
     pub fn output(self) -> Result<Output, String> {
-        // Several commands may run on a node at once.
+        // Number the output files, because several commands may run on a node at once.
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let files =
@@ -122,7 +121,7 @@ impl NodeTask {
             .unwrap_or_else(|binary| binary.as_bytes().escape_ascii().to_string()))
     }
 
-    /// Returns `None` on timeout.
+    /// Starts the command and waits for it to exit. Returns `None` on timeout.
     fn wait(&self, spawn: Spawn<'_>) -> Result<Option<ExitStatus>, NotReady> {
         let mut process = spawn
             .start()

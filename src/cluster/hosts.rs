@@ -62,7 +62,7 @@ pub struct Hosts {
     /// The time after which a host ends a fault by itself.
     lifetime: Duration,
     conditions: Mutex<ActiveConditions>,
-    /// The custom faults that are active, by name.
+    /// The scheduled `end` command of each active custom fault, with the fault's name and node.
     pending_ends: Mutex<Vec<(String, NodeId, PendingEnd)>>,
     tables: Vec<Mutex<Table>>,
     stores: Vec<Mutex<Store>>,
@@ -156,7 +156,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Nodes for Hosts {
-    /// Allows for a real network and a TLS handshake.
+    /// Long enough for a real network and a TLS handshake.
     const STATUS_WITHIN: Duration = Duration::from_secs(1);
 
     fn target(&self) -> &Target {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 const SHOWN_LINES: usize = 6;
 /// This limit is high because JSON logs put the cause of an error late in the line.
 const SHOWN_LINE_CHARS: usize = 400;
-/// How many bytes at the end of a log are searched.
+/// Only this many bytes at the end of a log are searched.
 const SHOWN_BYTES: u64 = 16 * 1024;
 
 /// Words that mark an error in most log formats.

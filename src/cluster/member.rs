@@ -33,7 +33,6 @@ pub struct State {
     pub manner: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
-    /// A description of each unexpected exit.
     pub crashes: Vec<String>,
 }
 
@@ -226,7 +225,6 @@ impl State {
         refused.map_err(|error| format!("cannot limit the memory of {node}: {error}"))
     }
 
-    /// Counts the processes that use `clock`.
     pub fn by_clock(&self, clock: &Clock) -> Result<usize, String> {
         let running = self.processes.iter().flatten();
         let clocked = running.map(|process| process.clocked(clock).map(|seen| seen.clocked));

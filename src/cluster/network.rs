@@ -31,7 +31,7 @@ impl Network for Clients {
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>> {
         Box::pin(async move {
             match self.seating {
-                // The runtime's threads are in the clients' namespace.
+                // Connect directly: the runtime's threads are already in the clients' namespace.
                 ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
                 ClientPlacement::Beside => {
                     let to = self.fabric.route(node, to)?;

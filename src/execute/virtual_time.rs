@@ -25,7 +25,7 @@ use crate::store::RunDir;
 /// A guest is killed if its clock stands still for this much real time.
 pub const STALL_MAX: Duration = Duration::from_secs(300);
 const POLL_EVERY: Duration = Duration::from_millis(50);
-/// The guest gets no other environment variables, so that it behaves the same in every shell.
+/// The only environment variables passed to the guest, so that runs do not depend on the shell.
 const INHERITED: [&str; 5] = ["HOME", "JAVA_HOME", "LD_LIBRARY_PATH", "PATH", "PYTHONPATH"];
 const KERNEL_LOG: &str = "kernel.log";
 /// The number of lines of the kernel's log to quote in an error.
@@ -68,7 +68,7 @@ impl Kernel {
         run: &RunDir,
         options: &Options,
     ) -> Result<(FinishedRun, VirtualRun), String> {
-        // A run and its replays must give the guest the same input.
+        // Clear the fields that differ between a run and its replay, so the guest's input is equal.
         plan.setting.asked.clear();
         plan.setting.virtual_time = Some(VirtualTime::default());
         let once = |run: &RunDir| {
@@ -80,7 +80,7 @@ impl Kernel {
         };
         let (mut ran, history) = once(run)?;
         let mut repeatable = None;
-        // Two empty histories would prove nothing.
+        // Do not repeat a run that made no calls: two empty histories would prove nothing.
         if options.twice && ran.facts.first_op.is_some() && !ran.facts.interrupted {
             let (again, second) = once(&second_run(run))?;
             ran.facts.interrupted = again.facts.interrupted;
@@ -185,7 +185,7 @@ async fn follow(
     tokio::spawn(interrupts(stopper));
     let exchange = exchange::dir(run);
     let mut events = BufReader::new(File::open(exchange.join(EVENTS))?);
-    // Messages must name files by their paths on the host.
+    // Events contain guest paths. Replace those with host paths, escaped for JSON.
     let quoted = serde_json::to_string(&run.path().to_string_lossy())?;
     let host_path = &quoted[1..quoted.len() - 1];
     let (mut line, mut finished) = (Vec::new(), None);

@@ -15,7 +15,6 @@ use crate::node::NodeId;
 pub struct NodeChoice {
     pub name: &'static str,
     pub about: &'static str,
-    /// The minimum cluster size for this choice.
     pub nodes_min: usize,
     victims: Victims,
 }
@@ -161,7 +160,7 @@ impl NodeChoice {
             (Victims::Some(count), Scope::Nodes) => {
                 let count = count(all.len());
                 // The planner cannot know which nodes a fault like `kill:leader` has stopped.
-                // Choose extra nodes, so that at least one of them is running.
+                // Choosing more nodes than such faults stop ensures that one of them is running.
                 let stopped = in_place.stopped_by_role();
                 let running = in_place.running();
                 let enough = running.len() >= count + stopped && count > stopped;

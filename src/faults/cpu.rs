@@ -108,7 +108,6 @@ impl Injected for ActiveFault {
     }
 }
 
-/// Throttling statistics of one node.
 #[derive(Debug, Default)]
 struct Throttled {
     periods: u32,
@@ -135,7 +134,7 @@ impl Throttled {
             let before = testbed.cpu_time(node)?;
             let mut used = Duration::ZERO;
             while lasts && used < quota && Instant::now() < end {
-                // Sleep for half of the time that one busy thread needs to use up the quota.
+                // Sleep for half of the remaining quota, then check the node's usage again.
                 lasts = fault.sleep(((quota - used) / 2).max(POLL_MIN)).await;
                 // CPU time resets to zero if the node restarts.
                 used = testbed.cpu_time(node)?.saturating_sub(before);

@@ -17,7 +17,8 @@ use crate::shell::excerpt;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// The family for a custom fault. Its commands stay in the target file.
+/// Returns the family for a custom fault's name. The fault's commands are not part of the family;
+/// they are looked up in the target file at run time.
 pub(super) fn family(name: &str) -> &'static Family {
     const MODES: &[Mode] = &[Mode::unnamed(Strength::Commands)];
     static FAMILIES: Mutex<Vec<&Family>> = Mutex::new(Vec::new());
@@ -66,7 +67,6 @@ impl super::Action for Commands {
     }
 }
 
-/// Runs the fault's commands on one node.
 async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: FaultEnd) -> Evidence {
     let step = |step| testbed.run_fault_step(fault, step, node);
     let before = match step(FaultStep::Evidence).await {

@@ -45,7 +45,6 @@ impl InPlace {
         self.faults.retain(|(end_ms, _)| *end_ms > now_ms);
     }
 
-    /// The node selectors of the active faults that cause `outage`.
     fn selected(&self, outage: Outage) -> impl Iterator<Item = &NodeSelector> {
         let faults = self.faults.iter().map(|(_, fault)| fault);
         faults

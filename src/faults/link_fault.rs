@@ -30,11 +30,10 @@ pub struct LinkFault {
 /// How to read a fault's effect from link counters.
 #[derive(Debug)]
 pub struct Effect {
-    /// Counts the affected packets.
     pub affected: fn(&LinkCounters) -> u64,
     /// Describes what happened to the affected packets, such as "dropped".
     pub describe: fn(&LinkCounters) -> String,
-    /// True if the fault affects every packet. One probe is then enough to show that it works.
+    /// True if the fault affects every packet. One probe packet is then enough to show its effect.
     pub spares_none: bool,
 }
 

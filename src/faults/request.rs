@@ -80,9 +80,9 @@ impl Request {
         self.family.name
     }
 
-    /// Returns an endless generator of faults. The generator works in rounds, and each round uses
-    /// every variant once, in random order. It yields `None` if all variants left in the round
-    /// conflict with active faults.
+    /// Returns an endless generator of faults. A variant is a mode combined with a choice of nodes.
+    /// The generator works in rounds, and each round uses every variant once, in random order. It
+    /// yields `None` if all variants left in the round conflict with active faults.
     ///
     /// Fails if the cluster is too small or lacks a node that the request names. Also fails if the
     /// request needs the leader and the target does not report its leader.
@@ -184,7 +184,8 @@ impl Request {
                 usual.filter_map(|name| choice_named(name)).collect()
             }
         };
-        // Every family has a default choice that needs no leader.
+        // This leaves no choice only if the user asked for a role: the defaults always include a
+        // choice that needs no leader.
         choices.retain(|choice| !(leaderless && choice.needs_leader()));
         if choices.is_empty() {
             return Err(format!("{self} needs a target that reports its leader"));

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::evidence::{Evidence, Injected};
 
 pub struct FaultTask<T> {
-    /// Dropping this sender stops the task.
+    /// Dropping this sender tells the task that the fault has ended.
     lasts: oneshot::Sender<()>,
     task: JoinHandle<T>,
 }
@@ -25,7 +25,7 @@ impl<T: Send + 'static> FaultTask<T> {
         FaultTask { lasts, task }
     }
 
-    /// Stops the task and returns its result; `None` if it panicked.
+    /// Ends the fault and waits for the task's result; `None` if the task panicked.
     pub async fn end(self) -> Option<T> {
         drop(self.lasts);
         self.task.await.ok()
@@ -47,7 +47,7 @@ impl FaultEnd {
     }
 }
 
-/// A fault that consists of tasks, each of which heals its own part.
+/// A fault that runs as background tasks. Each task undoes its own changes when the fault ends.
 pub(super) struct TaskFault {
     pub what: String,
     pub tasks: Vec<FaultTask<Evidence>>,

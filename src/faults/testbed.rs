@@ -126,7 +126,6 @@ pub trait Testbed: Send + Sync {
 
     fn lift(&self, imposed: Imposed);
 
-    /// Whether the link blocks all packets.
     fn is_cut(&self, link: Link) -> bool;
 
     /// The link's packet counters since the start of the run.

@@ -20,7 +20,7 @@ pub enum NodeSelector {
     Followers,
     /// The larger side of the active partition, once that side has a leader.
     MajoritySide,
-    /// Links between distant nodes on a ring. Each node still reaches a different majority.
+    /// Links between distant nodes on a ring, so that nodes see different, overlapping majorities.
     MajorityRing(Vec<NodeId>),
     /// Links between two sides, which stay connected only through `bridge`.
     Bridge {
@@ -165,7 +165,6 @@ impl NodeSelector {
         })
     }
 
-    /// Describes the targeted links.
     pub fn as_links(&self) -> String {
         match self {
             NodeSelector::Nodes(_)

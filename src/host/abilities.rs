@@ -18,7 +18,6 @@ pub struct Ability {
     /// A short, stable name, such as `user-namespaces`.
     pub name: String,
     pub state: State,
-    /// The purpose of the feature.
     pub about: String,
 }
 

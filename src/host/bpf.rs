@@ -21,7 +21,7 @@ pub(super) const fn statement(code: u32, k: u32) -> sock_filter {
     }
 }
 
-/// Skips `jt` instructions if the comparison holds, else `jf`.
+/// A conditional jump: skips `jt` instructions if the comparison with `k` holds, and `jf` if not.
 pub(super) const fn jump(comparison: u32, k: u32, jt: u8, jf: u8) -> sock_filter {
     sock_filter {
         jt,

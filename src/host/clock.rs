@@ -7,9 +7,9 @@
 //! takes only one write to that page.
 //!
 //! Some system calls also read the time or wait for a wall clock deadline. A seccomp filter
-//! redirects these calls to a SIGSYS handler in the copy. The `image` and `shim` modules build the
-//! copy, and `filter` selects the calls to trap. The `watch` and `execution` modules intercept
-//! every exec.
+//! redirects these calls to a SIGSYS handler. The handler and our clock functions form the *shim*,
+//! a piece of machine code mapped next to the copy. The `image` and `shim` modules build both,
+//! `filter` selects the calls to trap, and `watch` and `execution` intercept every exec.
 //!
 //! The fake clock does not apply to file timestamps, the CPU's time stamp counter, CLOCK_MONOTONIC,
 //! `adjtimex(2)` or 32-bit programs. It also does not apply to deadlines in io_uring and POSIX
@@ -142,7 +142,7 @@ impl Clock {
     pub(super) fn is_of(&self, pid: i32) -> bool {
         let maps = std::fs::read_to_string(format!("/proc/{pid}/maps")).unwrap_or_default();
         let inode = self.page.inode().to_string();
-        // Address, permissions, offset, device, inode, name.
+        // A line's fields are address, permissions, offset, device, inode and name.
         maps.lines().any(|line| {
             line.contains(Page::NAME) && line.split_ascii_whitespace().nth(4) == Some(&inode)
         })

@@ -1,9 +1,9 @@
 //! The network between nodes: a user-space switch that applies link conditions to every packet.
 //!
 //! Each node has an anonymous network namespace with one interface. The clients share another
-//! namespace, called the hub. A forwarding thread reads each packet and applies the conditions of
-//! the packet's link. When the packet is due, the thread writes it to the destination interface.
-//! Links are directed, and new conditions take effect from the next packet.
+//! namespace, called the hub. Each of these interfaces is a *port* of the switch. A forwarding
+//! thread reads each packet, applies the conditions of its link, and writes it to the destination
+//! port when it is due. Links are directed, and new conditions take effect from the next packet.
 //!
 //! Node `n1` is 10.77.0.1, `n2` is 10.77.0.2, and the hub is 10.77.0.254. No route leaves this /24.
 //!
@@ -184,7 +184,7 @@ impl Fabric {
     /// Removes imposed conditions. Idempotent.
     pub fn lift(&self, imposed: Imposed) {
         self.control.change(|impositions| impositions.lift(imposed));
-        // `heal_all` retries after a failure.
+        // A warning is enough: `heal_all` tries again later.
         if let Err(error) = self.apply() {
             tracing::warn!("cannot heal a link: {error}");
         }
@@ -214,7 +214,7 @@ impl Fabric {
         }
     }
 
-    /// The link's merged conditions.
+    /// The combined effect of all conditions on the link.
     pub fn conditions(&self, link: Link) -> Conditions {
         *self.control.impositions().of(link)
     }

@@ -12,7 +12,7 @@ use crate::verdict::Exit;
 const OUT_OF_MEMORY: &[u8] = b"faultbench: out of memory: free some memory or raise this \
     process's memory limit, or use a shorter history, a lower --rate or a shorter --time-limit\n";
 
-/// Wraps mimalloc, which uses large pages for the multi-megabyte columns of a history.
+/// Wraps mimalloc, which uses large pages for the multi-megabyte vectors that hold a history.
 pub struct Memory;
 
 // SAFETY: every method delegates to mimalloc, which upholds the contract. Null is never returned.

@@ -329,8 +329,8 @@ impl Process {
         self.signal_and_observe(Signal::SIGCONT, Member::is_resumed)
     }
 
-    /// Repeatedly scans the tree and signals its processes. Stops when a scan finds only processes
-    /// that have already reacted to the signal. Such a scan cannot have missed a new child.
+    /// Repeatedly scans the tree and signals its processes. Stops once a scan finds no new process
+    /// and all have reacted. Stopped processes cannot fork, so no child escapes a pause.
     fn signal_and_observe(
         &mut self,
         signal: Signal,

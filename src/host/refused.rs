@@ -35,7 +35,7 @@ impl Refused {
         }
     }
 
-    /// For `ptrace(2)` calls.
+    /// Creates an error for a `ptrace(2)` call.
     pub fn tracing(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
             way_round: ptrace_workaround(sysctl("kernel.yama.ptrace_scope")),

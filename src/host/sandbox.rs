@@ -37,7 +37,6 @@ pub struct Options {
     pub kept_by: ProcessTracking,
 }
 
-/// How the processes of a run are tracked for cleanup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum ProcessTracking {
     /// A PID namespace, which the kernel cleans up.

@@ -126,8 +126,8 @@ impl Drop for Guest {
     }
 }
 
-/// Picks a core, preferably one that no other guest uses. The returned socket reserves the core.
-/// One core is faster than several, because each guest system call switches between two host
+/// Picks a core to pin the guest to, preferably one that no other guest uses. The returned socket
+/// reserves the core. Pinning is faster, because each guest system call switches between two host
 /// processes.
 fn claim_core() -> io::Result<(CpuSet, Option<UnixDatagram>)> {
     let (current, allowed) = (sched_getcpu()?, sched_getaffinity(Pid::from_raw(0))?);

@@ -57,11 +57,11 @@ pub struct Loss {
     pub burst: u16,
 }
 
-/// Runs never reach this rate, so a higher limit would make no difference.
+/// [`Conditions::milder`] stops doubling a rate limit here, because runs never reach this rate.
 const FAST_BITS_PER_S: u64 = 1_000_000_000;
 
 impl Conditions {
-    /// Whether the link is perfect.
+    /// Whether no condition is set.
     pub fn are_none(&self) -> bool {
         *self == Conditions::default()
     }
@@ -122,7 +122,7 @@ fn both<T>(a: Option<T>, b: Option<T>, merge: impl FnOnce(T, T) -> T) -> Option<
 }
 
 impl Delay {
-    /// Halves the delay, down to a minimum of 1 ms. A shorter delay would have no visible effect.
+    /// Halves the delay, but never to less than 1 ms, which would have no visible effect.
     fn half(self) -> Delay {
         if self.mean_us < 2000 {
             self
@@ -146,7 +146,7 @@ impl Delay {
 }
 
 impl Loss {
-    /// Keeps the longer burst length.
+    /// Combines the probabilities and keeps the longer burst length.
     fn and(self, other: Loss) -> Loss {
         Loss {
             share: self.share.or(other.share),

@@ -16,7 +16,7 @@ macro_rules! counters {
             $($(#[$doc])* pub $name: u64,)*
         }
 
-        /// A link's live counters.
+        /// The atomic counters that a fabric increments.
         #[derive(Debug, Default)]
         pub struct LiveCounters {
             $(pub $name: AtomicU64,)*

@@ -3,7 +3,6 @@
 use super::conditions::Conditions;
 use crate::names::same;
 
-/// The name of the preset without conditions.
 pub(super) const NONE: &str = "none";
 
 pub struct Preset {

@@ -35,7 +35,7 @@ const fn component(
     }
 }
 
-/// A component written without `=` is parsed with an empty value.
+/// All kinds of conditions. One that is written without `=`, such as `cut`, gets an empty value.
 const COMPONENTS: [Component; 11] = [
     component("cut", "no value", |to, text| {
         to.cut = text.is_empty();

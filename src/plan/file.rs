@@ -36,7 +36,6 @@ struct Versioned {
     version: u32,
 }
 
-/// The oldest supported version.
 const OLDEST: u32 = 1;
 
 #[derive(Debug, thiserror::Error)]

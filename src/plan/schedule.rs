@@ -30,9 +30,9 @@ pub struct PlannedFault {
 pub struct FaultTiming {
     /// Mean duration of a fault. Actual durations vary by up to 40%.
     pub fault: Duration,
-    /// Mean gap between two faults on one timeline.
+    /// Mean gap between the end of one fault and the start of the next on the same timeline.
     pub calm: Duration,
-    /// Give each nemesis its own timeline, so that faults overlap.
+    /// Give each request its own timeline (sequence of faults), so that faults overlap.
     pub overlap: bool,
     /// True if the requests were picked at random. A request is then silently dropped if it cannot
     /// be scheduled, for example because other faults stop too many nodes.
@@ -237,7 +237,7 @@ mod tests {
         ));
     }
 
-    /// Overlapping faults must not stop a stopped node, nor target the leader without a quorum.
+    /// A fault must not stop a node that is already stopped, or target the leader without a quorum.
     #[test]
     fn overlapping_faults_can_all_happen() {
         let rhythm = FaultTiming {

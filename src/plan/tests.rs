@@ -133,7 +133,7 @@ fn hostile_plan_files_are_refused() {
         unknown.contains("invalid plan (format version 2)"),
         "{unknown}"
     );
-    // Only the target knows the names of its custom faults.
+    // A misspelled fault parses, because it could be a custom fault. Only the target rejects it.
     let misspelled = text.replacen("\"fault\":\"partition\"", "\"fault\":\"partitoin\"", 1);
     let plan = Plan::read(misspelled.as_bytes()).unwrap();
     let checked = crate::targets::describe("raft").unwrap().check_plan(&plan);

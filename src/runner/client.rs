@@ -27,8 +27,8 @@ pub trait Client: Send {
         Box::pin(std::future::pending())
     }
 
-    /// Whether this session may have seen data that a lagging node lacks. That node can reject this
-    /// client while still serving new clients.
+    /// Whether this session may have seen data that a lagging node lacks. Such a node may rightly
+    /// reject this client while it serves new clients.
     fn has_seen_more(&self) -> bool {
         false
     }

@@ -9,8 +9,8 @@ use crate::node::NodeId;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
 
-/// The planned calls, split into lanes that keep the plan's order. Each client named in the plan
-/// has its own lane. Unassigned calls go in a shared lane, which several workers consume.
+/// The planned calls, split into sub-queues called lanes, each in plan order. Each client named in
+/// the plan has its own lane. Unassigned calls go in one lane that several workers share.
 pub struct OpQueue {
     start: Instant,
     /// The end of the load phase. Any remaining calls are dropped at this time.

@@ -13,7 +13,7 @@ pub struct StartAllowance {
     milliseconds: AtomicU64,
 }
 
-/// The minimum allowance after a timeout, and the overall maximum.
+/// The allowance is at least `LEAST_MS` after a timeout, and never more than `MOST_MS`.
 const LEAST_MS: u64 = 1_000;
 const MOST_MS: u64 = 8_000;
 

@@ -17,9 +17,9 @@ use crate::node::NodeId;
 #[derive(Default)]
 pub struct ClientTrouble {
     broken: SetOnce<String>,
-    /// For each function, the number of client exits and the node of the latest exit.
+    /// For each operation name (`f`), the number of client exits and the node of the latest exit.
     ended: Mutex<BTreeMap<&'static str, (u64, NodeId)>>,
-    /// Whether any client has responded while its input was still open.
+    /// Whether any client has responded before its stdin was closed, and so flushes its output.
     answered: AtomicBool,
     /// Per node, the last time that a failing client was compared with a new client.
     compared: Mutex<BTreeMap<NodeId, Instant>>,
@@ -65,8 +65,8 @@ impl ClientTrouble {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Limits how often a node's failing clients are compared with a new client. `every` is the
-    /// minimum interval.
+    /// Whether a failing client of this node may be compared with a new client now. Allows at most
+    /// one comparison per node per `every`.
     pub fn may_compare(&self, node: NodeId, every: Duration) -> bool {
         let mut compared = lock(&self.compared);
         let is_due = compared

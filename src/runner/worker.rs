@@ -26,10 +26,10 @@ pub struct Worker {
     client: Box<dyn Client>,
     /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
-    /// Extra time to wait after a timeout, before checking whether the client failed to flush its
-    /// output. Starts at zero and increases once the client appears to hold back a response.
+    /// After a timeout, how long to wait for a late response before closing the client's stdin to
+    /// test for unflushed output. Zero until the client first appears to hold back a response.
     grace: Duration,
-    /// The client's current streak of failures.
+    /// Set while the client's calls keep failing.
     failing: Option<Failing>,
     /// The lock that the client holds. A client never holds more than one lock.
     holds: Option<i64>,
@@ -270,7 +270,7 @@ impl Worker {
         while self.holds.is_some() && self.until(Instant::now() + RETRY_PAUSE).await {}
     }
 
-    /// Makes a lane's calls at their planned times, until the lane is empty or the load ends.
+    /// Makes the calls in one lane of the queue, each at its planned time, until the load ends.
     pub async fn work(&mut self, queue: &OpQueue, lane: usize) {
         while let Some(n) = queue.take(lane) {
             let context = Arc::clone(&self.context);

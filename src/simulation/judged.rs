@@ -28,7 +28,6 @@ pub struct Judged {
 }
 
 impl Judged {
-    /// Simulates a plan and checks its history.
     pub fn of(plan: Plan, limits: Limits) -> Result<Judged, String> {
         check(&plan)?;
         Judged::of_store(store_of(&plan.setting.target)?, plan, limits)

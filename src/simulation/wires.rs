@@ -22,7 +22,8 @@ use crate::node::NodeId;
 
 /// The resolution of simulated time, and the minimum latency.
 const STEP: Duration = Duration::from_millis(1);
-/// Range of random extra latency, in time steps, so that different seeds order events differently.
+/// Each message gets a random extra latency of fewer than this many time steps, so that different
+/// seeds order events differently.
 const STEPS_BY_CHANCE: usize = 4;
 
 /// The initial retransmission timeout, as in Linux. It doubles after each loss.
@@ -33,7 +34,6 @@ const RETRANSMIT_AFTER_MAX: Duration = Duration::from_secs(2);
 /// Header size and maximum total size of a packet.
 const HEADER_BYTES: usize = 52;
 const PACKET_BYTES_MAX: usize = 1500;
-/// Payload size of a probe packet.
 const PROBE_BYTES: usize = 0;
 
 /// On each link, at most this many packets per time step get independent random values.
@@ -155,7 +155,7 @@ impl Wires {
         let now = Instant::now();
         let rolls = chance.next(now - self.start);
         let by_chance = STEP * rolls.bit.below(STEPS_BY_CHANCE) as u32;
-        // Link conditions do not affect clients.
+        // A link from a node to itself stands for client traffic, which conditions do not affect.
         if link.from == link.to {
             return Delivery::Arrives(STEP + by_chance);
         }

@@ -14,7 +14,7 @@ use crate::shell::quote;
 use crate::targets::template::Template;
 use crate::targets::version;
 
-/// A command that a host will run by itself, unless [`Host::end`] runs it first.
+/// The command that ends a fault. A timer on the host runs it, unless [`Host::end`] does so first.
 #[derive(Debug, Clone)]
 pub struct PendingEnd {
     timer: String,

@@ -77,8 +77,8 @@ fb_all_stopped() { ! fb_threads "$@" | grep -qv ' T '; }
 fb_any_stopped() { fb_threads "$@" | grep -q ' T '; }
 fb_gone() { [ -z "$(fb_threads $(fb_alive "$@"))" ] && ! fb_listens; }
 
-# The systemd service whose main process is a listener. A store that was started by hand may be in
-# the control group of an unrelated service, such as sshd.
+# Prints the systemd service whose main process listens on the port. The control group alone is not
+# enough: a store that was started by hand may be in the group of a service such as sshd.
 fb_unit() {
     for fb_pid in $(fb_listeners); do
         fb_name=$(grep -o '[^/]*\.service' "/proc/$fb_pid/cgroup" | tail -n 1)

@@ -25,7 +25,8 @@ pub struct Host {
     pub name: String,
     opener: NodeCommand,
     definitions: String,
-    /// Each concurrent command gets its own shell, so that a slow hook cannot delay a fault.
+    /// Shells that are free for reuse. Concurrent commands each get their own shell, so that a slow
+    /// hook cannot delay a fault.
     idle: Mutex<Vec<Shell>>,
     last_failure: Mutex<Option<(Instant, String)>>,
 }
@@ -110,7 +111,7 @@ impl fmt::Display for Host {
     }
 }
 
-/// Does `work` for all hosts in parallel. The error has one line for each host that failed.
+/// Runs `work` for all hosts in parallel. The error has one line for each host that failed.
 pub fn on_each<T: Send>(
     hosts: &[Host],
     work: impl Fn(&Host) -> Result<T, String> + Sync,

@@ -25,7 +25,7 @@ pub struct Table {
     in_doubt: bool,
     listing: String,
     listed_at: Option<Instant>,
-    /// The totals of earlier tables. Replacing a table resets its counters.
+    /// Per sender, the counts from tables that were replaced. A new table counts from zero.
     earlier: BTreeMap<NodeId, LinkCounters>,
 }
 
@@ -59,7 +59,7 @@ impl Hosts {
         let imposed = active.impose(links, conditions);
         self.install(&active).map(|()| imposed).inspect_err(|_| {
             active.lift(imposed);
-            // If a host does not answer, its rules expire anyway.
+            // Roll back. If a host does not answer, its rules expire by themselves.
             let _ = self.install(&active);
         })
     }

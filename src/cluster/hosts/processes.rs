@@ -20,7 +20,7 @@ pub struct Store {
     down: bool,
     /// The number of times that this run has stopped the store.
     incarnation: u64,
-    /// The processes that should be running. Empty if they are not known yet.
+    /// The processes that should be running, as `PID:START_TIME` words. Empty if not known yet.
     pub processes: String,
     pub crashes: Vec<String>,
 }

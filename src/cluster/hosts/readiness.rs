@@ -13,7 +13,7 @@ use crate::node::NodeId;
 use crate::runner::client::{Client, System};
 use crate::targets::json;
 
-/// Includes the time for a client program to start.
+/// The timeout for one call, including the startup of a client program.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const SHOWN_CHARS_MAX: usize = 60;
@@ -44,7 +44,7 @@ impl Hosts {
         let prepared = timeout(CALL_WITHIN, prepare).await;
         prepared.map_err(|_| format!("no response within {CALL_WITHIN:?}"))??;
         let probe = self.workload.probe();
-        // Reads may fail until the workload's setup calls have run.
+        // Skip the read if the workload has setup calls: reads may fail until those have run.
         if probe.is_read() && self.workload.setup().is_empty() {
             call(&mut *self.connect(node), &probe).await?;
         }
@@ -95,7 +95,7 @@ async fn call(client: &mut dyn Client, call: &Call) -> Result<Value, String> {
     match timeout(CALL_WITHIN, client.call(call)).await {
         Ok(Outcome::Ok(found)) => Ok(found.unwrap_or_default()),
         Ok(Outcome::Fail(Failure::Unavailable(why)) | Outcome::Info(why)) => Err(why),
-        // The runner diagnoses broken clients.
+        // Ignore other failures here. If the client is broken, the runner will report it.
         Ok(_) => Ok(Value::Nil),
         Err(_) => Err(format!("no response within {CALL_WITHIN:?}")),
     }

@@ -11,8 +11,8 @@ use crate::link::conditions::{Conditions, Loss};
 use crate::link::counters::LinkCounters;
 use crate::node::NodeId;
 
-/// Before connection tracking and NAT, so that the rules also apply to established connections and
-/// to packets that are forwarded to containers.
+/// The chain runs before connection tracking and NAT, so that the rules also apply to established
+/// connections and to packets that are forwarded to containers.
 const PRIORITY: i32 = -310;
 const MILLION: u64 = 1_000_000;
 
@@ -64,8 +64,8 @@ pub fn table(
     )
 }
 
-/// The expression that selects lost packets. A rule cannot remember a random choice, so bursts
-/// have a fixed length and come at regular intervals.
+/// The nftables match that selects the packets to drop. A rule cannot remember an earlier random
+/// choice, so bursts have a fixed length and come at regular intervals.
 fn lost(Loss { share, burst }: Loss) -> String {
     let (ppm, burst) = (u64::from(share.ppm).max(1), u64::from(burst));
     if ppm >= MILLION {

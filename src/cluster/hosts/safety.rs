@@ -23,7 +23,7 @@ impl Hosts {
         Ok(())
     }
 
-    /// Finds a misspelled service, program or user before the store is killed.
+    /// Checks that the store's service, program and user exist, before any fault kills the store.
     fn check_startable(&self, host: &Host) -> Result<(), String> {
         self.start_command(host.node)?;
         let require = |test: &str, name: &str, problem: &str| {
@@ -63,7 +63,8 @@ impl Hosts {
         Ok(())
     }
 
-    /// Starts a timer and installs rules that match no packet, then logs out and in again.
+    /// Starts a timer, installs short-lived rules that match no packet, and logs out and in again.
+    /// The timer must survive the logout, and the rules must expire by themselves.
     fn drill_on(&self, host: &Host) -> Result<(), String> {
         if self.target.description.allows_faults_on(Scope::Links) {
             host.ask(&self.set_rules(DRILL_LIFETIME, &[]))?;

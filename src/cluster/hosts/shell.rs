@@ -89,7 +89,7 @@ impl Shell {
     fn exchange(&mut self, line: &str, within: Duration) -> Result<Output, String> {
         let deadline = Instant::now() + within;
         let mark = format!("printf '\\n{} %s\\n' $?", self.marker);
-        // If the shell has exited, its output explains why.
+        // Ignore a send error: the shell has then exited, and we report its output below.
         let _ = self.input.send(format!("{line}; {mark}; {mark} >&2\n"));
         let receive = |stream: &Receiver<Frame>| match stream
             .recv_timeout(deadline.saturating_duration_since(Instant::now()))

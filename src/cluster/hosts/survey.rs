@@ -141,7 +141,7 @@ impl Survey {
         let named = host.name.parse().ok().or_else(by_ssh);
         let mut candidates = self.listening();
         candidates.sort_by_key(|address| Some(*address) != named);
-        // Behind NAT, the host does not know the address at which it is reachable.
+        // Also try the address from the host's name. Behind NAT, no interface has that address.
         candidates.extend(named.filter(|named| !candidates.contains(named)));
         let mut failures = String::new();
         for address in candidates {

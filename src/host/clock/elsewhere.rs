@@ -46,7 +46,7 @@ impl Watch {
     }
 }
 
-/// Creating a `Timekeeper` fails too.
+/// Stubs for fast-forwarding. Creating a `Timekeeper` always fails.
 pub mod virtual_time {
     use std::time::Duration;
 

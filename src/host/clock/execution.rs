@@ -60,8 +60,8 @@ pub(super) fn follow(
             };
         }
     };
-    // If the call is no longer pending, the caller has exited and its thread id was reused. We are
-    // then attached to an unrelated thread, which the kernel detaches when our thread exits.
+    // `let_pass` fails if the caller has exited. Its thread id may have been reused, so we may be
+    // attached to an unrelated thread. The kernel detaches that thread when ours exits.
     if listener.let_pass(call).is_err() || !has_executed(&mut tracee, has_begun)? {
         return Ok(Executed::Nothing);
     }
@@ -94,9 +94,9 @@ fn is_followed(thread: i32) -> bool {
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
 /// before the new program starts.
 ///
-/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. We do not
-/// interrupt the root process before its first exec, because another of our threads is waiting for
-/// it and would mistake the stop for an exit. If every exec fails, the root exits soon anyway.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
+/// is the tree's root process before its first exec: another of our threads is waiting for the root
+/// and would mistake the stop for an exit. If all its execs fail, the root exits soon anyway.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;
@@ -173,7 +173,7 @@ fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(
         libc::SYS_mprotect,
         [SHIM, length, executable, 0, 0, 0],
     )?;
-    // Our listener answers this dummy execve with the page's file descriptor.
+    // Not a real exec: our seccomp listener recognizes `PAGE` and returns the page's descriptor.
     let fd = call(by, "execve", libc::SYS_execve, [PAGE, 0, 0, 0, 0, 0])?;
     let page = [PAGE, PAGE_BYTES as u64, readable, shared, fd, 0];
     call(by, "mmap", libc::SYS_mmap, page)?;

@@ -18,7 +18,7 @@ const ARCHITECTURE: u32 = 4;
 const INSTRUCTION_POINTER: u32 = 8;
 const ARGUMENTS: u32 = 16;
 
-/// `linux/audit.h`
+/// Architecture ids from `linux/audit.h`.
 const X86_64: u32 = 0xc000_003e;
 const I386: u32 = 0x4000_0003;
 /// The 32-bit `execve` and `execveat`. A 32-bit program can use them to start a 64-bit program.

@@ -13,7 +13,6 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 
 use crate::host::refused::Refused;
 
-/// The size of a page on x86-64.
 pub(super) const PAGE_BYTES: usize = 4096;
 
 /// Fractional bits of a fixed-point rate.
@@ -110,8 +109,8 @@ impl Page {
         // SAFETY: the mapping is one page long, starts out zeroed and lives as long as `self`.
         let layout = unsafe { self.layout.as_ref() };
         let next = layout.generation.load(Ordering::Relaxed).wrapping_add(1);
-        // A slow reader may still be using this slot. It must see the updated generation before it
-        // sees these stores.
+        // A slow reader may still be reading the slot that we are about to overwrite. If it sees
+        // any new value, the fence ensures that it also sees a changed generation and retries.
         fence(Ordering::Release);
         let slot = &layout.slots[(next & 1) as usize];
         slot.host_ns.store(line.host_ns, Ordering::Relaxed);

@@ -4,7 +4,7 @@ use nix::errno::Errno;
 
 use super::tracee::{Stop, Tracee};
 
-/// The code segment of 64-bit programs.
+/// The value of the `cs` register in 64-bit programs.
 const USER_CS: u64 = 0x33;
 
 /// A tracee whose registers have been saved. `give_back` restores them.
@@ -17,7 +17,7 @@ pub(super) struct Remote<'a> {
 }
 
 impl<'a> Remote<'a> {
-    /// `None` for a 32-bit program.
+    /// Saves the registers and blocks signals. Returns `None` for a 32-bit program.
     pub(super) fn borrow(tracee: &'a mut Tracee) -> Result<Option<Remote<'a>>, Errno> {
         let registers = tracee.registers()?;
         if registers.cs != USER_CS {

@@ -87,7 +87,7 @@ unsafe extern "C" {
     static faultbench_clock_time: u8;
 }
 
-/// The table at the beginning of the code, to be filled in for each process.
+/// The addresses of a process's real vDSO. They fill the start of that process's copy of the shim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Table {
     pub vdso: u64,

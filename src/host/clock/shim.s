@@ -300,9 +300,9 @@ faultbench_clock_time:
     call    .Ldeadline
     jmp     .Lreturn
 
-# The argument is a struct itimerspec: an interval, then the deadline. The call does not identify
-# the timer's clock, so .Ldeadline treats small values as time since boot and leaves them unchanged.
-# On a wall clock, such a deadline has expired either way.
+# The argument is a struct itimerspec: an interval, then the deadline. We cannot tell which clock
+# the timer uses, so .Ldeadline takes small values for time since boot and leaves them unchanged. If
+# the timer does use a wall clock, such a deadline is long past, converted or not.
 .Ltimer:
     mov     rsi, [rbp + {UC_RDX}]
     mov     [rbp + {UC_RDX}], r13

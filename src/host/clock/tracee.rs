@@ -11,7 +11,7 @@ const PTRACE_EVENT_STOP: i32 = 128;
 #[derive(Debug)]
 pub(super) struct Tracee {
     pid: i32,
-    /// True if this is our thread's only tracee. `wait` then finds it even if its id changes.
+    /// True if our thread traces nothing else. `wait` then accepts any id, as exec may change it.
     is_alone: bool,
 }
 

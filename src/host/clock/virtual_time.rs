@@ -55,7 +55,7 @@ impl Timekeeper {
         if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
             let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
         }
-        // If this fails, each wait for an event merely lasts until its timeout.
+        // Block SIGCHLD so that `wait_for_event` can receive it. On failure, waits merely time out.
         let _ = SigSet::from(Signal::SIGCHLD).thread_block();
         Ok(Timekeeper {
             counter,
@@ -120,9 +120,9 @@ impl Timekeeper {
         self.trees.values().filter_map(Tree::next_deadline).min()
     }
 
-    /// Ends the waits that are due, and runs the programs until all threads are blocked. Returns
-    /// false if a tree stays busy; the clock should then follow real time.
-    /// Fails with the reason if a program cannot be fast-forwarded.
+    /// Wakes the threads whose deadlines have passed, and runs the programs until all threads are
+    /// blocked. Returns false if a tree stays busy; the clock should then follow real time. Fails
+    /// with the reason if a program cannot be fast-forwarded.
     pub fn run_until_idle(&mut self) -> Result<bool, String> {
         let begun = Instant::now();
         for tree in self.trees.values_mut() {

@@ -77,13 +77,13 @@ impl Watch {
         self,
         has_ended: impl Fn() -> bool,
     ) -> Result<(), Refused> {
-        // The watcher thread reads the pipe until EOF.
+        // Close our end, so that the watcher thread sees EOF if the child sent no listener.
         drop(self.pipe);
         loop {
             match self.first.recv_timeout(RESULT_TIMEOUT) {
                 Ok(result) => return result,
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
-                // Before Linux 6.11, the listener stays open until we reap the exited processes.
+                // Before Linux 6.11, the watcher does not see the tree exit until we reap it.
                 Err(RecvTimeoutError::Timeout) if has_ended() => return Ok(()),
                 Err(RecvTimeoutError::Timeout) => {}
             }
@@ -122,7 +122,7 @@ impl Tree {
                 continue;
             }
             if call.arguments[0] == PAGE {
-                // This request comes from `execution`, which handles any failure.
+                // The dummy execve from `execution::map`, which also handles any failure.
                 let _ = listener.give(call, self.page.reader());
                 continue;
             }

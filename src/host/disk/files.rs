@@ -139,7 +139,7 @@ fn attributes(metadata: &Metadata) -> io::Result<FileAttr> {
     FileAttr::try_from(metadata)
 }
 
-/// Also opens the file for reading, so that overwritten data can be saved.
+/// Opens the file for reading too, so that the undo log can save overwritten data.
 fn open_for_writing(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).open(path)
 }

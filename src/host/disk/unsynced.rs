@@ -28,10 +28,10 @@ use changed::Changed;
 
 #[derive(Debug)]
 pub struct Unsynced {
-    /// By inode number.
+    /// Files with unsynced contents, by inode number.
     files: HashMap<u64, Changed>,
     journal: Vec<(u64, Change)>,
-    /// The number of the next change in the journal.
+    /// The sequence number of the next journal entry.
     next: u64,
     strict_names: bool,
     /// The directory that holds removed files until their removal is synced.
@@ -43,7 +43,7 @@ pub struct Unsynced {
 #[derive(Debug)]
 enum Change {
     Made(PathBuf),
-    /// The file is kept at `aside`.
+    /// A file was removed. Its data is kept at `aside` until the removal is synced.
     Removed {
         path: PathBuf,
         aside: PathBuf,

@@ -11,11 +11,11 @@ use crate::link::conditions::Conditions;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Backend {
-    /// A TUN device per port, which exchanges IP packets directly with the kernel.
+    /// A TUN device per node and one for the clients. Each exchanges IP packets with the kernel.
     Tun,
-    /// A veth pair per port, with an AF_PACKET socket on the far end. Needs no device file.
+    /// Veth pairs instead of TUN devices, read through AF_PACKET sockets. Needs no device file.
     PacketSocket,
-    /// A veth pair per port, joined by a router in the kernel.
+    /// Veth pairs joined by a router in the kernel.
     Kernel,
     /// Loopback addresses and proxied TCP connections. Needs no namespaces.
     Loopback,
@@ -112,7 +112,6 @@ impl FabricChoice {
         }
     }
 
-    /// An explicitly requested backend.
     pub fn wanted(backend: Backend) -> FabricChoice {
         FabricChoice {
             backend,

@@ -38,7 +38,7 @@ pub(super) struct Capture {
 }
 
 impl Capture {
-    /// Creates the file. `ports` must be in index order.
+    /// Creates the file. A port's position in `ports` must equal its port index.
     pub(super) fn create(path: &Path, ports: &[Port]) -> io::Result<Capture> {
         let mut capture = Capture {
             file: BufWriter::new(File::create(path)?),

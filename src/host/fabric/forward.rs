@@ -41,14 +41,14 @@ pub(super) struct Switch {
     /// The version of `control` that the switch applied most recently.
     version: u64,
     seed: u64,
-    /// Indexed by link; `None` for links without conditions.
+    /// Each link's packet queue, called a lane. `None` for links without conditions.
     lanes: Vec<Option<Box<Lane>>>,
-    /// The next due time of each lane, earliest first. An entry is stale if its time differs from
-    /// the lane's `visit` field.
+    /// When to visit each lane next, as (time, link), earliest first. An entry is stale if its time
+    /// differs from the lane's `visit` field.
     agenda: BinaryHeap<Reverse<(Instant, usize)>>,
     capture: Option<Capture>,
     epoll: Epoll,
-    /// More precise than an epoll timeout.
+    /// Fires when the next packet is due. A timerfd is more precise than an epoll timeout.
     timer: TimerFd,
     timer_at: Option<Instant>,
 }
@@ -154,7 +154,7 @@ impl Switch {
             let frame = match read(&self.wires[from].fd, frame) {
                 Ok(bytes) => &frame[..bytes],
                 Err(Errno::EINTR) => continue,
-                // A node that took its interface down may bring it up again.
+                // ENETDOWN is not final: the node may bring its interface up again.
                 Err(Errno::EAGAIN | Errno::ENETDOWN) => return Turn::Over,
                 Err(_) => return Turn::Gone,
             };

@@ -1,4 +1,4 @@
-//! Applies a link's conditions to each packet and queues the packet until it is due.
+//! A lane is one link's packet queue. It applies the link's conditions and holds packets until due.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -187,7 +187,7 @@ impl Lane {
         head.into_iter().chain(late).min()
     }
 
-    /// The next packet that has waited long enough.
+    /// Removes and returns the next packet that is due.
     pub(super) fn next(&mut self, now: Instant, live: &LiveCounters) -> Option<Box<[u8]>> {
         if self.conditions.hold {
             return None;

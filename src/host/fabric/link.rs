@@ -84,7 +84,6 @@ impl Links {
         from * (self.nodes + 1) + to
     }
 
-    /// The source and destination ports of a link.
     pub(super) fn ends(&self, link: usize) -> (usize, usize) {
         (link / (self.nodes + 1), link % (self.nodes + 1))
     }

@@ -55,7 +55,7 @@ pub(super) struct Network {
     seed: u64,
     carriers: Handle,
     gates: Mutex<BTreeMap<Way, Arc<ProxyListener>>>,
-    /// Notifies lanes when conditions change.
+    /// Notifies the proxied connections when conditions change.
     changed: watch::Sender<()>,
 }
 
@@ -200,7 +200,7 @@ impl Network {
         blocked.max_by_key(|blocked| blocked.is_cut)
     }
 
-    /// Applies changed conditions to all gates and lanes.
+    /// Applies changed conditions to all gates and proxied connections.
     pub(super) fn apply(&self) -> io::Result<()> {
         let gates = lock(&self.gates);
         let applied = gates.values().map(|gate| gate.apply(self));

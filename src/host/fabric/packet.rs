@@ -16,7 +16,7 @@ const SYN: u8 = 0x02;
 const RST: u8 = 0x04;
 const ACK: u8 = 0x10;
 
-/// A packet that holds a whole transport header.
+/// The layout of a TCP or UDP packet whose transport header is complete.
 struct Segment {
     protocol: u8,
     /// Offsets of the transport header and the payload.

@@ -28,7 +28,7 @@ pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
         middle: switch,
     } = veth::connect(nodes, SWITCH_MAC)?;
     for namespace in &namespaces {
-        // With a packet socket, offloaded checksums would never be filled in.
+        // Disable offloads: a packet socket would see the frames without their checksums.
         veth::send_as_on_a_wire(&namespace.netlink, true)?;
     }
     switch.enter_to_wire()?;

@@ -26,7 +26,7 @@ pub(super) struct Veths {
     pub middle: Namespace,
 }
 
-/// The name of a port's other end.
+/// The interface name of a port's veth peer in `middle`.
 pub(super) fn far_end(port: usize) -> String {
     format!("port{port}")
 }

@@ -45,7 +45,7 @@ fn data_bytes(pid: i32) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// Sets the soft limit, which can be raised again without privileges. `None` uses our own limit.
+/// Sets the soft limit, which can be raised again without privileges. `None` copies our own limit.
 fn limit_data(pid: i32, bytes: Option<u64>) -> io::Result<()> {
     // SAFETY: an rlimit holds only integers, and the kernel accesses only `limit`.
     let result = unsafe {

@@ -22,7 +22,7 @@ use crate::host::refused::Refused;
 /// Identifies the processes of a tree.
 #[derive(Debug)]
 pub(super) enum Tree {
-    /// Kept open so that the kernel cannot reuse the namespace's inode number for another tree.
+    /// `held` keeps the namespace open, so that its inode `number` is not reused for another tree.
     Namespace {
         held: OwnedFd,
         number: u64,
@@ -94,7 +94,7 @@ impl Tree {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Ok(threads(process).any(|thread| is_in(&thread).unwrap_or(false)))
             }
-            // Inspecting a process that has just exited also causes a permission error.
+            // A permission error is harmless if the process has just exited.
             Err(_) if living_threads(process).is_empty() => Ok(false),
             Err(error) => Err(io::Error::new(
                 error.kind(),

@@ -10,7 +10,7 @@ use crate::host::refused::Refused;
 /// commands ignore SIGINT and SIGQUIT, but users still expect to be able to stop the run.
 const ALWAYS_FORWARDED: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT];
 
-/// Signals are blocked before the fork, so that none is lost during startup.
+/// The signals to wait for. They are blocked before the fork, so that none is lost during startup.
 pub(super) struct Signals {
     held: SigSet,
     before: SigSet,

@@ -43,7 +43,7 @@ impl CheckRules {
             || self.agree && self.violated.contains(&output.status)
     }
 
-    /// Fails if the check is broken.
+    /// Interprets the nodes' outputs. Fails if an exit code shows that the check itself is broken.
     pub(super) fn judge(&self, outputs: &[(NodeId, Output)]) -> Result<CommandCheck, String> {
         let failed = outputs.iter().filter(|(_, output)| output.status != 0);
         let (unknown, definite): (Vec<_>, Vec<_>) =

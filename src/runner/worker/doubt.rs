@@ -13,11 +13,11 @@ use super::{Unserved, Worker};
 /// minimum interval between comparisons on one node.
 const COMPARE_AFTER: Duration = Duration::from_secs(1);
 
-/// A streak of failed calls.
+/// A client's consecutive failed calls.
 #[derive(Debug, Clone, Copy)]
 pub struct Failing {
     since: Instant,
-    /// The best result during the streak.
+    /// The best result among these calls.
     service: Service,
 }
 
@@ -41,7 +41,7 @@ impl Service {
 }
 
 impl Failing {
-    /// Updates the streak after a call. A successful call ends the streak.
+    /// Extends the series of failures with a call's result. Returns `None` if the call succeeded.
     pub fn after(before: Option<Failing>, served: &Result<(), Unserved>) -> Option<Failing> {
         let service = Service::of(served);
         let now = Failing {
@@ -86,7 +86,7 @@ impl Worker {
         let process = self.caller.process;
         let own = Service::of(&self.call(&call).await);
         let after = Service::of(&fresh.call(&call).await);
-        // A client that timed out has already been replaced.
+        // If the process id changed, an unknown outcome has already replaced the client.
         if own < before.min(after) && process == self.caller.process {
             self.context.trouble.stuck(node);
             *self = fresh;

@@ -18,7 +18,7 @@ enum Format {
     Timeval,
 }
 
-/// Blocking calls, with the position and format of the timeout, and the errno after a timeout.
+/// Blocking calls: number, index and format of the timeout argument, and errno on timeout (or 0).
 const WAITS: [(c_long, usize, Format, i32); 12] = [
     (libc::SYS_futex, 3, Format::Timespec, libc::ETIMEDOUT),
     (libc::SYS_nanosleep, 0, Format::Timespec, 0),
@@ -56,7 +56,7 @@ const ALWAYS_TRACED: [c_long; 5] = [
 /// A kernel constant that libc does not export.
 const SYS_FUTEX_WAIT: c_long = 455;
 
-/// These calls fail with ENOSYS, so programs use the calls above, as on an older kernel.
+/// These calls fail with ENOSYS, as on an older kernel, so programs fall back to those in `WAITS`.
 const HIDDEN: [c_long; 4] = [
     libc::SYS_io_uring_setup,
     libc::SYS_io_setup,

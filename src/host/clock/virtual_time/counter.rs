@@ -27,15 +27,15 @@ const MONOTONIC_CLOCKS: u32 = 1 << libc::CLOCK_MONOTONIC
 
 /// How far one read moves the clock.
 const READ_NS: u64 = 1_000;
-/// Once reads have moved the clock this far, further reads move it by only 1 ns each. A program
-/// that polls the clock therefore cannot outrun the timers of other programs.
+/// How far reads can move the clock past the last `advance_to` at full speed. Further reads add
+/// only 1 ns each, so a program that polls the clock cannot outrun other programs' timers.
 const LEAD_NS_MAX: u64 = 1_000_000;
 
 /// All fields are in nanoseconds.
 #[repr(C)]
 struct Layout {
     now: AtomicU64,
-    /// See [`LEAD_NS_MAX`].
+    /// Once `now` reaches this limit, reads add only 1 ns. See [`LEAD_NS_MAX`].
     limit: AtomicU64,
     /// The readings of the host's clocks when the counter was zero.
     wall: AtomicU64,

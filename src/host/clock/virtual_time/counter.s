@@ -41,7 +41,7 @@ faultbench_virtual_gettime:
     syscall
     ret
 
-# Programs seldom call the other two functions, so the tracer answers them (calls.rs).
+# gettimeofday and time are rarely called, so they make a system call, which calls.rs answers.
 .globl faultbench_virtual_gettimeofday
 faultbench_virtual_gettimeofday:
     mov eax, {SYS_gettimeofday}

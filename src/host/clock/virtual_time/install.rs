@@ -22,7 +22,7 @@ pub fn clock(
     is_first: bool,
 ) -> io::Result<()> {
     if is_first {
-        // The root inherited the timekeeper's signal mask.
+        // Clear the signal mask, which the root process inherited from the timekeeper's thread.
         tracee.block(0)?;
     }
     let mut remote = Remote::borrow(tracee)?.ok_or_else(|| io::Error::other("a 32-bit program"))?;

@@ -21,10 +21,10 @@ const BUSY_CPU_MAX: Duration = Duration::from_millis(100);
 /// The corresponding limit in real time, for a tree that is blocked on a disk or keeps forking.
 const BUSY_REAL_MAX: Duration = Duration::from_secs(5);
 
-/// Go's runtime yields by sleeping for microseconds while it hands work to another thread. After
-/// each input or timer, we end this many yields immediately instead of in the next time step.
+/// A yield is a sleep of a few microseconds, as Go's runtime makes when it hands work to another
+/// thread. After each input or timer, this many yields end at once, not in the next time step.
 const PROMPT_YIELDS: u32 = 2;
-/// More yields suggest polling, so each further yield sleeps this much longer than the one before.
+/// Further yields suggest polling, so each is extended by this much more than the previous one.
 const YIELD_DELAY_STEP: Duration = Duration::from_millis(3);
 const YIELD_DELAY_MAX: Duration = Duration::from_millis(10);
 
@@ -120,7 +120,7 @@ impl Tree {
         self.wake();
     }
 
-    /// Ends the earliest yield, subject to [`PROMPT_YIELDS`]. Returns whether a thread was woken.
+    /// Ends the earliest yield, unless [`PROMPT_YIELDS`] is used up. Returns whether it ended one.
     pub fn end_prompt_yield(&mut self, counter: &Counter) -> bool {
         if self.yields >= PROMPT_YIELDS || self.is_paused {
             return false;
@@ -221,7 +221,7 @@ impl Tree {
             .iter()
             .find_map(|(id, thread)| match thread.state() {
                 State::Busy => Some((*id, State::Busy)),
-                // Reaping a process wakes its parent.
+                // Reaping a process wakes its parent, so the tree is not idle yet.
                 State::Exited if *id != self.root && reap(*id) => Some((*id, State::Exited)),
                 State::Exited | State::Blocked => None,
             });
@@ -256,7 +256,7 @@ impl Tree {
 }
 
 impl Drop for Tree {
-    /// A traced thread remains a zombie until its tracer reaps it.
+    /// Kills and reaps the threads: a traced thread remains a zombie until its tracer reaps it.
     fn drop(&mut self) {
         let begun = Instant::now();
         for process in self.processes() {
@@ -264,7 +264,7 @@ impl Drop for Tree {
             let _ = kill(process, Signal::SIGKILL);
         }
         for process in self.processes() {
-            // Ask /proc, because the newest threads may not have been reported yet.
+            // List the threads from /proc, because ptrace may not have reported the newest yet.
             let threads = fs::read_dir(format!("/proc/{process}/task"))
                 .into_iter()
                 .flatten();

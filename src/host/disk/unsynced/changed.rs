@@ -21,10 +21,10 @@ pub struct Changed {
     durable_bytes: u64,
     /// The last synced contents of each overwritten or truncated page, by page number.
     pages: BTreeMap<u64, Vec<u8>>,
-    /// Explicit resizes, each with its journal number.
+    /// The size after each explicit resize, with the resize's journal entry number.
     resized: Vec<Size>,
-    /// The sizes that writes gave the file, each with the number of the next journal entry. A size
-    /// can survive a power cut only if all earlier journal entries survive.
+    /// Sizes reached by writes. `number` is the first journal entry after the write. The size can
+    /// survive a power cut only if all entries before `number` survive.
     grown: Vec<Size>,
     /// Implicit flushes: the first `bytes` bytes reach disk before journal entry `number` commits.
     written: Vec<Size>,
@@ -44,8 +44,8 @@ struct Surviving {
     /// Bounds on the file's length.
     least: u64,
     most: u64,
-    /// Data before this offset was written in place. Data past this offset was written after a
-    /// truncation, and the power cut undoes that truncation.
+    /// The smallest size set by a resize that the power cut undoes, or `u64::MAX`. Data before this
+    /// offset was written in place; data written past it is lost with the resize.
     in_place: u64,
     /// Whether all overwrites survive.
     is_new: bool,
@@ -63,7 +63,7 @@ impl Changed {
         }
     }
 
-    /// Prepares for a write to `start..end`. `next` is the next journal number.
+    /// Prepares for a write to `start..end`. `next` is the number of the next journal entry.
     pub fn before_write(&mut self, next: u64, start: u64, end: u64) -> io::Result<()> {
         self.keep(start, end)?;
         match self.grown.last_mut().filter(|last| last.number == next) {

@@ -1,4 +1,4 @@
-//! Rate limits. Each rate-limited link gets an HTB class on the receiver's port.
+//! Rate limits. Each rate-limited link gets a *line*: a `tc-htb(8)` class on the receiver's port.
 //!
 //! Queues are never removed, because they may still hold packets when the limit ends.
 
@@ -96,7 +96,7 @@ impl Lines {
     }
 }
 
-/// Each sender has a class at the receiver's port.
+/// The link's HTB class. Classes belong to the receiver's port, so the sender alone identifies one.
 pub(super) fn class(link: Link) -> u32 {
     netlink::class(link.from.0 as u16 + 1)
 }

@@ -121,8 +121,8 @@ impl Rules {
     }
 }
 
-/// Builds the match for packet loss. Adjacent bursts merge into longer bursts, so we shorten the
-/// burst length to compensate. The length is then rounded to a power of two.
+/// Builds the match for packet loss. The match drops fixed-size runs of packets, and adjacent runs
+/// merge, so each run is shorter than `loss.burst`. Its length is rounded to a power of two.
 fn chance(loss: Loss) -> Step<'static> {
     let share = loss.share.fraction();
     let row = f64::from(loss.burst) * (1.0 - share);

@@ -1,5 +1,5 @@
 //! Redirects a node's connections through the fabric. We intercept `connect(2)` and replace the
-//! other node's address with the address of a gate.
+//! other node's address with that of a gate (the proxy listener for that link and port).
 
 use std::collections::HashSet;
 use std::fmt;
@@ -23,7 +23,6 @@ use crate::node::NodeId;
 
 const MEANING: &str = "cannot redirect a node's connections through the fabric";
 
-/// Redirects the connections of a node's processes through the fabric.
 #[derive(Clone)]
 pub struct Diversion {
     pub(super) network: Arc<Network>,
@@ -38,7 +37,7 @@ impl fmt::Debug for Diversion {
     }
 }
 
-/// A process tree that is about to start.
+/// The diversion of a process tree that is about to start.
 pub(in crate::host) struct Diverted {
     diversion: Diversion,
     ours: OwnedFd,
@@ -147,7 +146,7 @@ const PROGRAM: [sock_filter; 6] = [
     end(SECCOMP_RET_USER_NOTIF),
 ];
 
-/// Gates handle only TCP, but UDP sockets also call `connect(2)`, as in `getaddrinfo(3)`.
+/// Only TCP is redirected. UDP sockets also call `connect(2)`, for example in `getaddrinfo(3)`.
 fn is_tcp(thread: i32, fd: u64) -> bool {
     let path = format!("/proc/{thread}/fd/{fd}\0");
     let mut name = [0_u8; 16];

@@ -165,7 +165,7 @@ impl ProxyListener {
         }
     }
 
-    /// The oldest prepared connection that the server has not closed.
+    /// Takes the oldest connection opened by `expect` that the server has not closed.
     fn expected(&self) -> Option<net::TcpStream> {
         let mut expecting = lock(&self.expecting);
         loop {

@@ -39,7 +39,7 @@ pub(in super::super) enum Step<'a> {
     To(Ipv4Addr),
     /// Matches IP packets larger than this many bytes.
     Larger(u16),
-    /// Matches a random `share` of packets, in bursts of 2^`row_bits`.
+    /// Matches a random `share` of packets, in runs of 2^`row_bits` consecutive packets.
     Chance {
         share: f64,
         row_bits: u32,
@@ -217,7 +217,8 @@ impl Batch {
         });
     }
 
-    /// Groups packets into bursts and hashes the burst number to get one random value per burst.
+    /// Numbers the packets, clears the low `row_bits` of the number, and hashes the result. All
+    /// packets of a burst thus get the same random value.
     fn chance(&mut self, share: f64, row_bits: u32) {
         self.expression("numgen", |to| {
             to.numbers(1, &[REGISTER, RANDOM_END, libc::NFT_NG_INCREMENTAL as u32]);

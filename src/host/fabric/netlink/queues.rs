@@ -27,7 +27,6 @@ const QUANTUM_BYTES: u32 = 1514;
 /// The size of `struct tcmsg`.
 const HEADER_BYTES: usize = 20;
 
-/// Statistics of a class.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in super::super) struct Passed {
     /// How often a packet had to wait for the rate limit.
