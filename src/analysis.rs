@@ -66,7 +66,7 @@ impl Request {
         Ok(Request {
             asked: Asked {
                 model,
-                // In virtual time, calls can be so fast that the time unit would be misdetected.
+                // Set the time unit, because very fast calls in virtual time mislead detection.
                 time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },
@@ -291,7 +291,6 @@ pub enum Examples {
 }
 
 impl Limits {
-    /// The time limit for shrinking examples.
     fn time_for_examples(&self) -> Duration {
         const TOLD: Duration = Duration::from_millis(400);
         let share = self.wall / 10;
@@ -303,8 +302,8 @@ impl Limits {
     }
 }
 
-/// The number of client operations to read ahead to detect the model. Each step of a transaction
-/// counts as an operation, because transactions are slow to read ahead.
+/// How many client operations to read before detecting the model. Large transactions are slow to
+/// read, so each step of a transaction counts as one operation.
 const AHEAD_OPS: usize = 1000;
 
 /// Reads and checks one history. `source` is the history's name in messages.

@@ -131,7 +131,7 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
     let is_load = |op: &Op| load.is_some_and(|load| load.begin <= op.time && op.time < load.end);
     let history = RunDir::open(Path::new(&results.dir)).read_history()?;
     let mut pairing = Pairing::default();
-    // Maps each process to its pending invocation, situation and the result of `Service::begin`.
+    // Maps each process to its pending call: (invocation, situation, result of `Service::begin`).
     let mut open: BTreeMap<i64, (&Op, Option<Situation>, i64)> = BTreeMap::new();
     let mut counted = Situation::ALL.map(|_| Collector::new());
     let mut service = Service::new(&results.faults);
@@ -184,7 +184,7 @@ struct Service<'a> {
     /// The start and end times of all faults, sorted.
     changes: Vec<i64>,
     clients: ClientTime,
-    /// Maps (situation, function) to the weights of (all calls, served calls), in nanoseconds.
+    /// Maps (situation, function) to (weight of all calls, weight of served calls), in nanoseconds.
     times: BTreeMap<(usize, String), (u64, u64)>,
 }
 

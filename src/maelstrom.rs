@@ -56,8 +56,8 @@ pub const FAMILIES: [&str; 7] = [
     "reorder",
 ];
 
-/// The share of calls that start together with the previous call. With fast-forwarding, a call may
-/// take no time at all. Such calls can race only if they start together.
+/// The share of calls that start at the same instant as the previous call. With fast-forwarding, a
+/// call may take no time at all, so calls with different start times might never overlap.
 const SIMULTANEOUS_SHARE: f64 = 0.25;
 
 /// How long the nodes get to converge before the final reads, as in Maelstrom.
@@ -105,8 +105,8 @@ pub fn plan(setting: Setting, timing: &Timing) -> Result<Plan, String> {
     Ok(plan)
 }
 
-/// Returns whether a plan file is for Maelstrom nodes. If so, switches to Maelstrom's node names,
-/// which must happen before the plan is loaded.
+/// Returns whether a plan file is for Maelstrom nodes. If so, numbers the nodes from `n0`, as
+/// Maelstrom does. Call this function before loading the plan.
 pub fn adopt_names(plan: &Path) -> bool {
     #[derive(Deserialize)]
     struct Head {

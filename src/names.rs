@@ -10,7 +10,6 @@ pub fn same(typed: &str, name: &str) -> bool {
     typed == name || plain(typed) == plain(name)
 }
 
-/// Finds the known name that matches `typed`.
 pub fn find<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     known.into_iter().find(|name| same(typed, name))
 }

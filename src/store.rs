@@ -150,7 +150,7 @@ impl RunDir {
         let latest = store.join("latest");
         if fs::canonicalize(&latest).is_ok_and(|run| run == self.path) {
             match fs::remove_file(latest) {
-                // A concurrent run replaced the link and has already removed it.
+                // A concurrent run has already removed the link.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed?,
             }

@@ -173,7 +173,7 @@ impl TargetKind {
     }
 }
 
-/// Loads the target's description. Enables node switching for clients if the workload needs it.
+/// Loads the target's description. Makes clients move between nodes if the workload requires it.
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     let workload = setting.workload().map_err(|error| error.to_string())?;
@@ -258,7 +258,8 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         Some(make) => Some(make(setting, &options)?),
         None => None,
     };
-    // A run in virtual time must repeat exactly. A fixed id is safe: guest disks start empty.
+    // Use a fixed run id in virtual time, where runs must repeat exactly. The id cannot collide
+    // with an earlier run's keys, because the guest's disks start empty.
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
         description,
@@ -315,7 +316,6 @@ impl Target {
         }
     }
 
-    /// Creates a client for `seat.node`.
     pub fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
         let client_error = self.client_error.get().cloned();
         if let Some(problem) = client_error.or(sql::check_built(&self.description.client).err()) {

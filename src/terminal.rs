@@ -3,7 +3,6 @@
 //! `println!` and `eprintln!` panic on a closed pipe, as in `faultbench run | head`. A run should
 //! continue in that case, because its results are saved to disk.
 
-/// Writes a line to standard error.
 macro_rules! errln {
     ($($text:tt)*) => {{
         use std::io::Write as _;
@@ -11,7 +10,6 @@ macro_rules! errln {
     }};
 }
 
-/// Writes to standard output.
 macro_rules! out {
     ($($text:tt)*) => {{
         use std::io::Write as _;
@@ -19,7 +17,6 @@ macro_rules! out {
     }};
 }
 
-/// Writes a line to standard output.
 macro_rules! outln {
     ($($text:tt)*) => {{
         use std::io::Write as _;

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 const FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 70;
-/// Lines with a string or a URL are exempt.
+/// The maximum line length. Lines with a string or a URL are exempt.
 const COLUMNS_MAX: usize = 100;
 
 fn root() -> &'static Path {

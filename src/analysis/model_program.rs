@@ -35,7 +35,7 @@ pub fn resolve(typed: &str) -> Result<String, String> {
     if let Some(model) = model_named(names::find(typed, known()).unwrap_or(typed)) {
         return Ok(model.name.to_owned());
     }
-    // This model accepts every operation, so only the recorded checks count.
+    // The `CUSTOM` model accepts every operation. Only the checks recorded in the history can fail.
     if typed == CUSTOM.name {
         return Ok(typed.to_owned());
     }
@@ -77,7 +77,7 @@ impl ModelProgram {
         let mut output = BufReader::new(child.stdout.take().expect("stdout is piped"));
         let ((requests, requested), (answered, answers)) =
             (mpsc::channel::<String>(), mpsc::channel());
-        // Pipes have no timeouts, so a separate thread does the waiting.
+        // Pipe I/O cannot time out. Do it on another thread, so that `ask` can wait with a timeout.
         thread::spawn(move || {
             requested.iter().try_for_each(|request| {
                 input.write_all(request.as_bytes()).ok()?;
@@ -103,7 +103,7 @@ impl ModelProgram {
     }
 
     fn ask(&self, request: &str) -> Result<Vec<Json>, String> {
-        // If the program has exited, receiving fails too.
+        // Ignore a send error. It means that the program has exited, which is reported below.
         let _ = self.requests.send(format!("{request}\n"));
         let line = self.answers.recv_timeout(ANSWER_WITHIN).map_err(|error| match error {
             RecvTimeoutError::Disconnected => format!("exited without answering {request:.300}"),

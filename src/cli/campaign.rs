@@ -222,7 +222,7 @@ impl CampaignArgs {
                 }
                 campaign.combinations[at].runs.push(ran.record);
                 fs::write(folder.path().join(PAGE), report::page(campaign))?;
-                // The first run doubles as a smoke test, which avoids starting an extra cluster.
+                // The first run doubles as a smoke test, so no separate probe is needed.
                 if campaign.runs().all(|run| run.ok_ops == 0) {
                     let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
                     campaign.notes.insert(note.to_owned());

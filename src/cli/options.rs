@@ -102,7 +102,7 @@ pub struct PlanOptions {
     virtual_time: VirtualOptions,
 }
 
-/// Generates a full plan or only its outline.
+/// Either `Plan::draw` (a full plan) or `Plan::outline` (a plan without operations).
 type Draw = fn(Setting, &Timing) -> Result<Plan, PlanError>;
 
 /// Either options to generate a plan from, or an existing plan file.
@@ -197,10 +197,9 @@ pub struct TargetOptions {
     recovery_deadline: Option<Duration>,
 }
 
-/// The `--nemesis` entry for a random mix.
+/// The `--nemesis` entry that requests a random mix of faults.
 const ALL: &str = "all";
 
-/// The default deadline, used if neither the user nor the target sets one.
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy)]
@@ -221,7 +220,6 @@ fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
         .map_err(|_| "expected a number such as 10, or a number per node such as 2n".into())
 }
 
-/// Parses `name=value`.
 fn parse_pair<T: From<String>>(text: &str) -> Result<(String, T), String> {
     match text.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned().into())),

@@ -273,7 +273,7 @@ mod tests {
         // This case also tests the setup phase, which opens the accounts just as the load starts.
         smallest("split-transfer");
         let results = smallest("lost-on-restart");
-        // The fault is reported even though it was not requested by name.
+        // The verdict must name the fault, even though the fault was not requested by name.
         let names_fault = results.sentence.contains("1 fault (kill)");
         assert!(names_fault, "{}", results.sentence);
     }

@@ -17,7 +17,7 @@ use crate::verdict::Exit;
 /// These workloads run first. They reveal lost writes, stale reads and broken isolation.
 const FIRST_WORKLOADS: [&str; 6] = ["set", "register", "list-append", "queue", "watch", "bank"];
 
-/// Low enough for a cluster and its client programs to share a few cores.
+/// The request rate. It is low enough that a cluster and its client programs can share a few cores.
 const RATE_PER_S: u32 = 40;
 
 /// The combinations to test. Each list starts with its most promising entry.
@@ -115,7 +115,7 @@ impl Matrix {
                         case,
                         runs: Vec::new(),
                     };
-                    // The fault's rank counts double, so workloads and settings vary first.
+                    // Lower ranks run first. Doubling `f` makes the fault change most slowly.
                     ranked.push((2 * f + w + usize::from(setting.is_some()), combination));
                 }
             }

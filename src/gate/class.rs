@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::summary::RunOutcome;
 use crate::verdict::Exit;
 
-/// Maximum number of additional seeds to list per class.
+/// The maximum number of seeds to list for a [`Class`], in addition to the first seed.
 const SEEDS_SHOWN: usize = 5;
 
 /// Returns the key for grouping a run, or `None` if the run went as expected. For a violation, the
@@ -20,7 +20,7 @@ pub fn kind(run: &RunOutcome) -> Option<String> {
     Some(anomaly.cloned().unwrap_or_else(without_figures))
 }
 
-/// Runs of one case with the same unexpected result.
+/// A group of runs that belong to one case and have the same unexpected result.
 #[derive(Debug, Serialize)]
 pub struct Class<'a> {
     kind: String,

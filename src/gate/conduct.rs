@@ -32,7 +32,6 @@ pub enum GateEvent<'a> {
     Case(&'a CaseOutcome),
 }
 
-/// One execution of a gate.
 pub struct GateRun<'a> {
     /// Runs a case with one seed.
     pub run: &'a mut dyn FnMut(&Case, u64) -> Ran,
@@ -50,7 +49,6 @@ pub struct GateRun<'a> {
     pub keep: bool,
 }
 
-/// The unexpected results so far.
 #[derive(Default)]
 struct UnexpectedResults {
     /// Number of runs per (case, kind of result).

@@ -221,12 +221,10 @@ enum Setting {
     /// A switch that is on.
     On,
     Value(String),
-    /// An option that is repeated per key-value pair, such as `--with wait=1 --with
-    /// min-replicas=1`.
+    /// An option that is repeated for each pair, as in `--with wait=1 --with min-replicas=1`.
     Pairs(Vec<String>),
 }
 
-/// An option with one of its values.
 #[derive(Debug, Clone)]
 struct OptionValue<'a> {
     option: &'a str,

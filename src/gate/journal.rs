@@ -24,7 +24,7 @@ const CASES: &str = "cases.json";
 /// This file records the path of the gate file that owns the directory.
 const OWNER: &str = "gate-file";
 
-/// Replaces the shard label in journal file names if the gate is not sharded.
+/// The shard label in the journal file names of a gate that is not sharded.
 const ALL: &str = "all";
 
 /// The directory with a gate's journals.
@@ -44,8 +44,8 @@ impl Folder {
         let mut folder = Folder::of(store, &name);
         for next in 2_u64.. {
             let owner = fs::read_to_string(folder.0.join(OWNER)).map(PathBuf::from);
-            // A directory can be reused if its gate file no longer exists, as when the checkout has
-            // moved, or if an older version created it without recording the gate file.
+            // A directory without an owner can be reused. Either its gate file is gone (say, the
+            // checkout moved), or an older faultbench did not record the owner.
             match owner.ok().filter(|owner| owner.exists()) {
                 None if !folder.0.exists() => break,
                 None => free = free.or(Some(folder)),

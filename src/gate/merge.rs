@@ -21,7 +21,7 @@ impl Part {
         let real = dir
             .canonicalize()
             .map_err(|error| format!("{shown}: {error}"))?;
-        // STORE/gate/NAME
+        // `dir` may be a gate's own directory, `STORE/gate/NAME`.
         if let Some(store) = real.ancestors().nth(2) {
             let all = Folder::all(store).unwrap_or_default();
             if let Some(folder) = all.into_iter().find(|folder| folder.path() == real) {

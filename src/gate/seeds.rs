@@ -21,7 +21,6 @@ pub enum Seeds {
     These(Vec<u64>),
 }
 
-/// The serialized forms of [`Seeds`].
 #[derive(Deserialize)]
 #[serde(
     untagged,

@@ -51,7 +51,7 @@ impl Shard {
         let mut before = 0;
         let mine = cases.into_iter().filter_map(|mut case| {
             let count = case.seeds.count();
-            // Each shard gets its own subsequence of an open-ended range.
+            // How many of the case's seeds come before this shard's first seed.
             let left_out = match count {
                 Some(_) => (self.number - 1 + self.count - before % self.count) % self.count,
                 None => self.number - 1,

@@ -60,8 +60,7 @@ impl RunOutcome {
 impl CaseOutcome {
     pub fn of(case: &Case, records: &Records) -> CaseOutcome {
         let records = records.of(case);
-        // An open-ended case needs at least one run. In a sharded gate, that run may be in any
-        // shard.
+        // An open-ended case needs one run. A shard needs none, because another shard may have it.
         let least = usize::from(!case.is_part);
         let planned = case.seeds.count().unwrap_or(records.len().max(least));
         let cut_short = records.len() < planned || case.is_part;
@@ -102,7 +101,6 @@ impl Summary {
         }
     }
 
-    /// The number of finished runs.
     pub fn ended(&self) -> usize {
         self.cases.iter().map(|case| case.runs.len()).sum()
     }

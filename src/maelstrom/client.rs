@@ -22,8 +22,8 @@ use crate::targets::json;
 pub struct Clients {
     pub cluster: Arc<Cluster>,
     pub kind: Kind,
-    /// The number of clients so far. The runner creates one for each process of the history, so
-    /// process 7 is client `c7`. Process 0 makes no calls, which leaves `c0` for the setup.
+    /// The number of clients created so far. The runner creates one client per process, so process
+    /// 7 is client `c7`. Process 0 makes no calls, so `c0` is free to send the setup requests.
     pub count: AtomicU64,
 }
 
@@ -140,9 +140,9 @@ impl Connection {
         ))
     }
 
-    /// Polls from the client's own offsets, then commits the offsets that it received. As in
-    /// Maelstrom, a new key triggers `list_committed_offsets`. We check the format of its reply,
-    /// but not the offsets.
+    /// Polls from this client's offsets, then commits the highest offsets received. As in
+    /// Maelstrom, the client sends `list_committed_offsets` before it first polls a key. We check
+    /// the format of that reply, but ignore its offsets.
     async fn poll(&mut self, keys: [String; 2]) -> Result<Value, Outcome> {
         if keys.iter().any(|key| !self.offsets.contains_key(key)) {
             let reply = self

@@ -14,7 +14,8 @@ use super::router::{Abort, Node, Router};
 
 /// The resolution of Tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
-/// After a stall, the clock catches up in steps, so that nodes can reply before clients time out.
+/// The most that the clock advances in one round. After a stall, the clock thus catches up
+/// gradually, and nodes can reply before their clients time out.
 const STEP_MS_MAX: u128 = 10;
 /// How far each round of messages advances the clock, so that time passes even without latency.
 const ROUND: Duration = Duration::from_micros(50);

@@ -131,7 +131,7 @@ fn caption(entry: &Entry) -> String {
     format!("{} → {}  {}{fate}", entry.from, entry.to, entry.label)
 }
 
-/// All clients share the first vertical line.
+/// The participant on whose vertical line `address` is drawn. All clients share the first line.
 fn lane(address: Address) -> Address {
     if address.is_client() { Address::SETUP } else { address }
 }

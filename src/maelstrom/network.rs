@@ -144,7 +144,7 @@ impl Network {
     }
 }
 
-/// The link that a message crosses, if it travels from one node to another.
+/// The link that a message crosses. `None` unless both ends are nodes.
 pub fn link_of(message: &Message) -> Option<Link> {
     match (message.from, message.to) {
         (Address::Node(from), Address::Node(to)) if from != to => Some(Link { from, to }),

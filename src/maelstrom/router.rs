@@ -302,7 +302,7 @@ impl Router {
         };
         let lines = program.read_lines();
         let (is_closed, partial_bytes) = (program.has_closed_stdout, program.partial_line.len());
-        // The node may have been blocked on a full pipe.
+        // This read may have unblocked a node whose stdout pipe was full.
         if let Some(time) = self
             .time
             .as_mut()

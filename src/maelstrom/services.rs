@@ -19,7 +19,7 @@ const MERGE_CHANCE: f64 = 0.25;
 /// A value and the number of the write that stored it.
 type Version = (u64, Json);
 
-/// Keys are stored as their JSON text.
+/// The state of all services. Each map key is the JSON text of a request's key.
 pub struct Services {
     rng: ChaCha8Rng,
     linearizable: HashMap<String, Json>,
@@ -48,7 +48,6 @@ impl Services {
         }
     }
 
-    /// Returns the body of the reply.
     pub fn serve(&mut self, service: Service, client: Address, request: &Json) -> Json {
         let key = request["key"].to_string();
         let mut reply = match service {

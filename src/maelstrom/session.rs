@@ -164,8 +164,8 @@ fn finish(
     }
 }
 
-/// Failure to recover is at most a warning, because in Maelstrom a follower may refuse all
-/// requests. Nodes are required to answer only the final reads, if the workload has any.
+/// Turns a node's failure to recover into at most a warning, because Maelstrom lets a follower
+/// refuse all requests. Nodes must answer only the final reads, if the workload has any.
 fn forgive_outage(facts: &mut RunFacts, kind: Kind) -> Option<String> {
     let mut recovery = std::mem::take(&mut facts.recovery).into_iter();
     let (node, why) = recovery.find_map(|(node, served)| Some((node, served.err()?)))?;

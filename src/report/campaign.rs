@@ -15,7 +15,6 @@ use crate::store::SMALLEST;
 use crate::targets::version::number;
 use crate::verdict::Exit;
 
-/// The progress line for a finished run.
 pub fn ended(run: &Record) -> String {
     format!(
         "{}, seed {}: {}: {}",

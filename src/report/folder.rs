@@ -8,7 +8,6 @@ use super::text::word;
 use crate::analysis::{Analysis, AnalysisError};
 use crate::verdict::Exit;
 
-/// The result for one history.
 pub struct Row {
     pub source: String,
     pub exit: Exit,

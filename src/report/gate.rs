@@ -11,7 +11,6 @@ use crate::gate::service::Service;
 use crate::gate::summary::{CaseOutcome, Summary};
 use crate::verdict::Exit;
 
-/// The progress line for a finished run.
 pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
     let GateEvent::Run { run, again } = ended else {
         return None;

@@ -70,7 +70,7 @@ fn word(state: State) -> (&'static str, &'static str) {
     }
 }
 
-/// Names the system and its version. Must match `place` in the page's script.
+/// Names the system and its version. The format must match the `place` field in `index/index.js`.
 fn system(run: &Entry) -> String {
     match run.version.as_str() {
         "" => run.system.clone(),

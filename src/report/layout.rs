@@ -14,12 +14,12 @@ const WIDTH_MIN: usize = 60;
 /// Fields that are never wrapped, so that users can copy them.
 const UNBROKEN: [&str; 4] = ["again", "next", "page", "plan"];
 
-/// Appends one named line.
+/// Appends a line with the label `name`.
 pub fn field(out: &mut String, name: &str, text: &str) {
     let _ = writeln!(out, "  {DIM}{name:<13}{DIM:#} {text}");
 }
 
-/// Appends any number of lines under one name.
+/// Appends several lines. Only the first line shows the label `name`.
 pub fn fields(out: &mut String, mut name: &str, lines: impl IntoIterator<Item = impl AsRef<str>>) {
     for line in lines {
         field(out, std::mem::take(&mut name), line.as_ref());

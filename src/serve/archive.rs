@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::Body;
 
-/// The number and size of buffered chunks.
+/// The number of chunks that may wait to be sent, and the size of each chunk.
 const WAITING: usize = 8;
 const PIECE_BYTES: usize = 1 << 16;
 

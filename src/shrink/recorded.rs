@@ -48,7 +48,7 @@ struct Events {
     end: i64,
 }
 
-/// The calls involved in a finding. `begin..end` spans from the first call to the violation.
+/// The calls involved in a finding. `begin..end` runs from the first of them to the violation.
 struct Story {
     calls: Vec<usize>,
     begin: i64,
@@ -196,8 +196,8 @@ impl Recorded {
         }
     }
 
-    /// Selects all calls on the finding's keys, to include writes that the finding needs but does
-    /// not cite. The selection starts shortly before the finding and any overlapping faults.
+    /// Selects all calls on the finding's keys, since the finding may need writes that it does not
+    /// cite. The selection starts shortly before the finding and any faults that overlap it.
     fn on_its_keys(&self, story: &Story) -> Story {
         let key = |n: &usize| self.plan.ops[*n].call.key();
         let keys: Vec<_> = story.calls.iter().map(key).collect();
@@ -243,7 +243,7 @@ impl Recorded {
         let mut ops: Vec<_> = story.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
         let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
-        // Earlier faults were removed from the plan, but they may have changed the leader.
+        // The removed faults may have changed the leader, so record who led at this point.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
             origin.leader = self.leader_at(starts.min().unwrap_or(story.begin));

@@ -64,13 +64,11 @@ pub struct Reproduction {
 }
 
 impl Reproduction {
-    /// The fraction of runs that showed the violation.
     pub fn share(&self) -> f64 {
         self.shown as f64 / self.runs.max(1) as f64
     }
 }
 
-/// Tries plans by running them.
 pub struct Reruns<'a> {
     violation: &'a Violation,
     settings: Settings,

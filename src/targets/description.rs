@@ -312,7 +312,7 @@ impl Description {
                         "option {name}: {choice:?} is in `means` but not in `choices`"
                     ));
                 }
-                // These placeholders expand `peers`, which could refer back to this option.
+                // Prevent a cycle: both expand the `peers` template, which may use this option.
                 if meaning.names(&["peers", "others"]) {
                     return Err(format!(
                         "option {name}: the `means` entry for {choice:?} cannot use {{peers}} or \
@@ -402,8 +402,8 @@ impl Description {
             .chain(processes)
     }
 
-    /// Whether each client talks only to its own node. Returns true if clients run outside the
-    /// cluster and know only their own node's address.
+    /// Whether each client talks only to its own node. This holds if clients run outside the
+    /// cluster and know no other node's address.
     pub fn clients_keep_to_their_node(&self) -> bool {
         let client = self.client.templates().into_iter();
         let mut templates = client.chain(self.env.values());

@@ -10,7 +10,6 @@ use super::embedded;
 use super::{Driver, Options, etcd, nats, rabbitmq, redis, tarantool, zookeeper};
 use crate::plan::Setting;
 
-/// A built-in target.
 pub struct TargetKind {
     pub name: &'static str,
     pub about: &'static str,

@@ -45,7 +45,7 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     }
     let ended: u64 = facts.clients_ended.iter().map(|ended| ended.times).sum();
     let last = facts.clients_ended.last();
-    // During faults, a client may exit because its node is down.
+    // Warn only in runs without faults. During a fault, a client may exit because its node is down.
     let odd = last.filter(|_| setting.nemesis.is_empty()).map(|last| {
         let said = &last.complaints;
         format!(

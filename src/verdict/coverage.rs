@@ -79,7 +79,8 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
 /// A custom workload's function must succeed at least once if it is called this many times.
 const ATTEMPTS_MIN: u64 = 10;
 
-/// A client declines functions that it does not know, so a misspelled name would go unnoticed.
+/// Reports functions that never succeeded. A client declines any function that it does not know, so
+/// a misspelled name would otherwise go unnoticed.
 fn never_succeeded(statistics: &Statistics) -> impl Iterator<Item = String> {
     let functions = statistics.overall.functions.iter();
     let failed = functions.filter(|function| function.ok == 0 && function.invoked >= ATTEMPTS_MIN);

@@ -207,7 +207,7 @@ fn chains() -> i32 {
         assert_ahead(time, before, HOUR);
     }
 
-    // These execs fail in every directory of PATH.
+    // The program is in no directory of PATH, so every exec attempt fails.
     for _ in 0..50 {
         let error = spawn(&clock, &["no-such-program"]).start().unwrap_err();
         let reported = error.to_string();

@@ -31,7 +31,7 @@ pub fn living() -> Vec<Living> {
     .collect()
 }
 
-/// Living processes with `NAME=value` in their environment, which they pass on to their children.
+/// Living processes with `mark` (`NAME=value`) in their environment. Children inherit the mark.
 pub fn marked(mark: &str) -> Vec<i32> {
     let has_mark = |pid: i32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();

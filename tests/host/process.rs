@@ -80,7 +80,7 @@ fn descriptors() -> i32 {
     harness::enter();
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("log");
-    // dup(2) clears close-on-exec.
+    // dup(2) clears close-on-exec, so a child would normally inherit `leak`.
     let file = fs::File::open("/dev/null").unwrap();
     let leak = nix::unistd::dup(&file).unwrap();
     let mut spawn = shell(&format!(

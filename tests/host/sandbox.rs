@@ -113,7 +113,7 @@ fn signals_reach_the_controller() -> Outcome {
     Ok(())
 }
 
-/// If a run starts with SIGHUP, SIGINT, SIGTERM and SIGQUIT ignored, only SIGHUP stays ignored.
+/// Starts a run with SIGHUP, SIGINT, SIGTERM and SIGQUIT ignored. Only SIGHUP may stay ignored.
 fn signals_reach_a_run_in_the_background() -> Outcome {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT] {
         let played = scenario("await-signal", As::Oneself);
@@ -268,7 +268,7 @@ fn threads() -> i32 {
 fn cluster(choice: FabricChoice) -> i32 {
     harness::enter();
     let fabric = harness::built(Fabric::build_on(3, 0, choice));
-    // All namespace-based fabrics support these conditions, and each creates different state.
+    // Every namespace-based fabric supports these conditions. They add state that could leak.
     let conditions = "loss=1%,rate=10mbit".parse().unwrap();
     fabric.always(&conditions).unwrap();
     let _nodes: Vec<_> = NodeId::all(3)

@@ -101,7 +101,7 @@ const DIFFERENCES: [&str; 4] = [
     "025-checker-initial-state.edn",
     // A read returns a value that was never written.
     "014-checker-read-doesnt-return-what-was-just-been-written.edn",
-    // faultbench orders a write after its transaction's read without needing an assumption.
+    // A transaction reads 1 and writes 2. faultbench infers that 1 precedes 2; Elle does not.
     "026-checker-wfr.edn",
 ];
 

@@ -72,7 +72,6 @@ impl Workers for Two {
     }
 }
 
-/// Checks a history file.
 fn check(path: &Path, model: &str, params: &Params) -> Result<Report, String> {
     let mut checker = model_named(model).expect("a model").checker(params);
     let options = ReadOptions {

@@ -140,7 +140,7 @@ fn systemd_does_not_restart_a_killed_store_early() -> Outcome {
     Ok(())
 }
 
-/// This `shell` uses this machine's tools and process table, as the recipe for Docker does.
+/// As in the recipe for Docker, the `shell` enters only each host's network namespace.
 fn a_gate_runs_in_network_namespaces_of_containers() -> Outcome {
     let site = Site::new("redis-server", "hosts; redis_servers")?;
     let shell = "shell = ['sh', '-c', 'exec nsenter -t $(cat {host}.pid) -n sh']";

@@ -13,7 +13,7 @@ pub const TESTS: &[Test] = tests![
     a_custom_fault_needs_permission_and_ends_by_itself,
 ];
 
-/// Starts three simultaneous faults, then runs `mishap`. Returns the earlier state of the hosts.
+/// Starts three simultaneous faults, then runs `mishap`. Returns the hosts' original state.
 fn during_faults(site: &Site, mishap: &str) -> String {
     let before = site.sh("state");
     let faults = ["partition on n1", "pause on n2", "kill on n3"];

@@ -197,7 +197,7 @@ impl Site {
 
 impl Drop for Site {
     fn drop(&mut self) {
-        // Waiting closes the input first.
+        // `wait` closes the holder's stdin, which makes the holder exit.
         let _ = self.holder.wait();
     }
 }

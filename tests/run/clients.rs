@@ -146,7 +146,7 @@ fn a_client_may_take_longer_to_start_than_a_call() -> Outcome {
 
 fn invalid_response_aborts_the_run() -> Outcome {
     let lab = Lab::new()?;
-    // With any seed, at least one number from 30 to 39 is added.
+    // Answer `oops` to an add of 30 to 39. Every seed adds at least one of these numbers.
     let later = HONEST.replace(
         "*'\"add\"'*)",
         "*'\"value\":3'[0-9]'}')\n echo oops ;;\n *'\"add\"'*)",

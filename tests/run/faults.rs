@@ -121,10 +121,10 @@ fn clock_jump_exposes_wall_clock_leases() -> Outcome {
     let lab = Lab::new()?;
     needs(&lab, "clock")?;
     let bug = ["--bug", "lease-by-wall-clock", "--time-limit", "8s"];
-    // Long enough for a failover from an isolated leader.
+    // Without clock faults, the run must pass. Each partition is long enough for a failover.
     let run = scheduled(&lab, "partition 2500ms every 3500ms", &bug);
     assert_eq!(run.code, Some(0), "{run}");
-    // The isolated nodes keep responding for as long as their clocks are behind.
+    // With their clocks set back, the isolated nodes keep answering under an expired lease.
     let behind = "clock:jump=-10s on n1+n2 at 1s for 4s; partition on n1+n2 at 2s for 2s";
     let run = scheduled(&lab, behind, &bug);
     assert_eq!(run.code, Some(1), "{run}");

@@ -192,7 +192,7 @@ fn dead_workers_are_reported_with_their_output() -> Outcome {
     stand_in(&lab, "sbatch", DEAD_SBATCH);
     stand_in(&lab, "squeue", "#!/bin/sh\n");
     stand_in(&lab, "kubectl", DEAD_KUBECTL);
-    // An open-ended gate has no planned run count to compare with.
+    // Dead workers must be detected even in an open-ended gate, which has no planned run count.
     let endless = format!("{GATE}seeds = '1-'\n");
     for engine in ["slurm", "kubernetes"] {
         let args = ["--on", engine, "--image=faultbench", "--time-limit=8h"];

@@ -21,7 +21,6 @@ pub struct Lab {
     uid: Option<u32>,
 }
 
-/// The result of a faultbench process.
 pub struct Ended {
     pub code: Option<i32>,
     pub stdout: String,
@@ -144,7 +143,6 @@ impl Lab {
 }
 
 impl Ended {
-    /// Parses the run's `results.json`.
     pub fn results(&self) -> serde_json::Value {
         assert!(
             self.store.join("latest").exists(),

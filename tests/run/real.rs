@@ -351,7 +351,6 @@ fn a_node_that_does_not_come_up_shows_its_log() -> Outcome {
     Ok(())
 }
 
-/// A target file with one process.
 fn target(command: &str, more: &str) -> String {
     format!(
         "nodes = 1\nport = 7000\nworkloads = {WORKLOADS:?}\nclient = \"resp\"\n\

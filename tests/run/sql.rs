@@ -11,7 +11,7 @@ pub const TESTS: &[Test] = tests![documented_postgres_target_works,];
 /// Debian installs this program with the PostgreSQL server, but not with the client alone.
 const INSTALLED: &[&str] = &["pg_createcluster"];
 
-/// A longer example would put off new users.
+/// The limit on the example's length. A longer example would put off new users.
 const LINES_MAX: usize = 12;
 
 /// The indented code blocks in the page's section on SQL databases.

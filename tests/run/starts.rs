@@ -86,7 +86,7 @@ fn an_interrupt_does_not_wait_for_a_store_to_serve() -> Outcome {
     assert!(begun.elapsed() < Duration::from_secs(15));
     let results = lab.latest_results();
     assert_eq!(results["interrupted"], true, "{results}");
-    // The store did nothing wrong.
+    // An interrupted startup must not be blamed on the store.
     assert_eq!(results["verdict"]["liveness"]["problems"], json!([]));
     assert_eq!(code, Some(4), "{results}");
     lab.wait_until_no_process_is_left(Duration::from_secs(5));

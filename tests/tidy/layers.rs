@@ -33,7 +33,6 @@ struct Modules {
 }
 
 impl Modules {
-    /// Reads the crate whose sources are in `root`.
     fn read(root: &str) -> Modules {
         let mut modules = Modules::default();
         for (path, text) in sources() {

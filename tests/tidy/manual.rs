@@ -115,7 +115,7 @@ fn built_in_targets() -> String {
     table(header, TARGETS.iter().map(row))
 }
 
-/// Describes either the transactional or the single-object models that a checker supports.
+/// Describes which models a checker supports, among the transactional or the single-object models.
 fn supported(checker: &ModelKind, transactional: bool) -> String {
     let (yes, no): (Vec<_>, Vec<_>) = consistency::MODELS
         .iter()

@@ -203,7 +203,7 @@ impl<'a> Running<'a> {
     }
 }
 
-/// Whether a shard has unfinished runs. An open-ended shard counts as complete after one run.
+/// Whether a shard has unfinished runs. With an open-ended seed range, one run is enough.
 fn ended_early(part: &[Case], records: &Records) -> bool {
     let summary = Summary::of(part, records);
     !summary.complete() || !part.is_empty() && summary.ended() == 0

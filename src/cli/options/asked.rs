@@ -9,7 +9,7 @@ use super::PlanOptions;
 #[derive(Clone, Default)]
 pub struct GivenArgs(pub Vec<String>);
 
-/// Adds no options. It only inspects the other fields of `PlanOptions`.
+/// Defines no options. `GivenArgs` only records which of the other `PlanOptions` were given.
 impl Args for GivenArgs {
     fn augment_args(command: Command) -> Command {
         command

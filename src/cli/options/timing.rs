@@ -35,12 +35,12 @@ const USUAL: Times = Times {
 };
 
 impl TimingOptions {
-    /// Chooses the durations. `in_turn` is the number of fault kinds that take turns. `notices` is
-    /// the time that the target needs to detect a failure. Faults must last at least that long, or
-    /// the target would not notice them.
+    /// Chooses the durations of the faults, the gaps and the load. `in_turn` is the number of fault
+    /// kinds, which are injected one after another. `notices` is the time that the target needs to
+    /// detect a failure; a shorter fault would go unnoticed.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
-        // Generated durations differ from their mean by up to 40%.
+        // The longest time needed to inject each kind once. A duration can exceed its mean by 40%.
         let all = |fault: Duration, calm: Duration| {
             (fault + calm).mul_f64(1.4) * in_turn.try_into().unwrap_or(u32::MAX)
         };

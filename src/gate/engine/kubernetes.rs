@@ -197,7 +197,7 @@ fn get(what: &[&str]) -> Result<Value, String> {
     serde_json::from_str(&text).map_err(|error| format!("kubectl get {}: {error}", what.join(" ")))
 }
 
-/// Builds a pod's shell script. If the job has a volume claim, a replacement pod resumes the shard.
+/// Builds a pod's shell script. A replacement pod resumes the shard if the store is on a volume.
 fn script(job: &Job) -> String {
     let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
     let count = job.resources.count();

@@ -19,7 +19,6 @@ const GAP: f64 = 46.0;
 /// Space between the arrows that curve around the right side.
 const LANE: f64 = 26.0;
 
-/// The edges of a finding as a graph.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cycle {
     title: String,

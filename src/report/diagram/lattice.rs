@@ -71,7 +71,7 @@ impl Standing {
         (!standing.drawn.is_empty()).then_some(standing)
     }
 
-    /// Adds one group of models: transactional or single-object.
+    /// Adds either all transactional models or all single-object models to the diagram.
     fn draw(&mut self, transactional: bool) {
         let models = MODELS.iter().map(|kind| kind.model);
         let group = models.filter(|model| model.is_transactional() == transactional);

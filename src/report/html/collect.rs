@@ -1,4 +1,4 @@
-//! Collects timeline bars from a streamed history, up to a memory limit.
+//! Turns a streamed history into timeline bars, one per call, up to a memory limit.
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::history::events::{FaultWindow, Phase, Timeline};
@@ -20,7 +20,7 @@ pub const COLLECTED_TEXT_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Default)]
 pub struct Collector {
-    /// Covers all calls, including calls that get no bar.
+    /// A summary of every call, including the calls that get no bar.
     survey: Survey,
     bars: Vec<Bar>,
     texts: Texts,
@@ -145,7 +145,7 @@ impl Collector {
         let lanes = lanes::assign(&mut self.bars, &self.texts);
         let failures = report.map(|report| failures::of(report, &self.bars));
         let linearizations = report.map(|report| linearizations::of(report, &self.bars));
-        // Call numbers equal bar positions only if every call was collected.
+        // `telling` returns call numbers, which match bar positions only if every call has a bar.
         let telling = if self.bars.len() == calls.len() && !is_untimed {
             self.survey.telling()
         } else {

@@ -25,7 +25,7 @@ struct Document<'a> {
     /// The time at the right edge of the timeline, relative to `origin`.
     end: i64,
     texts: Vec<&'a str>,
-    /// The node of each lane, as an index into `texts`. A text index of -1 always means "absent".
+    /// For each timeline row, its node as an index into `texts`. Index -1 always means "absent".
     lanes: Vec<i64>,
     ops: Columns,
     faults: Vec<FaultData<'a>>,
@@ -41,7 +41,7 @@ struct Document<'a> {
     clocks: BTreeMap<&'a str, Readings>,
 }
 
-/// Each column has one entry per bar.
+/// The calls on the timeline. Each column has one entry per call, which is drawn as a bar.
 #[derive(Default, Serialize)]
 struct Columns {
     /// Delta from the previous bar's start.
@@ -110,7 +110,7 @@ struct FailureData<'a> {
 /// A linearization point.
 #[derive(Serialize)]
 struct Point {
-    /// Identifies the linearization. Its points are stored consecutively.
+    /// Identifies the linearization that this point belongs to. Its points are adjacent.
     object: u32,
     op: u32,
     at: i64,
@@ -132,8 +132,8 @@ struct Encoder<'a> {
     window: &'a Window,
     origin: i64,
     end: i64,
-    /// Maps old ids to new ids. Texts, lanes and rows are renumbered, because the page omits
-    /// everything outside the window.
+    /// Maps the picture's text ids to the page's text ids. The page holds only the calls in
+    /// `window`, so texts, lanes and bars are all renumbered.
     texts: FxHashMap<TextId, i64>,
     used: Vec<&'a str>,
     lanes: HashMap<u32, u32>,
@@ -292,7 +292,7 @@ impl<'a> Encoder<'a> {
         gaps
     }
 
-    /// The position of a bar in the columns, if it is in the window.
+    /// Converts a position in `Picture::ops` to a position in the columns. `None` if not shown.
     fn row(&self, row: u32) -> Option<u32> {
         let mut before = 0;
         for range in &self.window.rows {

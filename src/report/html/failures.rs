@@ -16,7 +16,7 @@ pub const FAILURE_OPS_MAX: usize = 64;
 const STATES_MAX: usize = 32;
 const STATE_CHARS_MAX: usize = 100;
 
-/// One failure per finding, in report order.
+/// Creates one [`Failure`] per finding, in report order.
 pub fn of(report: &Report, bars: &[Bar]) -> Vec<Failure> {
     let rows = rows(report, bars);
     let failure = |finding: &Finding| failure(finding, &rows);

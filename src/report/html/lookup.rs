@@ -19,8 +19,8 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// The number of calls to show for a longer run. Calls cited by findings may exceed this limit.
-/// With this limit, a million-call run takes about a tenth as long to render as to analyze.
+/// The number of calls to show for a longer run. Calls cited by findings may exceed this limit. At
+/// this limit, rendering a million-call run takes about a tenth as long as analyzing it.
 const CHOSEN_MAX: usize = 10_000;
 /// How many events to read past a range of invocations in search of their completions.
 const TAIL_OPS: u64 = 100;
@@ -153,7 +153,7 @@ fn line_before(file: &mut File, index: u64) -> io::Result<u64> {
         lines.read_until(b'\n', &mut line)?;
         match serde_json::from_slice::<Numbered>(&line) {
             Ok(found) if found.index <= index => low = middle + torn,
-            // If `high` cuts the line short, assume that the line comes after event `index`.
+            // The line comes after event `index`, or was cut off at `high`. Search the first half.
             _ => high = middle,
         }
     }

@@ -6,7 +6,7 @@ use super::sightings::{ClockReading, LeaderInterval};
 use super::texts::{TextId, Texts};
 use super::tracks::Tracks;
 
-/// A history as bars in lanes, with its faults and findings.
+/// A history as a timeline: one bar per call, arranged in rows (lanes), plus faults and findings.
 #[derive(Debug, Default)]
 pub struct Picture {
     pub clock: Clock,

@@ -5,7 +5,7 @@ use faultbench_checkers::{Op, Process, Value};
 
 use super::texts::clipped;
 
-/// Maximum number of bands of each kind.
+/// The maximum number of bands of each kind. A band is an interval drawn on the timeline.
 pub const BANDS_MAX: usize = 1000;
 pub const BAND_CHARS_MAX: usize = 200;
 const READINGS_MAX: usize = 20_000;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::picture::Picture;
 
-/// Sorted, disjoint ranges of bars.
+/// The bars that the page shows, as sorted, disjoint ranges of positions in [`Picture::ops`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Window {
     pub rows: Vec<Range<u32>>,
@@ -13,8 +13,8 @@ pub struct Window {
 }
 
 impl Window {
-    /// Selects all failing and notable bars, then adds their neighbours up to `bars_max`. If no bar
-    /// is failing or notable, selects the start of the history.
+    /// Selects the bars in findings and the notable bars ([`Picture::telling`]), then adds their
+    /// neighbours up to `bars_max`. If there are no such bars, selects the start of the history.
     pub fn around_notable(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
         let telling = telling(picture, bars_max);
@@ -48,7 +48,8 @@ fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
     rows
 }
 
-/// Surrounds each row with as many neighbours as `rows_max` allows. All of `rows` are always kept.
+/// Widens each position in `rows` to a range, by the largest margin that keeps the total within
+/// `rows_max`. The positions in `rows` are always included.
 pub fn widest(rows: &[u32], count: u32, rows_max: usize) -> Vec<Range<u32>> {
     // A wider margin never selects fewer rows, so we can binary-search for the margin.
     let (mut fits, mut fails) = (0, count);

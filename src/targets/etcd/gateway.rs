@@ -16,7 +16,6 @@ use crate::targets::http::{Http, HttpError};
 use crate::targets::outcomes::{in_doubt, unavailable};
 use crate::targets::seat::ClientLocation;
 
-/// A client of one etcd node.
 pub struct Gateway {
     http: Http,
     server: SocketAddr,

@@ -82,7 +82,7 @@ impl Kv {
                 let puts = keys
                     .iter()
                     .map(|key| gateway::put(key, &balance.to_string()));
-                // If any account exists, an earlier attempt has already opened every account.
+                // Ignore a failed condition: it means that an earlier attempt opened all accounts.
                 match self.commit(absent, puts.collect()).await {
                     Ok(_) => Outcome::Ok(None),
                     Err(refusal) => refusal.outcome(call),

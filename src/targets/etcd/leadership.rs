@@ -19,7 +19,6 @@ const NO_LEADER: &str = "0";
 /// The time limit for confirming the leader. An isolated node can never confirm the leader.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(400);
 
-/// The leader's member id and term.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leadership {
     /// The id of the member that answered.

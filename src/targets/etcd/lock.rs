@@ -125,9 +125,9 @@ impl Lock {
         }
     }
 
-    /// Declines the release of a lock that this client does not hold. Queries the store first,
-    /// because a declined operation counts as evidence of availability. The query must time out
-    /// before the runner does. Otherwise, the runner would drop this client and any lock it holds.
+    /// Declines the release of a lock that this client does not hold. A declined operation counts
+    /// as served, so first check that the store answers. That check must time out before the
+    /// operation does, or the runner would drop this client and any other lock it holds.
     async fn not_held(&mut self, lock: i64) -> Outcome {
         let request = json!({ "key": self.name(lock) });
         let lost = until_lost(self.held.as_ref());
@@ -189,7 +189,6 @@ fn gateway_of(seat: &ClientLocation) -> Gateway {
     Gateway::new(seat.clone(), seat.server())
 }
 
-/// Renews one lease.
 struct Keeper {
     gateway: Gateway,
     request: Json,

@@ -10,8 +10,8 @@ use nix::unistd::geteuid;
 
 use super::CLIENTS;
 
-/// How many temporary directories to try. They are numbered instead of named after the user,
-/// because every user is root inside a sandbox.
+/// How many fallback directories (`faultbench-clients-N`) to try in the temporary directory. They
+/// are numbered, because a user name would not be unique: in a sandbox, every user is root.
 const FALLBACKS_MAX: usize = 64;
 
 /// Unpacks the clients if necessary, and returns their directory.
@@ -48,7 +48,7 @@ fn unpack_below(base: &Path) -> io::Result<PathBuf> {
     if !found.is_dir() || found.uid() != geteuid().as_raw() || found.mode() & 0o077 != 0 {
         return Err(io::Error::other("the directory is not private"));
     }
-    // Different versions of faultbench may run at the same time.
+    // Name the directory after its contents, because different faultbench versions may run at once.
     let mut version = DefaultHasher::new();
     CLIENTS.hash(&mut version);
     let dir = base.join(format!("{:016x}", version.finish()));

@@ -25,8 +25,8 @@ const EXTEND: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
 
 const RENEWALS_PER_LEASE: u32 = 3;
 
-/// The timeout for releasing a lock that the client does not hold. This must be shorter than the
-/// runner's timeout. Otherwise, the runner could drop a client that holds a different lock.
+/// The timeout for releasing a lock that the client does not hold. It must be shorter than the
+/// operation timeout, or the runner could drop the client while it holds a different lock.
 const ASK_WITHIN: Duration = Duration::from_millis(400);
 
 /// A client's lock state. A client holds at most one lock at a time.
@@ -51,7 +51,6 @@ impl Locks {
         }
     }
 
-    /// Acquires or releases a lock.
     pub async fn call(&mut self, seat: &ClientLocation, redis: &mut Wire, call: &Call) -> Outcome {
         let made = match call {
             Call::Acquire { lock } => self.acquire(seat, redis, *lock).await,
@@ -145,7 +144,6 @@ async fn until_lost(held: Option<&Held>) {
     }
 }
 
-/// Renews one lock.
 struct Keeper {
     seat: ClientLocation,
     server: SocketAddr,

@@ -65,7 +65,6 @@ pub enum Reply {
 /// A command name or argument.
 pub type Word<'a> = &'a (dyn Display + Sync);
 
-/// Encodes a command.
 pub fn command(words: &[Word<'_>]) -> String {
     let mut sent = format!("*{}\r\n", words.len());
     for word in words {

@@ -10,7 +10,6 @@ use crate::targets::outcomes::{declined, unsupported};
 
 const COUNTER: i64 = 0;
 
-/// Runs operations on a connection.
 pub struct Calls<'a> {
     pub connection: &'a mut dyn Connection,
     pub dialect: &'a dyn Dialect,

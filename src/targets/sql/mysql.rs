@@ -54,7 +54,7 @@ impl Dialect for Mysql {
         format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")
     }
 
-    /// Ignores the client's location, because MySQL clients always run on the client network.
+    /// Connects directly, not through `seat`: MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
         seat: &'a ClientLocation,

@@ -49,7 +49,6 @@ impl From<TryGetError> for Problem {
     }
 }
 
-/// A connection to one server.
 pub struct Wire(Stream);
 
 impl Wire {

@@ -152,7 +152,7 @@ impl Tree {
 
     async fn make_empty(&mut self, path: &str) -> Result<Znode, Problem> {
         match self.create(path, EMPTY.to_owned()).await {
-            // If another client has already written to the list, the version check will fail.
+            // Assume an empty list. If another client wrote to it, the version check will fail.
             Ok(()) | Err(Problem::Code(NODE_EXISTS)) => Ok(Znode {
                 data: EMPTY.to_owned(),
                 version: 0,

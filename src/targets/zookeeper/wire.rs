@@ -208,7 +208,6 @@ impl Session {
         }
     }
 
-    /// Whether the session is believed to be usable.
     pub fn is_open(&self) -> bool {
         !self.has_ended
     }

@@ -141,7 +141,7 @@ impl Ends {
     }
 
     fn loses_in_a_row(&self) {
-        // The kernel drops groups of 4 packets, each group independently.
+        // The kernel fabric imitates bursts by dropping whole groups of 4 packets.
         let arrived = self.loses("loss=30%x6", 400..=800);
         let follows = |two: &[Vec<u8>]| two[1][0] == (two[0][0] + 1) % BATCH;
         let rows = arrived.windows(2).filter(|two| !follows(two)).count();
@@ -211,7 +211,7 @@ impl Ends {
         for _ in 0..11 {
             self.receive();
         }
-        // 1250 bytes take 10 ms. The kernel delays the next packet by that time.
+        // At 1 Mbit/s, a 1250-byte packet delays the next by 10 ms, and 11 packets have 10 gaps.
         assert!(start.elapsed() >= Duration::from_millis(100));
         self.fabric.lift(imposed);
         let counted = self.fabric.counters(N1_TO_N2).since(&before);
@@ -223,7 +223,7 @@ impl Ends {
     }
 
     fn cut_drops_queued_packets(&self) {
-        // A packet takes 40 ms.
+        // At this rate, each 1250-byte packet takes 40 ms to send.
         let slow = self
             .fabric
             .impose(&[N1_TO_N2], &conditions("rate=250kbit"))

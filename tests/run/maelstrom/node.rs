@@ -37,7 +37,7 @@ pub fn serve(mode: String) -> ! {
         nix::unistd::alarm::set(3600);
     }
     if mode == "counter" {
-        // The history then starts near 1.4e9 ns, which could be mistaken for Unix time in seconds.
+        // Start the history near 1.4e9 ns, which must not be mistaken for Unix time in seconds.
         std::thread::sleep(Duration::from_millis(1400));
     }
     let saved = std::fs::read("updates").map(|bytes| serde_json::from_slice(&bytes).unwrap());
