@@ -6,6 +6,7 @@
 
 use futures_util::future::BoxFuture;
 use std::io;
+use std::sync::Once;
 use std::time::Duration;
 
 use faultbench_workloads::{Call, Outcome};
@@ -23,8 +24,8 @@ pub struct Program {
     seat: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
-    /// The `node` field of the last answer. Kept here because an `info` answer drops `running`.
-    contacted: Json,
+    /// The node that the last answer named.
+    contacted: Option<NodeId>,
     /// The id of the next call.
     next: u64,
 }
@@ -34,8 +35,6 @@ struct Running {
     output: BufReader<Box<dyn tokio::io::AsyncRead + Send + Unpin>>,
     /// Whether the program reported a lost lock during an operation.
     has_lost_lock: bool,
-    /// The `node` field of the last answer.
-    contacted: Json,
     /// Kills the program when dropped.
     _life: Box<dyn Send>,
 }
@@ -50,11 +49,8 @@ struct Answer {
     value: Option<Json>,
     #[serde(default)]
     error: String,
-}
-
-/// The optional part of an answer that names the node that received the call.
-#[derive(Deserialize)]
-struct Origin {
+    /// The name or address of the node that received the call.
+    #[serde(default)]
     node: Json,
 }
 
@@ -82,7 +78,7 @@ impl Program {
             seat,
             command,
             running: None,
-            contacted: Json::Null,
+            contacted: None,
             next: 0,
         }
     }
@@ -98,13 +94,12 @@ impl Program {
             input,
             output: BufReader::new(output),
             has_lost_lock: false,
-            contacted: Json::Null,
             _life: life,
         })
     }
 
     async fn exchange(&mut self, call: &Call) -> Outcome {
-        self.contacted = Json::Null;
+        self.contacted = None;
         let running = match self.running.take() {
             Some(running) => running,
             None => match self.start() {
@@ -117,21 +112,37 @@ impl Program {
         let id = self.next;
         self.next += 1;
         let running = self.running.insert(running);
-        let outcome = running.ask(id, call).await;
-        self.contacted = running.contacted.take();
+        let (outcome, node) = running.ask(id, call).await;
+        self.contacted = self.node_named(&node);
         if !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_)) {
             self.running = None;
         }
         outcome
     }
+
+    /// Resolves the `node` field of an answer. Warns once if the field names no node.
+    fn node_named(&self, node: &Json) -> Option<NodeId> {
+        static WARNING: Once = Once::new();
+        let found = node.as_str().and_then(|named| {
+            let mut nodes = NodeId::all(self.seat.addresses.len());
+            let by_address = self.seat.node_at(named.split(':').next()?);
+            by_address.or_else(|| nodes.find(|node| node.to_string() == named))
+        });
+        if found.is_none() && !node.is_null() {
+            WARNING.call_once(|| {
+                tracing::warn!(
+                    "the client answered with \"node\": {node}, which is not a node's name or \
+                     address, so findings name the client's own node. Use a name such as \"n2\""
+                );
+            });
+        }
+        found
+    }
 }
 
 impl Client for Program {
     fn contacted(&self) -> Option<NodeId> {
-        let named = self.contacted.as_str()?;
-        let by_name =
-            || NodeId::all(self.seat.addresses.len()).find(|node| node.to_string() == named);
-        self.seat.node_at(named.split(':').next()?).or_else(by_name)
+        self.contacted
     }
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
@@ -178,13 +189,15 @@ impl Client for Program {
 }
 
 impl Running {
-    async fn ask(&mut self, id: u64, call: &Call) -> Outcome {
+    /// Returns the outcome, and the answer's `node` field.
+    async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Json) {
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
         if let Some(key) = call.key() {
             request["key"] = json::of(&key);
         }
         if let Err(error) = self.send(&request).await {
-            return Outcome::ClientEnded(format!("cannot write to the client's stdin: {error}"));
+            let how = format!("cannot write to the client's stdin: {error}");
+            return (Outcome::ClientEnded(how), Json::Null);
         }
         let mut line = Vec::new();
         let mut read = self.output.read_until(b'\n', &mut line).await;
@@ -196,16 +209,13 @@ impl Running {
         // The program may exit in the middle of a line.
         if read.is_err() || !line.ends_with(b"\n") {
             let how = format!("the client ended without an answer to {request}");
-            return Outcome::ClientEnded(how);
+            return (Outcome::ClientEnded(how), Json::Null);
         }
         let line = String::from_utf8_lossy(&line);
-        if let Ok(Origin { node }) = serde_json::from_str(&line) {
-            self.contacted = node;
-        }
         parse_answer(id, call, &line).unwrap_or_else(|problem| {
             let line: String = line.trim_end().chars().take(QUOTED_CHARS_MAX).collect();
             let how = format!("the client answered {request} with {line}: {problem}");
-            Outcome::ClientBroken(how)
+            (Outcome::ClientBroken(how), Json::Null)
         })
     }
 
@@ -237,14 +247,14 @@ fn says_lost(line: &[u8]) -> bool {
     serde_json::from_slice::<Json>(line).is_ok_and(|said| said["type"] == "lost")
 }
 
-fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
+fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), String> {
     let answer: Answer = serde_json::from_str(line).map_err(|error| {
         format!("a valid answer looks like {{\"id\":{id},\"type\":\"ok\"}} (parse error: {error})")
     })?;
     if answer.id != id {
         return Err(format!("its id must be {id}, as in the request"));
     }
-    Ok(match answer.kind {
+    let outcome = match answer.kind {
         Kind::Ok => {
             let value = answer.value.as_ref().map(json::value);
             let returned = match value {
@@ -258,7 +268,8 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<Outcome, String> {
         Kind::Fail if answer.error.starts_with("unavailable") => unavailable(answer.error),
         Kind::Fail => declined(answer.error),
         Kind::Info => Outcome::Info(answer.error),
-    })
+    };
+    Ok((outcome, answer.node))
 }
 
 #[cfg(test)]
@@ -268,7 +279,7 @@ mod tests {
     use super::*;
 
     fn outcome(call: &Call, line: &str) -> Outcome {
-        parse_answer(1, call, line).unwrap()
+        parse_answer(1, call, line).unwrap().0
     }
 
     #[test]
@@ -296,7 +307,6 @@ mod tests {
             input: Box::new(input),
             output: BufReader::new(Box::new(output.0)),
             has_lost_lock: false,
-            contacted: Json::Null,
             _life: Box::new(()),
         };
         let lost = b"{\"type\": \"lost\"}\n";
@@ -306,7 +316,7 @@ mod tests {
         output.1.write_all(lost).await.unwrap();
         let declined = b"{\"id\":1,\"type\":\"fail\",\"error\":\"not held\"}\n";
         output.1.write_all(declined).await.unwrap();
-        let answer = program.ask(1, &Call::Release { lock: 1 }).await;
+        let (answer, _) = program.ask(1, &Call::Release { lock: 1 }).await;
         assert_eq!(answer, super::declined("not held"));
         program.until_lock_lost().await;
     }
