@@ -74,28 +74,24 @@ impl Context<'_> {
                     label: label.map(str::to_owned),
                     wrong: indices.iter().any(|index| wrong.contains(index)),
                     steps: relevant_steps(operation, finding),
+                    notes: notes(operation, finding),
                     ..operation.clone()
                 });
             }
         }
-        note_missing_element(&mut explanation.operations, finding);
-        if let Some(circumstance) = self.circumstance(&explanation.operations)
-            && let Some(cause) =
-                glossary::usual_cause(&format!("{} {circumstance}", explanation.title))
-        {
-            explanation.cause = Some(cause.to_owned());
+        let subjects = subjects(&explanation.operations, finding);
+        let title = &explanation.title;
+        let mut circumstances = self.circumstances(&subjects).into_iter();
+        let cause = circumstances.find_map(|it| glossary::usual_cause(&format!("{title} {it}")));
+        explanation.cause = cause.map(str::to_owned).or(explanation.cause);
+        let wrong = || subjects.iter().filter(|op| op.wrong);
+        if let Some(nodes) = nodes(wrong()) {
+            explanation.title += &match wrong().next_back().and_then(|op| self.forwarded_to(op)) {
+                Some(leader) => format!(" via {nodes} (leader: {leader})"),
+                None => format!(" on {nodes}"),
+            };
         }
-        if let Some(nodes) = nodes(explanation.operations.iter().filter(|op| op.wrong)) {
-            explanation.title += &format!(" on {nodes}");
-        }
-        // A failed check has a time but no operations.
-        let moment = [Operation {
-            begin_ns: finding.time,
-            ..Operation::default()
-        }];
-        let is_check = finding.details["check"].is_string();
-        let operations = if is_check { &moment[..] } else { &explanation.operations };
-        if let Some(fault) = self.fault_sentence(operations, finding.time) {
+        if let Some(fault) = self.fault_sentence(&subjects, finding.time) {
             explanation.text += &format!(" {fault}");
         }
         explanation
@@ -133,15 +129,43 @@ impl Explanation {
     }
 }
 
-/// Names the element that a read of a set missed, because a shortened answer cannot show the gap.
-fn note_missing_element(operations: &mut [Operation], finding: &Finding) {
-    let Some(read) = finding.details["missing_read"].as_u64() else {
-        return;
-    };
-    for operation in operations.iter_mut().filter(|op| op.indices[1] == read) {
-        let element = operations::cell(&finding.details["element"]);
-        operation.steps[0].1 += &format!(" ({element} is missing)");
+/// The operations, each attributed to the node that it says something about.
+fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
+    // A failed check has a time but no operations.
+    if finding.details["check"].is_string() {
+        return vec![Operation {
+            begin_ns: finding.time,
+            ..Operation::default()
+        }];
     }
+    let mut subjects = operations.to_vec();
+    for op in &mut subjects {
+        if let Some(node) = finding.reported_node(op.indices[1]) {
+            op.node = Some(operations::cell(node));
+        }
+    }
+    subjects
+}
+
+/// Pairs each of the finding's remarks on this operation with the call that it describes.
+fn notes(operation: &Operation, finding: &Finding) -> Vec<(String, String)> {
+    let [first, last] = operation.indices;
+    let mut notes: Vec<(String, String)> = Vec::new();
+    for (key, text) in finding.notes(first).chain(finding.notes(last)) {
+        let call = match key {
+            Some(key) => format!("read key {}", operations::cell(key)),
+            None => operation.steps[0].0.clone(),
+        };
+        let mut reads = operation.steps.iter().filter(|step| step.0 == call);
+        // If repeated reads of a key differ, the remark may be true of only one of them.
+        let is_clear = reads
+            .next()
+            .is_some_and(|one| reads.all(|other| other == one));
+        if is_clear && notes.iter().all(|note| note.0 != call) {
+            notes.push((call, operations::cell(text)));
+        }
+    }
+    notes
 }
 
 /// Keeps a transaction's steps on keys that the finding mentions, and collapses the other steps.

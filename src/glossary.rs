@@ -54,7 +54,8 @@ pub fn anomaly_name(typed: &str) -> Result<String, String> {
 
 /// The usual cause of the finding with this title. Only the most common findings have an entry.
 pub fn usual_cause(title: &str) -> Option<&'static str> {
-    rows("finding").find_map(|[name, cause]| (name == title).then_some(cause))
+    let matches = |titles: &str| titles.split("`, `").any(|it| it == title);
+    rows("finding").find_map(|[titles, cause]| matches(titles).then_some(cause))
 }
 
 pub fn model(model: Model) -> Entry {

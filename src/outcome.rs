@@ -23,6 +23,7 @@ use crate::report::sentence;
 use crate::results::{RESULTS_VERSION, Results, Times};
 use crate::runner::RunFacts;
 use crate::store::RunDir;
+use crate::targets;
 use crate::verdict::{self, VerdictInputs, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
@@ -171,6 +172,17 @@ pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, S
     Ok(results)
 }
 
+/// The duration of a built-in target's leases. A custom target's `lease` may mean something else.
+fn lease_s(setting: &Setting) -> Option<String> {
+    let name = Some(&setting.target).filter(|name| targets::is_built_in(name))?;
+    let default = targets::describe(name)
+        .ok()?
+        .options
+        .remove("lease")?
+        .default;
+    Some(setting.options.get("lease").cloned().unwrap_or(default))
+}
+
 /// Adds nodes, faults and operations to the findings. Also records which weaker models still hold.
 fn explain(dir: &RunDir, results: &mut Results) {
     let verdict_bytes = results.sentence.len() - sentence::evidence(results).len();
@@ -188,6 +200,13 @@ fn explain(dir: &RunDir, results: &mut Results) {
         .flatten()
         .map_while(Result::ok);
     results.explanations = context.explain(&report.findings, history);
+    for explanation in &mut results.explanations {
+        if explanation.anomaly == "two-holders"
+            && let Some(seconds) = lease_s(&results.setting)
+        {
+            explanation.text += &format!(" A lock expires after {seconds} s without renewal.");
+        }
+    }
     if report.validity == Validity::Invalid
         && report.claims.len() <= 1
         && !report.failed_a_command()

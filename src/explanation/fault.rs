@@ -3,12 +3,14 @@
 use faultbench_checkers::history::events::FaultWindow;
 
 use super::Context;
-use super::operations::{Operation, cell};
+use super::operations::{Operation, cell, shortened};
 use crate::node::NodeId;
 use crate::runner::faults::FaultRecord;
 
 /// The maximum number of faults to name in one sentence.
 const FAULTS_MAX: usize = 2;
+/// The maximum length of a fault's description. Recorded histories may have very long ones.
+const FAULT_CHARS_MAX: usize = 160;
 
 impl Context<'_> {
     /// Names the most relevant fault. Faults after `detected_ns` are irrelevant. Returns `None` if
@@ -33,7 +35,7 @@ impl Context<'_> {
                 let call = op
                     .label
                     .clone()
-                    .unwrap_or_else(|| format!("\"{}\"", op.steps[0].0));
+                    .unwrap_or_else(|| format!("the call \"{}\"", op.steps[0].0));
                 let (cut_off, time) = (self.cut_off(op, window), time(window));
                 return Some(format!("During {call}, {cut_off} (partition, {time})."));
             }
@@ -69,36 +71,65 @@ impl Context<'_> {
             ));
         }
         let earlier = windows.iter().filter(|window| window.begin < whole.0);
-        let when = format!("The problem showed at {:.2} s", whole.1 as f64 / 1e9);
+        let when = format!("the problem appeared at {:.2} s", whole.1 as f64 / 1e9);
         match earlier.max_by_key(|window| window.end) {
             Some(window) => Some(format!(
-                "{when}, after a fault had ended: {}.",
+                "No fault was active when {when}. The previous fault was {}.",
                 describe(window)
             )),
-            None => (!windows.is_empty()).then(|| format!("{when}, before the first fault.")),
+            None => (!windows.is_empty())
+                .then(|| format!("No fault was involved: {when}, before the first fault.")),
         }
     }
 
-    /// A circumstance that changes a finding's usual cause. The glossary lists the causes.
-    pub(super) fn circumstance(&self, operations: &[Operation]) -> Option<&'static str> {
-        let wrong = operations.iter().rfind(|op| op.wrong)?;
-        if self.isolation(wrong).is_some() {
-            return Some("on an isolated node");
-        }
+    /// Circumstances that may change a finding's usual cause, most specific first. The glossary
+    /// lists the causes.
+    pub(super) fn circumstances(&self, operations: &[Operation]) -> Vec<String> {
+        let Some(wrong) = operations.iter().rfind(|op| op.wrong) else {
+            return Vec::new();
+        };
         // The call before the wrong answer shows the value that the wrong answer missed.
         let missed = operations
             .iter()
-            .rfind(|op| op.indices < wrong.indices && op.end_ns.is_some())?;
-        if self.isolation(missed).is_some() {
-            return Some("after a call to an isolated node");
-        }
-        let between = (missed.begin_ns?, wrong.begin_ns?);
+            .rfind(|op| op.indices < wrong.indices && op.end_ns.is_some());
+        let since_missed = missed.and_then(|op| op.begin_ns.zip(wrong.end_ns));
         let windows = self.statistics.windows.iter();
-        windows
-            .filter(|window| overlaps(window, between))
-            .filter_map(|window| self.record(window))
-            .any(|fault| contains(&fault.stopped, wrong.node.as_deref()))
-            .then_some("on a node that was stopped")
+        let windows = windows.filter(|it| since_missed.is_some_and(|span| overlaps(it, span)));
+        let was_stopped = windows
+            .clone()
+            .any(|it| self.stops(it, wrong.node.as_deref()));
+        let missed_was_isolated = missed.is_some_and(|op| self.isolation(op).is_some());
+        [
+            (self.isolation(wrong).is_some(), "on an isolated node"),
+            (missed_was_isolated, "after a call to an isolated node"),
+            (was_stopped, "on a node that was stopped"),
+        ]
+        .into_iter()
+        .filter(|(applies, _)| *applies)
+        .map(|(_, circumstance)| circumstance.to_owned())
+        .chain(windows.map(|window| format!("under a {} fault", window.family)))
+        .collect()
+    }
+
+    /// The leader, if `op` is a write that its node probably just passed on to that leader.
+    pub(super) fn forwarded_to(&self, op: &Operation) -> Option<&str> {
+        let (node, leader) = (op.node.as_deref()?, self.leader_at(op.begin_ns?)?);
+        let separates = |window: &FaultWindow| {
+            self.stops(window, Some(leader))
+                || self.isolates(window, Some(node)) != self.isolates(window, Some(leader))
+        };
+        let mut active = self
+            .statistics
+            .windows
+            .iter()
+            .filter(|it| is_during(it, op));
+        let is_write = op.steps.iter().all(|(_, answer)| answer == "ok");
+        (is_write && node != leader && !active.any(separates)).then_some(leader)
+    }
+
+    fn stops(&self, window: &FaultWindow, node: Option<&str>) -> bool {
+        self.record(window)
+            .is_some_and(|fault| contains(&fault.stopped, node))
     }
 
     fn record(&self, window: &FaultWindow) -> Option<&FaultRecord> {
@@ -137,7 +168,7 @@ impl Context<'_> {
                 format!("the leader {node} was cut off from the majority")
             }
             Some(leader) if self.isolates(window, Some(leader)) => {
-                format!("{node} was cut off from the majority")
+                format!("{node} and the leader {leader} were cut off from the majority")
             }
             Some(leader) if self.leader_at(window.begin) == Some(node) => {
                 format!("the old leader {node} was cut off from the new leader {leader}")
@@ -156,20 +187,33 @@ impl Context<'_> {
                 " When the fault ended, the clocks jumped {way}to the correct time."
             ));
         }
-        let leader = self.leader_at(wrong.begin_ns?)?;
+        let (node, begin) = (wrong.node.as_deref()?, wrong.begin_ns?);
+        if self.forwarded_to(wrong).is_some() {
+            return Some(format!(
+                " {node} probably just forwarded the call to the leader."
+            ));
+        }
+        let is_active = is_during(window, wrong);
+        let is_partition = self
+            .record(window)
+            .is_some_and(|it| it.family == "partition");
+        let mut note = String::new();
+        if is_active && is_partition && !self.isolates(window, Some(node)) {
+            note += &format!(" {node} could still reach a majority.");
+        }
         // A call that began before the fault cannot have followed a takeover during the fault.
-        let start = window.begin.min(wrong.begin_ns?);
-        let node = wrong.node.as_deref()?;
-        let is_write = wrong.steps.iter().all(|(_, answer)| answer == "ok");
-        Some(if is_write && node != leader {
-            format!(
-                " {node} may only have forwarded the call to {leader}, the leader at that time."
-            )
-        } else if self.leader_at(start).is_none_or(|first| first == leader) {
-            format!(" {leader} was the leader.")
-        } else {
-            format!(" {leader} had taken over as the leader.")
-        })
+        let first = self.leader_at(window.begin.min(begin));
+        note += &match self.leader_at(begin) {
+            None => String::new(),
+            Some(leader) if is_active && node != leader && self.stops(window, Some(leader)) => {
+                format!(" {node} answered while the leader {leader} was stopped.")
+            }
+            Some(leader) if first.is_some_and(|first| first != leader) => {
+                format!(" {leader} was the new leader.")
+            }
+            Some(leader) => format!(" {leader} was the leader."),
+        };
+        Some(note)
     }
 }
 
@@ -205,7 +249,7 @@ fn list<'a>(mut windows: impl Iterator<Item = &'a FaultWindow>) -> Option<String
 }
 
 fn describe(window: &FaultWindow) -> String {
-    let mut name = cell(&window.what);
+    let mut name = shortened(window.what.clone(), FAULT_CHARS_MAX);
     if !name.contains(&window.family) {
         name = format!("{} {name}", cell(&window.family));
     }

@@ -24,6 +24,9 @@ pub struct Operation {
     /// The name that the finding uses for this operation, such as "T1".
     pub label: Option<String>,
     pub wrong: bool,
+    /// Remarks such as "misses T1's write", each after the call in `steps` that it describes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<(String, String)>,
 }
 
 /// Finds the operations whose invocation or completion index is in `wanted`. Returns them in
@@ -66,8 +69,7 @@ impl Operation {
             process: cell(&first.process),
             node: node.map(cell),
             steps: transaction(first, last).unwrap_or_else(|| vec![single(first, last)]),
-            label: None,
-            wrong: false,
+            ..Operation::default()
         }
     }
 }
@@ -141,16 +143,20 @@ fn answer(last: &Op, result: Option<&Value>) -> String {
 /// Formats text from a history, escaping control characters. Long text is shortened in the middle,
 /// so that the newest elements at the end of a list stay visible.
 pub(super) fn cell(text: impl ToString) -> String {
-    let mut text = text.to_string();
+    shortened(text.to_string(), VALUE_CHARS_MAX)
+}
+
+/// Like [`cell`], with another length limit.
+pub(super) fn shortened(mut text: String, chars_max: usize) -> String {
     if text.contains(char::is_control) {
         text = text.escape_debug().to_string();
     }
     let chars: Vec<char> = text.chars().collect();
-    if chars.len() <= VALUE_CHARS_MAX {
+    if chars.len() <= chars_max {
         return text;
     }
-    let head = String::from_iter(&chars[..VALUE_CHARS_MAX / 4]);
-    let tail = String::from_iter(&chars[chars.len() - VALUE_CHARS_MAX / 2..]);
+    let head = String::from_iter(&chars[..chars_max / 4]);
+    let tail = String::from_iter(&chars[chars.len() - chars_max / 2..]);
     // Cut between words: half a number would look like another number.
     let head = head.rsplit_once(' ').map_or(&*head, |(whole, _)| whole);
     let tail = tail.split_once(' ').map_or(&*tail, |(_, whole)| whole);

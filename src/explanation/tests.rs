@@ -6,22 +6,31 @@ use faultbench_checkers::formats::{self, ReadOptions};
 use faultbench_checkers::history::events::{FaultWindow, Leader};
 use faultbench_checkers::statistics::Collector;
 
+use serde_json::{Value as Json, json};
+
 use super::*;
 use crate::faults::evidence::Evidence;
 use crate::node::NodeId;
 
 const SECOND: i64 = 1_000_000_000;
 
-/// A write on n1 from 2 to 3 s, a stale read on n3 from 6 to 7 s, and a call without an answer.
+/// A write on n1 from 2 to 3 s, a call without an answer, a stale read on n3 from 6 to 7 s, and a
+/// write on n2 from 7 to 8 s.
 const HISTORY: &str = r#"
 {:time 2000000000 :process 0 :node "n1" :type :invoke :f :txn :value [[:r 4 nil] [:w 3 9]]}
 {:time 3000000000 :process 0 :node "n1" :type :ok :f :txn :value [[:r 4 1] [:w 3 9]]}
 {:time 3000000000 :process 2 :node "n2" :type :invoke :f :cas :value [1 2]}
 {:time 6000000000 :process 1 :node "n3" :type :invoke :f :read :value nil}
-{:time 7000000000 :process 1 :node "n3" :type :ok :f :read :value nil}"#;
+{:time 7000000000 :process 1 :node "n3" :type :ok :f :read :value nil}
+{:time 7000000000 :process 3 :node "n2" :type :invoke :f :add :value 5}
+{:time 8000000000 :process 3 :node "n2" :type :ok :f :add :value 5}"#;
 
 /// Explains the stale read, given a partition that isolates node `minority`. The leader is n1.
 fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
+    explained_with(begin_s, end_s, minority, Json::Null)
+}
+
+fn explained_with(begin_s: i64, end_s: i64, minority: usize, details: Json) -> Explanation {
     let mut statistics = Collector::new().finish();
     statistics.leaders.push(Leader {
         node: "n1".into(),
@@ -53,7 +62,7 @@ fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
         summary: "summary".into(),
         ops: vec![0, 1, 2, 4],
         time: None,
-        details: serde_json::Value::Null,
+        details,
     };
     let history =
         formats::open(Box::new(Cursor::new(HISTORY)), "", ReadOptions::default()).unwrap();
@@ -92,17 +101,17 @@ fn the_fault_is_placed_in_time() {
             5,
             8,
             3,
-            "During \"read\", n3 was cut off from the leader n1 (partition, 5.00–8.00 s).",
+            "During the call \"read\", n3 was cut off from the leader n1 (partition, 5.00–8.00 s).",
         ),
         (
             5,
             8,
             2,
-            "Fault at the time: partition n1 (5.00–8.00 s). n1 was the leader",
+            "Fault at the time: partition n1 (5.00–8.00 s). n3 could still reach a majority. n1 was the leader",
         ),
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
         (4, 5, 2, "Fault between these calls"),
-        (0, 1, 3, "at 7.00 s, after a fault had ended: partition"),
+        (0, 1, 3, "at 7.00 s. The previous fault was partition"),
         (8, 9, 3, "before the first fault"),
         (1, 8, 1, "the leader n1 was cut off from the majority"),
     ] {
@@ -116,6 +125,41 @@ fn the_usual_cause_depends_on_which_node_was_isolated() {
     let cause = |isolated| explained(1, 8, isolated).cause.unwrap();
     assert!(cause(3).contains("its own copy"));
     assert!(cause(1).contains("the other nodes never receive"));
+}
+
+#[test]
+fn a_follower_is_not_blamed_for_a_write_that_it_forwarded() {
+    let lost = |isolated| explained_with(1, 9, isolated, json!({ "wrong": [6], "title": "Lost" }));
+    assert_eq!(lost(3).title, "Lost via n2 (leader: n1)");
+    assert!(lost(4).text.contains("n2 probably just forwarded the call"));
+    // A node that cannot reach the leader has answered by itself.
+    assert_eq!(lost(2).title, "Lost on n2");
+    assert_eq!(lost(1).title, "Lost on n2");
+}
+
+#[test]
+fn a_report_about_another_node_names_that_node() {
+    let details = json!({ "wrong": [4], "reported_nodes": { "4": "n5" } });
+    let explanation = explained_with(5, 8, 5, details);
+    assert_eq!(explanation.title, "Stale read on n5");
+    assert!(explanation.text.contains("n5 was cut off from the leader"));
+    assert_eq!(explanation.operations[2].node.as_deref(), Some("n3"));
+}
+
+#[test]
+fn a_note_goes_to_the_read_of_its_key() {
+    let note = |key| json!({ "notes": [{ "op": 1, "key": key, "text": "misses T2's write" }] });
+    let notes = |key| {
+        explained_with(5, 8, 3, note(key))
+            .operations
+            .remove(0)
+            .notes
+    };
+    assert_eq!(
+        notes("4"),
+        [("read key 4".into(), "misses T2's write".into())]
+    );
+    assert_eq!(notes("3"), []);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::explanation::operations::Operation;
 
 /// Marks an operation with a wrong answer.
 pub const WRONG: &str = "✗";
-const HEADINGS: [&str; 6] = ["", "time", "process", "node", "call", "answer"];
+const HEADINGS: [&str; 7] = ["", "time", "process", "node", "call", "answer", "note"];
 
 pub fn write(out: &mut String, explanation: &Explanation) {
     let _ = writeln!(
@@ -52,10 +52,12 @@ pub fn table(operations: &[Operation]) -> Vec<Vec<String>> {
             node,
         ];
         for (call, answer) in op.steps.iter().cloned() {
+            let note = op.notes.iter().find(|note| note.0 == call);
+            let note = note.map(|note| note.1.clone()).unwrap_or_default();
             rows.push(
                 std::mem::take(&mut head)
                     .into_iter()
-                    .chain([call, answer])
+                    .chain([call, answer, note])
                     .collect(),
             );
         }

@@ -170,16 +170,13 @@ fn still_holds(report: &Report) -> String {
             .filter_map(|name| name.as_str()),
     );
     let strongest = standing.or(claims(report, Validity::Valid)).strongest();
-    let (noun, verb) = if strongest.len() == 1 {
-        ("guarantee", "holds")
-    } else {
-        ("guarantees", "hold")
+    let names: Vec<&str> = strongest.into_iter().map(Model::name).collect();
+    let holds = match names.len() {
+        0 => return String::new(),
+        1 => "This guarantee still holds",
+        _ => "These guarantees still hold",
     };
-    let strongest: Vec<&str> = strongest.into_iter().map(Model::name).collect();
-    crate::names::joined(&strongest).map_or_else(String::new, |listed| {
-        let option = strongest.join(",");
-        format!(". The {noun} {listed} still {verb} (`--consistency {option}`)")
-    })
+    format!(". {holds}: `--consistency {}`", names.join(","))
 }
 
 /// The checked models that go beyond the target's promises.

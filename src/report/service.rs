@@ -22,8 +22,8 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
         (invoked, 0) => format!("{} of {invoked} calls served", all.served),
         // Never round up to 100 %.
         (invoked, _) => format!(
-            "served {:.1} % of the time, and spent the rest on {} of {invoked} calls that \
-             failed or timed out",
+            "served {:.1} % of the time; the remaining time went to calls that failed or timed \
+             out ({} of {invoked})",
             (100.0 * all.share()).min(99.9),
             invoked - all.served
         ),

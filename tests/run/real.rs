@@ -379,6 +379,6 @@ fn a_holder_keeps_its_lock_after_its_last_call() -> Outcome {
     plan["setting"]["origin"] = serde_json::json!({ "calls": 2 });
     fs::write(lab.path("plan.json"), plan.to_string()).unwrap();
     let run = lab.faultbench(&["replay", "plan.json"]);
-    assert!(run.stdout.contains("no lock was acquired twice"), "{run}");
+    assert!(run.stdout.starts_with("valid"), "{run}");
     Ok(())
 }

@@ -111,6 +111,17 @@ impl Finding {
         self
     }
 
+    /// Adds a remark, such as "misses T1's write", to the operation at `index`. In a transaction,
+    /// the remark belongs to the read of `key`.
+    pub(crate) fn with_note(mut self, index: u64, key: Option<String>, text: &str) -> Finding {
+        let note = serde_json::json!({ "op": index, "key": key, "text": text });
+        match self.details["notes"].as_array_mut() {
+            Some(notes) => notes.push(note),
+            None => self.details["notes"] = vec![note].into(),
+        }
+        self
+    }
+
     /// A plain-language name for the finding, such as "Stale read", if the checker set a title.
     pub fn title(&self) -> Option<&str> {
         self.details["title"].as_str()
@@ -132,6 +143,21 @@ impl Finding {
     /// The name that the summary uses for the operation at `index`, such as "T1".
     pub fn label(&self, index: u64) -> Option<&str> {
         self.details["labels"][index.to_string()].as_str()
+    }
+
+    /// The remarks on the operation at `index`. A remark on a transaction comes with the key of the
+    /// read that it describes.
+    pub fn notes(&self, index: u64) -> impl Iterator<Item = (Option<&str>, &str)> {
+        let notes = self.details["notes"].as_array().into_iter().flatten();
+        notes
+            .filter(move |note| note["op"] == index)
+            .filter_map(|note| Some((note["key"].as_str(), note["text"].as_str()?)))
+    }
+
+    /// The node that the operation at `index` reports on, if that node is not the one that
+    /// answered. For example, any node may report who the leader is.
+    pub fn reported_node(&self, index: u64) -> Option<&str> {
+        self.details["reported_nodes"][index.to_string()].as_str()
     }
 
     /// The indices in `ops`, followed by the indices of the minimal counterexample.

@@ -225,11 +225,7 @@ impl Bank {
         if difference == 0 {
             return;
         }
-        let what = format!(
-            "saw a total of {total} instead of {expected}: {} too {}",
-            difference.abs(),
-            if difference < 0 { "little" } else { "much" }
-        );
+        let what = format!("saw a total of {total} instead of {expected}");
         let details = json!({
             "total": total.to_string(),
             "expected": expected,
@@ -325,7 +321,7 @@ impl Checker for Bank {
                         finding.summary += ". The last read saw the correct total again";
                     } else if count > 1 {
                         finding.summary += &format!(
-                            ". The last read's total was still wrong: {}",
+                            ". The last read still saw a wrong total ({})",
                             self.last_total
                         );
                     }

@@ -78,17 +78,21 @@ impl LeaderPerTerm {
                 Some(name) => name.escape_debug().to_string(),
                 None => format!("node {node}"),
             };
+            let (old, new) = (name(&first.leader), name(leader));
             let summary = format!(
-                "{} was reported as the leader of term {term}, though {} had already been \
-                 reported as its leader",
-                name(leader),
-                name(&first.leader)
+                "{old} and {new} were both reported as the leader of term {term}. A term must have \
+                 at most one leader"
             );
-            let leaders = [&first.leader, leader].map(words::json);
-            let details = json!({ "term": term, "leaders": leaders });
+            let details = json!({
+                "term": term,
+                "leaders": ([&first.leader, leader].map(words::json)),
+                "reported_nodes": { first.at.index.to_string(): old, at.index.to_string(): new },
+            });
             Finding::new(TWO_LEADERS, summary, &[first.at, at], details)
                 .with_title("Split brain")
-                .with_wrong([at.index])
+                .with_all_wrong()
+                .with_note(first.at.index, None, &format!("says that {old} leads"))
+                .with_note(at.index, None, &format!("says that {new} leads"))
         });
         Ok(())
     }

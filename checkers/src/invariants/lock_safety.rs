@@ -23,6 +23,7 @@ use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
 use crate::history::intern::Interner;
+use crate::statistics::availability::is_served;
 use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["acquire", "release"];
@@ -36,6 +37,10 @@ pub struct LockSafety {
     locks: FxHashMap<u32, Lock>,
     acquired: u64,
     fenced: u64,
+    /// Whether any lock was granted twice, or was refused while another process held it.
+    was_contended: bool,
+    /// Maps the acquire of each overlapped hold to the start of its release, if there was one.
+    releases: FxHashMap<u64, Option<Moment>>,
     found: Kept<&'static str, Finding>,
 }
 
@@ -46,9 +51,19 @@ const NOT_LARGER: &str = "token-not-larger";
 struct Lock {
     /// The current holds, keyed by process.
     holders: BTreeMap<i64, Hold>,
+    was_granted: bool,
     largest: Option<Token>,
     /// Maps each token to the latest acquire that returned it.
     tokens: FxHashMap<i64, Hold>,
+}
+
+impl Lock {
+    fn other_holder(&self, process: i64) -> Option<Hold> {
+        self.holders
+            .values()
+            .find(|hold| hold.process != process)
+            .copied()
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -80,9 +95,9 @@ impl LockSafety {
             at: Moment::of(op),
         };
         let lock = self.locks.entry(self.keys.intern(key)).or_default();
+        self.was_contended |= std::mem::replace(&mut lock.was_granted, true);
         let Some(number) = number else {
-            let mut holders = lock.holders.values();
-            let other = holders.find(|holder| holder.process != process).copied();
+            let other = lock.other_holder(process);
             lock.holders.entry(process).or_insert(hold);
             if let Some(other) = other {
                 let what = format!(
@@ -90,6 +105,7 @@ impl LockSafety {
                     named(key),
                     other.process
                 );
+                self.releases.insert(other.at.index, None);
                 self.record(TWO_HOLDERS, what, [other, hold], key);
             }
             return Ok(());
@@ -134,6 +150,23 @@ impl LockSafety {
     }
 }
 
+/// Extends a finding about two holders with the first holder's release.
+fn with_release(mut finding: Finding, release: Option<Moment>) -> Finding {
+    let holder = finding.details["processes"][0].to_string();
+    let note = format!("process {holder} still holds the lock");
+    let second = finding.ops[1];
+    finding = finding.with_note(second, None, &note);
+    let Some(release) = release else {
+        return finding;
+    };
+    if let Some((released, acquired)) = release.time.zip(finding.time) {
+        let later = words::duration(released.saturating_sub(acquired));
+        finding.summary += &format!(". Process {holder} kept the lock for another {later}");
+    }
+    finding.ops.push(release.index);
+    finding
+}
+
 fn named(key: &Value) -> String {
     match key {
         Value::Nil => "the lock".to_owned(),
@@ -149,11 +182,22 @@ impl Checker for LockSafety {
             if op.f == "acquire" {
                 self.before
                     .extend(lock.largest.map(|largest| (call.number, largest)));
-            } else {
-                // The release may take effect at any time after its invocation.
-                lock.holders.remove(&call.process);
+                return Ok(());
+            }
+            // The release may take effect at any time after its invocation.
+            if let Some(hold) = lock.holders.remove(&call.process)
+                && let Some(release) = self.releases.get_mut(&hold.at.index)
+            {
+                *release = Some(Moment::of(op));
             }
             return Ok(());
+        }
+        if op.f == "acquire" && op.kind == OpType::Fail && is_served(op) {
+            let holder = self
+                .locks
+                .get(&key)
+                .and_then(|lock| lock.other_holder(call.process));
+            self.was_contended |= holder.is_some();
         }
         if op.f == "acquire" && op.kind == OpType::Ok {
             let before = self.before.get(&call.number).copied();
@@ -170,9 +214,17 @@ impl Checker for LockSafety {
         for anomaly in [TWO_HOLDERS, NOT_LARGER] {
             report.figure(anomaly, self.found.count_of(anomaly));
         }
-        report.add_violations(self.found.into_first());
-        if self.acquired < 2 {
-            report.doubt("no lock was acquired twice, so mutual exclusion was not tested");
+        report.add_violations(self.found.into_first().map(|finding| {
+            match self.releases.get(&finding.ops[0]) {
+                Some(release) => with_release(finding, *release),
+                None => finding,
+            }
+        }));
+        if !self.was_contended {
+            report.doubt(
+                "no lock was granted twice or refused while held, so mutual exclusion was not \
+                 tested",
+            );
         }
         report
     }

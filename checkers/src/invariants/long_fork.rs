@@ -102,10 +102,21 @@ impl LongFork {
              not to key {of_other}. T2 saw the write to key {of_other} but not to key {of_one}"
         );
         let details = json!({ "keys": [words::json(&of_one), words::json(&of_other)] });
+        let (first, second) = (one.at.index, other.at.index);
         Finding::new("long-fork", summary, &[one.at, other.at], details)
             .with_title("Long fork")
             .with_all_wrong()
-            .with_labels([one.at.index, other.at.index])
+            .with_labels([first, second])
+            .with_note(
+                first,
+                Some(of_other.to_string()),
+                "misses a write that T2 saw",
+            )
+            .with_note(
+                second,
+                Some(of_one.to_string()),
+                "misses a write that T1 saw",
+            )
     }
 }
 

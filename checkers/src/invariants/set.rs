@@ -6,13 +6,14 @@
 //! linearizable set, a single [order] of all adds must also explain the reads.
 
 mod elements;
+mod explain;
 mod losses;
 mod order;
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use crate::check::budget::Budget;
 use crate::check::report::{Finding, Report, Validity};
@@ -22,15 +23,13 @@ use crate::history::CallId;
 use crate::history::events::Timeline;
 use crate::history::intern::Interner;
 use crate::{Op, OpType, Value};
-use elements::{Add, Fate, Moment, OneSet, ReadOf, Verdicts};
-use losses::Losses;
+use elements::{Add, Moment, OneSet, Verdicts};
+use explain::Explainer;
 
 pub const FUNCTIONS: &[&str] = &["add", "broadcast", "read"];
 
 /// An add that only has to reach all nodes eventually, so stale reads are allowed.
 const BROADCAST: &str = "broadcast";
-
-const ELEMENTS_LISTED_MAX: usize = 20;
 
 /// The position assigned to a missing invocation. A call without an invocation may have started at
 /// any time.
@@ -117,7 +116,9 @@ impl Set {
         }
         match (call.element, op.kind) {
             (Some(element), OpType::Ok) => {
-                set.acknowledge(element, now);
+                let leader = self.timeline.leaders().last();
+                let by_leader = leader.is_some_and(|it| op.node.as_deref() == Some(&it.node));
+                set.acknowledge(element, now, by_leader);
                 self.adds_ok += 1;
             }
             (Some(element), OpType::Fail) => set.refuse(element, Refusal::of(op)),
@@ -231,153 +232,6 @@ fn severity(anomaly: &str) -> usize {
         .iter()
         .position(|name| *name == anomaly)
         .unwrap_or(ANOMALIES.len())
-}
-
-struct Explainer<'a> {
-    set: &'a OneSet,
-    key: &'a Value,
-    verdicts: &'a Verdicts,
-    timeline: &'a Timeline,
-}
-
-impl Explainer<'_> {
-    fn explain(&self, report: &mut Report) {
-        let unexpected = |element| match self.set.refusal(element) {
-            Some(refusal) => ("Dirty read", format!(", though its add {refusal}")),
-            None => (
-                "Value never written",
-                ", but no client had added it".to_owned(),
-            ),
-        };
-        let duplicated = |_| ("Duplicate element", " more than once".to_owned());
-        let findings = [
-            self.absent("lost", &self.verdicts.lost),
-            self.absent("stale", &self.verdicts.stale),
-            self.shown("unexpected", &self.verdicts.unexpected, unexpected),
-            self.shown("duplicated", &self.verdicts.duplicated, duplicated),
-        ];
-        report.findings.extend(findings.into_iter().flatten());
-    }
-
-    fn absent(&self, anomaly: &'static str, fates: &[Fate]) -> Option<Finding> {
-        let first = fates.iter().min_by_key(|fate| fate.missed.begin.position)?;
-        let (subject, element) = (self.subject(), self.set.element(first.element));
-        let how = if first.acknowledged {
-            "added successfully"
-        } else {
-            "seen by an earlier read"
-        };
-        let (known, missed) = (first.known.event, first.missed.begin.event);
-        let summary = if anomaly == "lost" {
-            format!(
-                "{subject}element {element} was {how}, but it is missing from the read that began \
-                 {missed} and from every later read"
-            )
-        } else {
-            format!(
-                "{subject}a read missed element {element}, which was {how} {} this read began. \
-                 The element appeared later",
-                words::before(known.time, missed.time)
-            )
-        };
-        let details = json!({
-            "element": words::json(self.set.element(first.element)),
-            "missing_read": first.missed.end.event.index,
-            "known_ns": first.known.event.time,
-            "missing_read_ns": first.missed.begin.event.time,
-            "last_seen_ns": first.seen.and_then(|read| read.begin.event.time),
-        });
-        let mut ops = vec![
-            first.known.event.index,
-            first.missed.begin.event.index,
-            first.missed.end.event.index,
-        ];
-        ops.extend(first.seen.map(|read| read.begin.event.index));
-        let elements: Vec<u32> = fates.iter().map(|fate| fate.element).collect();
-        let time = first.missed.end.event.time;
-        let mut finding = self.finding(anomaly, summary, ops, time, (&elements, details));
-        let losses = Losses::of(fates, self.timeline);
-        if !losses.is_empty() {
-            finding.add("by_fault", Some(losses.json(self.set)));
-        }
-        if anomaly == "lost" {
-            let adds = self
-                .set
-                .adds
-                .iter()
-                .filter(|add| add.element == first.element);
-            let acknowledged = adds.filter_map(|add| Some(add.end?.event.index)).min();
-            let wrong = acknowledged.unwrap_or(first.missed.end.event.index);
-            if !finding.ops.contains(&wrong) {
-                finding.ops.insert(0, wrong);
-            }
-            let finding = finding.with_title("Lost write").with_wrong([wrong]);
-            return Some(finding.with_proof(&losses.sentences(self.set)));
-        }
-        let late = |fate: &Fate| Some(fate.missed.begin.event.time? - fate.known.event.time?);
-        if let Some(most) = fates.iter().filter_map(late).max() {
-            if fates.len() > 1 {
-                finding.summary += &format!(", by up to {}", words::duration(most));
-            }
-            finding.add("late_ns", Some(most.into()));
-        }
-        let read = first.missed.end.event.index;
-        Some(finding.with_title("Stale read").with_wrong([read]))
-    }
-
-    fn shown(
-        &self,
-        anomaly: &'static str,
-        shown: &[(u32, ReadOf)],
-        how: impl Fn(u32) -> (&'static str, String),
-    ) -> Option<Finding> {
-        let (element, read) = shown.iter().min_by_key(|(_, read)| read.end.position)?;
-        let (title, how) = how(*element);
-        let summary = format!(
-            "{}a read returned element {}{how}",
-            self.subject(),
-            self.set.element(*element)
-        );
-        let refusal = self.set.refusal(*element).map(|refusal| refusal.end.index);
-        let ops = [read.begin.event.index, read.end.event.index];
-        let ops = ops.into_iter().chain(refusal).collect();
-        let elements: Vec<u32> = shown.iter().map(|(element, _)| *element).collect();
-        let end = read.end.event;
-        let finding = self.finding(anomaly, summary, ops, end.time, (&elements, json!({})));
-        Some(finding.with_title(title).with_wrong([end.index]))
-    }
-
-    fn finding(
-        &self,
-        anomaly: &'static str,
-        mut summary: String,
-        ops: Vec<u64>,
-        time: Option<i64>,
-        (elements, mut details): (&[u32], Json),
-    ) -> Finding {
-        if elements.len() > 1 {
-            summary += &format!(". In all, {} elements were {anomaly}", elements.len());
-        }
-        let listed = elements.iter().take(ELEMENTS_LISTED_MAX);
-        let listed: Vec<Json> = listed.map(|e| words::json(self.set.element(*e))).collect();
-        details["elements"] = listed.into();
-        details["count"] = elements.len().into();
-        details["key"] = words::json(self.key);
-        Finding {
-            anomaly,
-            summary,
-            ops,
-            time,
-            details,
-        }
-    }
-
-    fn subject(&self) -> String {
-        match self.key {
-            Value::Nil => String::new(),
-            key => format!("for key {key}, "),
-        }
-    }
 }
 
 #[cfg(test)]

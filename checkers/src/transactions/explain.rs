@@ -176,11 +176,27 @@ impl<D: Datatype> History<D> {
         });
         let (title, summary) = headline(cycle, &|key| self.key_text(key));
         let summary = self.missed_finished_write(cycle).unwrap_or(summary);
-        self.finding(anomaly, summary, labels.txns(), details)
+        let finding = self.finding(anomaly, summary, labels.txns(), details);
+        self.with_read_notes(finding, cycle)
             .with_title(title)
             .with_proof(&proof(cycle))
             .with_wrong(self.completions(&culprits(cycle)))
             .with_labels(self.completions(labels.numbered()))
+    }
+
+    /// Marks each read of the cycle with the write that it saw or missed.
+    pub fn with_read_notes(&self, finding: Finding, cycle: &[Explained]) -> Finding {
+        cycle.iter().fold(finding, |finding, edge| {
+            let (reader, text) = match edge.step.kind {
+                RW => (edge.step.from, format!("misses {}'s write", edge.to)),
+                WR => (edge.step.to, format!("sees {}'s write", edge.from)),
+                _ => return finding,
+            };
+            let Some(key) = edge.reason.key else {
+                return finding;
+            };
+            finding.with_note(self.txn(reader).indices[1], Some(self.key_text(key)), &text)
+        })
     }
 
     /// Returns a simpler summary for a long cycle with exactly one missed write. Applies only if

@@ -82,8 +82,17 @@ impl Datatype for List {
             if let Some(before) = found.replace(others)
                 && before != others
             {
-                let before = history.elements_text(before);
-                let what = format!(", though the same transaction had read {before}");
+                let what = match others.strip_prefix(before) {
+                    Some([new, ..]) => format!(
+                        ". Another transaction appended {}, which this transaction's earlier \
+                         read of the key did not show",
+                        history.codes.text(*new)
+                    ),
+                    _ => format!(
+                        ", though the same transaction had read {}",
+                        history.elements_text(before)
+                    ),
+                };
                 inference.misread(Anomaly::NonRepeatableRead, mop, &[], &what);
             }
         }

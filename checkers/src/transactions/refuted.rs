@@ -1,8 +1,6 @@
 //! Explains why no version order works. The explanation shows a cycle, and then justifies each
 //! write order that the cycle relies on.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value as Json, json};
 
 use super::explain::{Explained, Labels, culprits, headline, proof, sentence, steps};
@@ -62,7 +60,7 @@ impl<D: Datatype> History<D> {
                 Form::Serial => "No serial order",
                 Form::Snapshot | Form::Prefix => "Inconsistent snapshots",
             };
-            summary = forced_summary(&explainer.labels, &forced);
+            summary += &no_alternative(&forced);
             proof.extend(
                 forced
                     .iter()
@@ -90,7 +88,8 @@ impl<D: Datatype> History<D> {
             "combinations_refuted": refutation.conflicts,
             "transactions": labels.json(self),
         });
-        self.finding(method.anomaly, summary, labels.txns(), details)
+        let finding = self.finding(method.anomaly, summary, labels.txns(), details);
+        self.with_read_notes(finding, blamed.unwrap_or(&cycle))
             .with_title(title)
             .with_proof(&proof)
             .with_wrong(self.completions(&culprits(blamed.unwrap_or(&cycle))))
@@ -197,7 +196,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         };
         let otherwise = match &cycle {
             Some(cycle) => sentence(cycle),
-            None => "the exact cycle depends on the order of the other writes".to_owned(),
+            None => "its transactions depend on how the other writes are ordered".to_owned(),
         };
         Some(ForcedOrder {
             why: format!(
@@ -212,20 +211,14 @@ impl<D: Datatype> Explainer<'_, '_, D> {
     }
 }
 
-/// The summary of a refutation that had to try several orders of writes.
-fn forced_summary(labels: &Labels, forced: &[ForcedOrder]) -> String {
-    let names: Vec<String> = labels
-        .numbered()
-        .iter()
-        .map(|txn| labels.of(*txn))
-        .collect();
-    let keys: BTreeSet<String> = forced
-        .iter()
-        .map(|order| format!("key {}", order.key))
-        .collect();
-    format!(
-        "the results of {} contradict each other no matter how the writes to {} are ordered",
-        words::list(&names),
-        words::list(&Vec::from_iter(keys))
-    )
+/// A sentence for a cycle that assumes an order of writes, saying that no other order helps.
+fn no_alternative(forced: &[ForcedOrder]) -> String {
+    let mut keys: Vec<String> = Vec::new();
+    for key in forced.iter().map(|order| format!("key {}", order.key)) {
+        if !keys.contains(&key) {
+            keys.push(key);
+        }
+    }
+    let keys = words::list(&keys);
+    format!(". Any other order of the writes to {keys} leads to a contradiction too")
 }

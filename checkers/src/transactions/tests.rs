@@ -450,8 +450,8 @@ fn a_refutation_lists_its_forced_orders() {
     assert_eq!(anomalies(&report), ["nonserializable", "nonsnapshot"]);
     assert_eq!(
         report.findings[0].summary,
-        "the results of T1, T2 and T3 contradict each other no matter how the writes to key :y \
-         are ordered"
+        "T2 read key :y = 4 and missed T1's write of 7, though T2 saw T1's write of 8 to key :x. \
+         Any other order of the writes to key :y leads to a contradiction too"
     );
     let proof = report.findings[0].proof().expect("a proof");
     assert!(

@@ -62,9 +62,8 @@ fn the_first_wrong_total_is_reported_and_the_rest_counted() {
     let finding = &report.findings[0];
     assert_eq!(
         finding.summary,
-        "process 2 read all accounts and saw a total of 17 instead of 20: 3 too little. In all, 2 \
-         reads have this problem. \
-         The last read's total was still wrong: 27"
+        "process 2 read all accounts and saw a total of 17 instead of 20. In all, 2 reads have this \
+         problem. The last read still saw a wrong total (27)"
     );
     assert_eq!(finding.ops, [6, 7]);
     assert_eq!(finding.details["read"], json!({ "0": 7, "1": 10 }));

@@ -1,8 +1,8 @@
 //! Holders of locks and their tokens.
 
-use crate::Value;
 use crate::check::report::Validity;
 use crate::testing::recording::{Recording, anomalies};
+use crate::{OpType, Value};
 
 #[test]
 fn two_holders_at_a_time_are_reported() {
@@ -20,6 +20,40 @@ fn two_holders_at_a_time_are_reported() {
         report.findings[0].summary,
         "process 2 acquired the lock while process 1 still held it"
     );
+}
+
+#[test]
+fn two_holders_are_shown_with_the_first_holders_release() {
+    let mut recording = Recording::default();
+    recording.call(0, "acquire", Value::Nil);
+    recording.call(1, "acquire", Value::Nil);
+    recording.call(0, "release", Value::Nil);
+    let finding = &recording.check("lock-safety").findings[0];
+    assert_eq!(
+        (&finding.ops, finding.wrong()),
+        (&vec![1, 3, 4], vec![1, 3])
+    );
+}
+
+#[test]
+fn a_valid_verdict_needs_two_clients_that_want_the_same_lock() {
+    let verdict = |lock, error: Option<&str>| {
+        let mut recording = Recording::default();
+        recording.call(0, "acquire", Value::Nil);
+        recording.call(1, "acquire", Value::Nil);
+        for op in &mut recording.ops {
+            op.key = Some(Value::Int(if op.index < 2 { 0 } else { lock }));
+        }
+        if let Some(error) = error {
+            recording.ops[3].kind = OpType::Fail;
+            recording.ops[3].error = Some(Value::str(error));
+        }
+        recording.check("lock-safety").validity
+    };
+    assert_eq!(verdict(0, Some("declined")), Validity::Valid);
+    assert_eq!(verdict(0, Some("unavailable")), Validity::Unknown);
+    assert_eq!(verdict(1, Some("declined")), Validity::Unknown);
+    assert_eq!(verdict(1, None), Validity::Unknown);
 }
 
 #[test]

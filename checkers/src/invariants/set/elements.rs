@@ -53,6 +53,7 @@ struct Element {
     attempts: u32,
     refused: u32,
     acknowledged: bool,
+    by_leader: bool,
     /// When the element became *known*: the first time that it was acknowledged or read.
     known: Option<Moment>,
     /// The first read that returned the element.
@@ -78,6 +79,8 @@ pub(super) struct OneSet {
 pub(super) struct Fate {
     pub element: u32,
     pub acknowledged: bool,
+    /// Whether the node that acknowledged the add was the leader at that time.
+    pub by_leader: bool,
     pub known: Moment,
     /// The last read that returned the element.
     pub seen: Option<ReadOf>,
@@ -138,9 +141,10 @@ impl OneSet {
         id
     }
 
-    pub fn acknowledge(&mut self, element: u32, now: Moment) {
+    pub fn acknowledge(&mut self, element: u32, now: Moment, by_leader: bool) {
         let element = &mut self.elements[element as usize];
         element.acknowledged = true;
+        element.by_leader |= by_leader;
         element.known.get_or_insert(now);
     }
 
@@ -236,6 +240,7 @@ impl OneSet {
         let fate = late.map(|absent| Fate {
             element: id,
             acknowledged: element.acknowledged,
+            by_leader: element.by_leader,
             known,
             seen,
             there: known,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
+use super::explain::ELEMENTS_LISTED_MAX;
 use super::*;
 use crate::check::report::NOTHING_TESTED;
 use crate::testing::recording::{Recording, anomalies, ints};
@@ -39,8 +40,8 @@ fn a_lost_element_is_reported() {
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(
         report.findings[0].summary,
-        "element 1 was added successfully, but it is missing from the read that began at 0.006 s \
-         and from every later read"
+        "the store acknowledged element 1 and then lost it. Every read that began at 0.006 s or \
+         later lacks the element"
     );
     assert_eq!(report.findings[0].ops, [1, 6, 7, 4]);
 }
@@ -232,7 +233,7 @@ fn each_key_is_a_separate_set() {
     assert!(
         report.findings[0]
             .summary
-            .starts_with("for key 2, element 5 was added successfully, but")
+            .starts_with("for key 2, the store acknowledged element 5")
     );
     assert_eq!(report.findings.len(), 1);
 }
@@ -363,7 +364,7 @@ proptest! {
             let found = report.findings.iter().find(|finding| finding.anomaly == name);
             let listed = found.map_or(json!([]), |finding| finding.details["elements"].clone());
             let listed: BTreeSet<i64> =
-                listed.as_array().expect("a list").iter().filter_map(Json::as_i64).collect();
+                listed.as_array().expect("a list").iter().filter_map(|n| n.as_i64()).collect();
             prop_assert!(listed.is_subset(&expected));
             prop_assert_eq!(listed.len(), expected.len().min(ELEMENTS_LISTED_MAX));
         }
@@ -443,4 +444,22 @@ proptest! {
             prop_assert_eq!(is_kept, expected, "{} {:#?} {}", model, report, recording);
         }
     }
+}
+
+#[test]
+fn a_lost_element_is_blamed_on_the_call_that_promised_it() {
+    let mut recording = Recording::default();
+    recording.invoke(0, "add", 1);
+    recording.info(0, "add", 1);
+    recording.call(1, "read", Value::List(vec![Value::Int(1)]));
+    recording.call(1, "read", Value::List(Vec::new()));
+    let wrong = |recording: &Recording| recording.check("set").findings[0].wrong();
+    assert_eq!(wrong(&recording), [3], "the read that showed the element");
+    recording.call(1, "add", 2);
+    recording.call(1, "read", Value::List(Vec::new()));
+    assert_eq!(
+        wrong(&recording),
+        [7],
+        "an acknowledged add is the better example"
+    );
 }

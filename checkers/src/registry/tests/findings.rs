@@ -30,8 +30,8 @@ const CASES: &[Case] = &[
         claims: &[],
         history: &[(0, "add", "1"), (0, "add", "2"), (1, "read", "[2]")],
         title: "Lost write",
-        summary: "element 1 was added successfully, but it is missing from the read that began at \
-                  0.004 s and from every later read",
+        summary: "the store acknowledged element 1 and then lost it. Every read that began at 0.004 s \
+             or later lacks the element",
         wrong: &[1],
     },
     Case {
@@ -89,9 +89,9 @@ const CASES: &[Case] = &[
             (3, "txn", r#"[["r",7,null], ["r",8,2]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1 (key 7) \
-                  but did not see T2 yet (key 8). T4 saw T2 (key 8) but did not see T1 \
-                  yet (key 7)",
+        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1's write \
+                  to key 7 but missed T2's write to key 8. T4 saw T2's write to key 8 but missed \
+                  T1's write to key 7",
         wrong: &[5, 7],
     },
     Case {
@@ -105,9 +105,9 @@ const CASES: &[Case] = &[
             (4, "txn", r#"[["r",8,[2,3]]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1 (key 7) \
-                  but did not see T2 yet (key 8). T4 wrote after T2 (key 8) but did not see T1 \
-                  yet (key 7)",
+        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1's write \
+                  to key 7 but missed T2's write to key 8. T4 wrote after T2's write to key 8 but \
+                  missed T1's write to key 7",
         wrong: &[5, 7],
     },
     Case {
@@ -115,9 +115,9 @@ const CASES: &[Case] = &[
         claims: &[],
         history: &[(0, "inspect", r#"["n1",4]"#), (1, "inspect", r#"["n2",4]"#)],
         title: "Split brain",
-        summary: "n2 was reported as the leader of term 4, though n1 had already been reported as \
-                  its leader",
-        wrong: &[3],
+        summary: "n1 and n2 were both reported as the leader of term 4. A term must have at most \
+                  one leader",
+        wrong: &[1, 3],
     },
     Case {
         checker: "lock-safety",

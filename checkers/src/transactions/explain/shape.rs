@@ -37,13 +37,13 @@ pub(crate) fn headline(
         ([RW, WR | WW, RW, WR | WW], _) => {
             let key = |edge: &Explained| {
                 let key = edge.reason.key.map(key_text);
-                key.map_or_else(String::new, |key| format!(" (key {key})"))
+                key.map_or_else(String::new, |key| format!(" to key {key}"))
             };
             let view = |seen: &Explained, missed: &Explained| {
                 let verb = if seen.step.kind == WR { "saw" } else { "wrote after" };
                 let (reader, first, second) = (&seen.to, &seen.from, &missed.to);
                 format!(
-                    "{reader} {verb} {first}{} but did not see {second} yet{}",
+                    "{reader} {verb} {first}'s write{} but missed {second}'s write{}",
                     key(seen),
                     key(missed)
                 )
