@@ -85,11 +85,12 @@ impl Context<'_> {
         let cause = circumstances.find_map(|it| glossary::usual_cause(&format!("{title} {it}")));
         explanation.cause = cause.map(str::to_owned).or(explanation.cause);
         let wrong = || subjects.iter().filter(|op| op.wrong);
-        if let Some(nodes) = nodes(wrong()) {
-            explanation.title += &match wrong().next_back().and_then(|op| self.forwarded_to(op)) {
-                Some(leader) => format!(" via {nodes} (leader: {leader})"),
-                None => format!(" on {nodes}"),
-            };
+        let last = wrong().next_back();
+        if let Some(leader) = last.and_then(|op| self.forwarded_to(op)) {
+            let node = nodes(last.into_iter()).unwrap_or_default();
+            explanation.title += &format!(" via {node} (leader: {leader})");
+        } else if let Some(nodes) = nodes(wrong()) {
+            explanation.title += &format!(" on {nodes}");
         }
         if let Some(fault) = self.fault_sentence(&subjects, finding.time) {
             explanation.text += &format!(" {fault}");

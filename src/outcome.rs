@@ -200,11 +200,12 @@ fn explain(dir: &RunDir, results: &mut Results) {
         .flatten()
         .map_while(Result::ok);
     results.explanations = context.explain(&report.findings, history);
-    for explanation in &mut results.explanations {
-        if explanation.anomaly == "two-holders"
+    for (explanation, finding) in results.explanations.iter_mut().zip(&report.findings) {
+        if finding.anomaly == "two-holders"
             && let Some(seconds) = lease_s(&results.setting)
         {
-            explanation.text += &format!(" A lock expires after {seconds} s without renewal.");
+            let lease = format!(". Locks expire after {seconds} s without renewal");
+            explanation.text.insert_str(finding.summary.len(), &lease);
         }
     }
     if report.validity == Validity::Invalid

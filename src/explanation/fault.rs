@@ -40,14 +40,14 @@ impl Context<'_> {
                 return Some(format!("During {call}, {cut_off} (partition, {time})."));
             }
         }
-        let active = windows.iter().filter(|window| match operations {
-            [only] => is_during(window, only),
-            _ => wrong().any(|op| is_during(window, op)),
-        });
-        if let Some(faults) = list(active.clone()) {
-            let note = active
-                .into_iter()
-                .find_map(|window| self.note(window, operations));
+        // The latest wrong answer is the one that completes the violation.
+        let only = operations.iter().filter(|_| operations.len() == 1);
+        let during = |op| windows.iter().filter(move |window| is_during(window, op));
+        for mut active in wrong().chain(only).map(during) {
+            let Some(faults) = list(active.clone()) else {
+                continue;
+            };
+            let note = active.find_map(|window| self.note(window, operations));
             return Some(format!(
                 "Fault at the time: {faults}.{}",
                 note.unwrap_or_default()
@@ -116,6 +116,7 @@ impl Context<'_> {
         let (node, leader) = (op.node.as_deref()?, self.leader_at(op.begin_ns?)?);
         let separates = |window: &FaultWindow| {
             self.stops(window, Some(leader))
+                || self.stops(window, Some(node))
                 || self.isolates(window, Some(node)) != self.isolates(window, Some(leader))
         };
         let mut active = self
@@ -188,11 +189,6 @@ impl Context<'_> {
             ));
         }
         let (node, begin) = (wrong.node.as_deref()?, wrong.begin_ns?);
-        if self.forwarded_to(wrong).is_some() {
-            return Some(format!(
-                " {node} probably just forwarded the call to the leader."
-            ));
-        }
         let is_active = is_during(window, wrong);
         let is_partition = self
             .record(window)
@@ -208,11 +204,14 @@ impl Context<'_> {
             Some(leader) if is_active && node != leader && self.stops(window, Some(leader)) => {
                 format!(" {node} answered while the leader {leader} was stopped.")
             }
-            Some(leader) if first.is_some_and(|first| first != leader) => {
-                format!(" {leader} was the new leader.")
-            }
-            Some(leader) => format!(" {leader} was the leader."),
+            Some(leader) => match first.filter(|first| *first != leader) {
+                Some(first) => format!(" {leader} had replaced {first} as the leader."),
+                None => format!(" {leader} was the leader."),
+            },
         };
+        if let Some(leader) = self.forwarded_to(wrong) {
+            note += &format!(" {node} probably just forwarded the call to {leader}.");
+        }
         Some(note)
     }
 }

@@ -143,7 +143,9 @@ impl LockSafety {
             });
             let finding = Finding::new(anomaly, summary, &holds.map(|hold| hold.at), details);
             match anomaly {
-                TWO_HOLDERS => finding.with_title("Two lock holders").with_all_wrong(),
+                TWO_HOLDERS => finding
+                    .with_title("Two lock holders")
+                    .with_wrong([holds[1].at.index]),
                 _ => finding.with_title("Stale fencing token"),
             }
         });

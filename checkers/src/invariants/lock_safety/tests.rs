@@ -29,10 +29,7 @@ fn two_holders_are_shown_with_the_first_holders_release() {
     recording.call(1, "acquire", Value::Nil);
     recording.call(0, "release", Value::Nil);
     let finding = &recording.check("lock-safety").findings[0];
-    assert_eq!(
-        (&finding.ops, finding.wrong()),
-        (&vec![1, 3, 4], vec![1, 3])
-    );
+    assert_eq!((&finding.ops, finding.wrong()), (&vec![1, 3, 4], vec![3]));
 }
 
 #[test]

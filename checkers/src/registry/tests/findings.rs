@@ -125,7 +125,7 @@ const CASES: &[Case] = &[
         history: &[(0, "acquire", "null"), (1, "acquire", "null")],
         title: "Two lock holders",
         summary: "process 1 acquired the lock while process 0 still held it",
-        wrong: &[1, 3],
+        wrong: &[3],
     },
     Case {
         checker: "mutex",
@@ -133,7 +133,7 @@ const CASES: &[Case] = &[
         history: &[(0, "acquire", "null"), (1, "acquire", "null")],
         title: "Two lock holders",
         summary: "process 1 acquired the lock while process 0 still held it",
-        wrong: &[1, 3],
+        wrong: &[3],
     },
     Case {
         checker: "bank",
