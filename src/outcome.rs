@@ -204,7 +204,10 @@ fn explain(dir: &RunDir, results: &mut Results) {
         if finding.anomaly == "two-holders"
             && let Some(seconds) = lease_s(&results.setting)
         {
-            let lease = format!(". Locks expire after {seconds} s without renewal");
+            let lease = format!(
+                ". A holder renews its {seconds} s lease in the background, so the store missed or \
+                 ignored a renewal"
+            );
             explanation.text.insert_str(finding.summary.len(), &lease);
         }
     }

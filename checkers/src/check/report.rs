@@ -154,8 +154,7 @@ impl Finding {
             .filter_map(|note| Some((note["key"].as_str(), note["text"].as_str()?)))
     }
 
-    /// The node that the operation at `index` reports on, if that node is not the one that
-    /// answered. For example, any node may report who the leader is.
+    /// The node that an answer is about. If n1 answers that n2 is the leader, this returns n2.
     pub fn reported_node(&self, index: u64) -> Option<&str> {
         self.details["reported_nodes"][index.to_string()].as_str()
     }

@@ -144,7 +144,7 @@ impl LockSafety {
             let finding = Finding::new(anomaly, summary, &holds.map(|hold| hold.at), details);
             match anomaly {
                 TWO_HOLDERS => finding
-                    .with_title("Two lock holders")
+                    .with_title("Second lock holder")
                     .with_wrong([holds[1].at.index]),
                 _ => finding.with_title("Stale fencing token"),
             }
@@ -163,7 +163,7 @@ fn with_release(mut finding: Finding, release: Option<Moment>) -> Finding {
     };
     if let Some((released, acquired)) = release.time.zip(finding.time) {
         let later = words::duration(released.saturating_sub(acquired));
-        finding.summary += &format!(". Process {holder} kept the lock for another {later}");
+        finding.summary += &format!(". Process {holder} relied on the lock for another {later}");
     }
     finding.ops.push(release.index);
     finding

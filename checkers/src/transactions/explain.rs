@@ -174,7 +174,7 @@ impl<D: Datatype> History<D> {
             "transactions": labels.json(self),
             "rules_out": weakest,
         });
-        let (title, summary) = headline(cycle, &|key| self.key_text(key));
+        let (title, summary) = headline(cycle);
         let summary = self.missed_finished_write(cycle).unwrap_or(summary);
         let finding = self.finding(anomaly, summary, labels.txns(), details);
         self.with_read_notes(finding, cycle)

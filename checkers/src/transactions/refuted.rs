@@ -53,7 +53,7 @@ impl<D: Datatype> History<D> {
         let forced = refutation.forced.iter().rev().take(FORCED_KEPT_MAX);
         let forced = forced.filter_map(|forced| explainer.forced(forced));
         let forced: Vec<ForcedOrder> = forced.collect();
-        let (mut title, mut summary) = headline(&cycle, &|key| self.key_text(key));
+        let (mut title, mut summary) = headline(&cycle);
         let mut proof = proof(&cycle);
         if !forced.is_empty() {
             title = match method.form {

@@ -109,7 +109,7 @@ impl Explainer<'_> {
                 words::of_key(self.history.key(self.key)),
                 process(holder)
             );
-            return Headline::new("Two lock holders", summary, stuck.op);
+            return Headline::new("Second lock holder", summary, stuck.op);
         }
         let summary = format!(
             "{}, but {}",

@@ -89,9 +89,8 @@ const CASES: &[Case] = &[
             (3, "txn", r#"[["r",7,null], ["r",8,2]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1's write \
-                  to key 7 but missed T2's write to key 8. T4 saw T2's write to key 8 but missed \
-                  T1's write to key 7",
+        summary: "T3 and T4 disagree on which of two commits came first. T3 saw T1 but did not see \
+                  T2 yet, while T4 saw T2 but did not see T1 yet",
         wrong: &[5, 7],
     },
     Case {
@@ -105,9 +104,8 @@ const CASES: &[Case] = &[
             (4, "txn", r#"[["r",8,[2,3]]]"#),
         ],
         title: "Long fork",
-        summary: "two transactions disagree on whether T1 or T2 committed first. T3 saw T1's write \
-                  to key 7 but missed T2's write to key 8. T4 wrote after T2's write to key 8 but \
-                  missed T1's write to key 7",
+        summary: "T3 and T4 disagree on which of two commits came first. T3 saw T1 but did not see \
+                  T2 yet, while T4 wrote after T2 but did not see T1 yet",
         wrong: &[5, 7],
     },
     Case {
@@ -123,7 +121,7 @@ const CASES: &[Case] = &[
         checker: "lock-safety",
         claims: &[],
         history: &[(0, "acquire", "null"), (1, "acquire", "null")],
-        title: "Two lock holders",
+        title: "Second lock holder",
         summary: "process 1 acquired the lock while process 0 still held it",
         wrong: &[3],
     },
@@ -131,7 +129,7 @@ const CASES: &[Case] = &[
         checker: "mutex",
         claims: &[],
         history: &[(0, "acquire", "null"), (1, "acquire", "null")],
-        title: "Two lock holders",
+        title: "Second lock holder",
         summary: "process 1 acquired the lock while process 0 still held it",
         wrong: &[3],
     },

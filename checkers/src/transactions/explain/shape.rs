@@ -16,10 +16,7 @@ pub(super) fn is_lost_update(cycle: &[Explained]) -> bool {
 }
 
 /// The title and summary of a cycle.
-pub(crate) fn headline(
-    cycle: &[Explained],
-    key_text: &dyn Fn(u32) -> String,
-) -> (&'static str, String) {
+pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
     // Start with the most surprising edge: a missed write, if there is one.
     let rank = |at: &usize| {
         let step = cycle[*at].step;
@@ -35,23 +32,15 @@ pub(crate) fn headline(
              one's write"
         ),
         ([RW, WR | WW, RW, WR | WW], _) => {
-            let key = |edge: &Explained| {
-                let key = edge.reason.key.map(key_text);
-                key.map_or_else(String::new, |key| format!(" to key {key}"))
-            };
             let view = |seen: &Explained, missed: &Explained| {
-                let verb = if seen.step.kind == WR { "saw" } else { "wrote after" };
                 let (reader, first, second) = (&seen.to, &seen.from, &missed.to);
-                format!(
-                    "{reader} {verb} {first}'s write{} but missed {second}'s write{}",
-                    key(seen),
-                    key(missed)
-                )
+                let verb = if seen.step.kind == WR { "saw" } else { "wrote after" };
+                format!("{reader} {verb} {first} but did not see {second} yet")
             };
             format!(
-                "two transactions disagree on whether {} or {} committed first. {}. {}",
-                edges[3].from,
-                edges[1].from,
+                "{} and {} disagree on which of two commits came first. {}, while {}",
+                edges[0].from,
+                edges[2].from,
                 view(edges[3], edges[0]),
                 view(edges[1], edges[2])
             )
