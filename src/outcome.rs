@@ -205,8 +205,8 @@ fn explain(dir: &RunDir, results: &mut Results) {
             && let Some(seconds) = lease_s(&results.setting)
         {
             let lease = format!(
-                ". A holder renews its {seconds} s lease in the background, so the store missed or \
-                 ignored a renewal"
+                ". A holder keeps renewing its {seconds} s lease until it learns that the lease is \
+                 lost"
             );
             explanation.text.insert_str(finding.summary.len(), &lease);
         }
