@@ -165,11 +165,7 @@ fn numbers(value: &Value) -> Option<Vec<i64>> {
     if *value == Value::Nil {
         return Some(Vec::new());
     }
-    let number = |item: &Value| match item {
-        Value::Int(number) => Some(*number),
-        _ => None,
-    };
-    value.as_items()?.iter().map(number).collect()
+    value.as_items()?.iter().map(Value::as_int).collect()
 }
 
 /// Parses balances, converting JSON's string keys to account numbers.

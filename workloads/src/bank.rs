@@ -66,10 +66,6 @@ impl Workload for Bank {
         vec![transfer, self.read_all()]
     }
 
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        vec![self.read_all()]
-    }
-
     fn probe(&self) -> Call {
         self.read_all()
     }

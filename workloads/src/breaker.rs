@@ -15,10 +15,6 @@ pub struct Breakers;
 const KEYS: i64 = 50;
 
 impl Workload for Breakers {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let value = n as i64;
         let write = (0..KEYS).prop_map(move |key| Call::Write { key, value });
@@ -27,10 +23,6 @@ impl Workload for Breakers {
 
     fn examples(&self) -> Vec<Call> {
         vec![Call::Write { key: 0, value: 1 }, Call::Breaker]
-    }
-
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        vec![Call::Breaker]
     }
 
     fn probe(&self) -> Call {

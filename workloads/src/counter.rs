@@ -14,10 +14,6 @@ pub struct Counter;
 const BY_MAX: i64 = 5;
 
 impl Workload for Counter {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, _n: u64) -> BoxedStrategy<Call> {
         let increment = (1..=BY_MAX).prop_map(|by| Call::Increment { by });
         prop_oneof![4 => increment, 1 => Just(Call::ReadCounter)].boxed()
@@ -25,10 +21,6 @@ impl Workload for Counter {
 
     fn examples(&self) -> Vec<Call> {
         vec![Call::Increment { by: 1 }, Call::ReadCounter]
-    }
-
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        vec![Call::ReadCounter]
     }
 
     fn probe(&self) -> Call {

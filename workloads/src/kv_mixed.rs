@@ -90,10 +90,6 @@ fn modify(n: u64) -> BoxedStrategy<Call> {
 }
 
 impl Workload for Mixes {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let is_insert = n.is_multiple_of(CALLS_PER_INSERT);
         match n / CALLS_PER_MIX % 6 {
@@ -122,12 +118,7 @@ impl Workload for Mixes {
     }
 
     fn examples(&self) -> Vec<Call> {
-        let cas = Call::Cas {
-            key: 0,
-            old: 1,
-            new: 2,
-        };
-        vec![Call::Write { key: 0, value: 1 }, cas, Call::Read { key: 0 }]
+        crate::register::Registers::default().examples()
     }
 
     fn final_reads(&self, issued: u64) -> Vec<Call> {

@@ -27,10 +27,6 @@ impl Default for LastWrite {
 const UNTOUCHED: i64 = -1;
 
 impl Workload for LastWrite {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let value = n as i64;
         (0..self.keys)

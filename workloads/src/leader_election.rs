@@ -14,19 +14,11 @@ use crate::workload::{Claim, Workload};
 pub struct Elections;
 
 impl Workload for Elections {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, _n: u64) -> BoxedStrategy<Call> {
         Just(Call::Inspect).boxed()
     }
 
     fn examples(&self) -> Vec<Call> {
-        vec![Call::Inspect]
-    }
-
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
         vec![Call::Inspect]
     }
 

@@ -22,10 +22,6 @@ const RATE_PER_S: u32 = 24;
 const ACQUIRES_PER_RELEASE: u32 = 7;
 
 impl Workload for Locks {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, _n: u64) -> BoxedStrategy<Call> {
         let acquire = (0..LOCKS).prop_map(|lock| Call::Acquire { lock });
         let release = (0..LOCKS).prop_map(|lock| Call::Release { lock });

@@ -125,10 +125,6 @@ impl Exercise {
 }
 
 impl Workload for Exercise {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let (element, keys) = (n as i64, || self.keys_of(n));
         let or_read = |add| prop_oneof![Just(add), Just(Call::ReadSet)].boxed();

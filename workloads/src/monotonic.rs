@@ -17,10 +17,6 @@ pub struct Growing;
 const KEYS: i64 = 4;
 
 impl Workload for Growing {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, _n: u64) -> BoxedStrategy<Call> {
         prop_oneof![
             1 => (0..KEYS).prop_map(|key| Call::Inc { key }),

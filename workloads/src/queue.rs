@@ -14,10 +14,6 @@ use crate::workload::{Claim, Workload};
 pub struct Queue;
 
 impl Workload for Queue {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         // Keep a backlog, so that a failover has elements to lose.
         prop_oneof![

@@ -40,10 +40,6 @@ impl Registers {
 }
 
 impl Workload for Registers {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let key = self.keys_from(n) + (n % self.active_keys) as i64;
         let unique = n as i64;

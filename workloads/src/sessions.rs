@@ -35,10 +35,6 @@ impl Sessions {
 }
 
 impl Workload for Sessions {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let first = self.keys_from(n);
         let key = first..first + self.active_keys;

@@ -37,10 +37,6 @@ impl GrowingSet {
 const ADDS_PER_READ: u32 = 40;
 
 impl Workload for GrowingSet {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         prop_oneof![
             ADDS_PER_READ => Just((self.add)(n as i64)),
@@ -51,10 +47,6 @@ impl Workload for GrowingSet {
 
     fn examples(&self) -> Vec<Call> {
         vec![(self.add)(1), Call::ReadSet]
-    }
-
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        vec![Call::ReadSet]
     }
 
     fn probe(&self) -> Call {

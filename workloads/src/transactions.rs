@@ -59,10 +59,6 @@ impl Transactions {
 }
 
 impl Workload for Transactions {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let first = self.keys_from(n);
         let unique = n as i64 * self.steps_max as i64;

@@ -14,10 +14,6 @@ use crate::workload::{Claim, Workload};
 pub struct UniqueIds;
 
 impl Workload for UniqueIds {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, _n: u64) -> BoxedStrategy<Call> {
         Just(Call::Generate).boxed()
     }
@@ -26,11 +22,7 @@ impl Workload for UniqueIds {
         vec![Call::Generate]
     }
 
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        // Request one more ID from every node. A node that lost its state will return a duplicate.
-        vec![Call::Generate]
-    }
-
+    /// Also the final call on every node. A node that lost its state will return a duplicate.
     fn probe(&self) -> Call {
         Call::Generate
     }

@@ -14,10 +14,6 @@ const OPS_PER_KEY: u64 = 1000;
 pub struct Watches;
 
 impl Workload for Watches {
-    fn setup(&self) -> Vec<Call> {
-        Vec::new()
-    }
-
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let (key, value) = ((n / OPS_PER_KEY) as i64, n as i64);
         prop_oneof![Just(Call::Put { key, value }), Just(Call::Watch { key })].boxed()

@@ -38,7 +38,9 @@ impl Claim {
 /// Removing one operation from a plan therefore leaves the other operations unchanged.
 pub trait Workload: Sync + Send {
     /// Calls that prepare the store. They run once, in order, before the load phase.
-    fn setup(&self) -> Vec<Call>;
+    fn setup(&self) -> Vec<Call> {
+        Vec::new()
+    }
 
     /// Returns the generator for call `n` of the load phase. Use `n` to derive unique values.
     fn call(&self, n: u64) -> BoxedStrategy<Call>;
@@ -47,7 +49,10 @@ pub trait Workload: Sync + Send {
     fn examples(&self) -> Vec<Call>;
 
     /// The calls to send to every node after healing. `issued` counts the calls of the load phase.
-    fn final_reads(&self, issued: u64) -> Vec<Call>;
+    /// The default is the probe.
+    fn final_reads(&self, _issued: u64) -> Vec<Call> {
+        vec![self.probe()]
+    }
 
     /// A cheap call that tests whether a node is serving. A declined call counts as served.
     fn probe(&self) -> Call;
