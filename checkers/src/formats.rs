@@ -157,11 +157,12 @@ trait Grammar {
     }
 }
 
-/// Returns the first line without its newline. The flag is true if a newline ended the line.
-fn first_line(text: &str, context: Context) -> Parsed<(&str, bool)> {
-    match memchr::memchr(b'\n', text.as_bytes()) {
-        Some(length) => Ok((&text[..length], true)),
-        None if context.at_end => Ok((text, false)),
+/// Returns the line at offset `at`, without its newline. The flag is true if it had a newline.
+fn line_at(text: &str, at: usize, context: Context) -> Parsed<(&str, bool)> {
+    let rest = &text[at..];
+    match memchr::memchr(b'\n', rest.as_bytes()) {
+        Some(length) => Ok((&rest[..length], true)),
+        None if context.at_end => Ok((rest, false)),
         None => Err(ParseError::cut(text.len(), "the end of the line")),
     }
 }

@@ -112,7 +112,7 @@ pub fn judge(
         found.extend(agreement.violations(history, *claim, &found, meter)?);
         Ok(found)
     };
-    judge::judge(history, claims, "registers", succeeded, budget, violations)
+    judge::judge(history, claims, "registers", succeeded, budget, &violations)
 }
 
 /// Returns the guarantees that must be checked against one common write order. Returns none if a

@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::Op;
 use crate::history::Paired;
-use crate::history::by_int::ByInt;
+use crate::history::by_int::{ByInt, slot};
 use crate::history::events::{FaultWindow, Leader, Phase, Timeline};
 use crate::history::names::{NameId, Names};
 
@@ -228,25 +228,25 @@ impl Collector {
     fn spend(&mut self, call: &Call, now: i64, served: bool) {
         let Some(since) = call.since else { return };
         let ns = now.saturating_sub(since).max(0).unsigned_abs();
-        at(&mut self.phases, call.phase as usize).spend(call.f, ns, served);
+        slot(&mut self.phases, call.phase as usize).spend(call.f, ns, served);
         if let Some(node) = call.node {
-            at(&mut self.by_node, node as usize).spend(call.f, ns, served);
+            slot(&mut self.by_node, node as usize).spend(call.f, ns, served);
         }
         let (faults, exposure) = (&mut self.faults, &mut self.exposure);
         self.timeline.during(since, now, |fault, ns| {
-            at(faults, fault).spend(call.f, ns, served);
+            slot(faults, fault).spend(call.f, ns, served);
             let nodes = &mut exposure[fault].nodes;
             nodes.extend(call.node.filter(|node| !nodes.contains(node)));
         });
     }
 
     fn each(&mut self, call: &Call, count: impl Fn(&mut Tally)) {
-        count(at(&mut self.phases, call.phase as usize));
+        count(slot(&mut self.phases, call.phase as usize));
         for fault in &self.active[call.faults as usize] {
-            count(at(&mut self.faults, *fault));
+            count(slot(&mut self.faults, *fault));
         }
         if let Some(node) = call.node {
-            count(at(&mut self.by_node, node as usize));
+            count(slot(&mut self.by_node, node as usize));
         }
     }
 
@@ -260,7 +260,7 @@ impl Collector {
         let faults = windows.iter().enumerate().map(|(i, window)| {
             let name = format!("{} {}", window.family, window.fault);
             let end = window.end.or(last);
-            at(&mut self.faults, i).scope(name, functions, Some(window.begin), end)
+            slot(&mut self.faults, i).scope(name, functions, Some(window.begin), end)
         });
         let faults = faults.collect();
         let named = self.nodes.iter().zip(&self.by_node);
@@ -301,20 +301,11 @@ impl Collector {
         for (i, (phase, begin)) in begins.iter().enumerate() {
             let end = begins.get(i + 1).map(|(_, next)| *next).or(self.last);
             let name = Phase::name(*phase).to_owned();
-            let tally = at(&mut self.phases, i + 1);
+            let tally = slot(&mut self.phases, i + 1);
             scopes.push(tally.scope(name, &self.functions, Some(*begin), end));
         }
         scopes
     }
-}
-
-/// The tally at `position`, growing the vector if needed.
-#[inline]
-fn at(tallies: &mut Vec<Tally>, position: usize) -> &mut Tally {
-    if tallies.len() <= position {
-        tallies.resize_with(position + 1, Tally::default);
-    }
-    &mut tallies[position]
 }
 
 impl Statistics {

@@ -45,11 +45,11 @@ impl Checker for PerKey {
             None => !self.parts.is_empty(),
         };
         if is_mixed {
-            let problem = "only some operations have a key".to_owned();
+            let expected = "a key on every operation, or on none";
             return Err(OpError::new(
                 op,
-                problem,
-                "a key on every operation, or on none",
+                "only some operations have a key",
+                expected,
             ));
         }
         let Some(key) = &op.key else {

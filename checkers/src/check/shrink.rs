@@ -157,7 +157,7 @@ impl Minimal {
 
     /// The `minimal` field of a finding's details.
     pub fn json(&self, ops: impl IntoIterator<Item = u64>, keys: &[String]) -> Json {
-        minimal_json(ops, keys, self.is_least)
+        minimal_json(ops.into_iter().collect(), keys, self.is_least)
     }
 }
 
@@ -166,11 +166,10 @@ pub(crate) fn of_read(writer: Option<Span>, reader: Span, key: &Value) -> Json {
     let spans = writer.into_iter().chain([reader]);
     let key = (!key.is_nil()).then(|| key.to_string());
     let ops = spans.flat_map(|span| [span.invoked, span.completed]);
-    minimal_json(ops, key.as_slice(), true)
+    minimal_json(ops.collect(), key.as_slice(), true)
 }
 
-fn minimal_json(ops: impl IntoIterator<Item = u64>, keys: &[String], is_least: bool) -> Json {
-    let mut ops: Vec<u64> = ops.into_iter().collect();
+fn minimal_json(mut ops: Vec<u64>, keys: &[String], is_least: bool) -> Json {
     ops.sort_unstable();
     ops.dedup();
     let mut json = json!({ "ops": ops, "is_least": is_least });

@@ -47,11 +47,7 @@ impl Grammar for Text {
         let mut used = 0;
         let mut ended = None;
         while ended.is_none() && used < text.len() {
-            let (line, has_end) =
-                super::first_line(&text[used..], context).map_err(|mut fault| {
-                    fault.at += used;
-                    fault
-                })?;
+            let (line, has_end) = super::line_at(text, used, context)?;
             ended = separator(line);
             match (ended, micro_op(line)) {
                 (Some(_), _) => {}

@@ -56,7 +56,7 @@ impl Grammar for Records {
         if let Some(step) = self.transaction.due(text, op, context) {
             return Ok(step);
         }
-        let (first, _) = super::first_line(text, context)?;
+        let (first, _) = super::line_at(text, 0, context)?;
         let mut used = first.len();
         if first == SESSION_END {
             self.sessions += 1;
@@ -68,14 +68,10 @@ impl Grammar for Records {
         let mut kind = OpType::Info;
         while kind == OpType::Info {
             let at = used + usize::from(text[used..].starts_with('\n'));
-            let rest = &text[at..];
-            if rest.is_empty() && context.at_end {
+            if at == text.len() && context.at_end {
                 break;
             }
-            let (line, _) = super::first_line(rest, context).map_err(|mut fault| {
-                fault.at += at;
-                fault
-            })?;
+            let (line, _) = super::line_at(text, at, context)?;
             match words(line) {
                 Some(["C", committed]) if committed == id => kind = OpType::Ok,
                 // Another transaction starts, so the current transaction has no commit record.

@@ -88,26 +88,16 @@ impl Grammar for Sessions {
         let Some(byte) = text.bytes().next() else {
             return self.end();
         };
-        let comma = match self.place {
-            Place::Description { first } | Place::Sessions { first } => !first && byte == b',',
-            Place::Transactions { first } => !first && byte == b',',
-            Place::Tail => byte == b',',
-            Place::Opening | Place::End => false,
-        };
-        if comma {
-            self.place = match self.place {
-                Place::Description { .. } => Place::Description { first: true },
-                Place::Sessions { .. } => Place::Sessions { first: true },
-                Place::Transactions { .. } => Place::Transactions { first: true },
-                other => other,
-            };
-            return Ok(Step::Nothing { used: 1 });
-        }
+
         self.place = match (self.place, byte) {
             (Place::Opening, b'{') => {
                 self.described = true;
                 Place::Description { first: true }
             }
+            (Place::Description { first: false }, b',') => Place::Description { first: true },
+            (Place::Sessions { first: false }, b',') => Place::Sessions { first: true },
+            (Place::Transactions { first: false }, b',') => Place::Transactions { first: true },
+            (Place::Tail, b',') => Place::Tail,
             (Place::Opening, b'[') => Place::Sessions { first: true },
             (Place::Description { first: true }, b'"') => return self.description(text),
             (Place::Sessions { first: true }, b'[') => Place::Transactions { first: true },

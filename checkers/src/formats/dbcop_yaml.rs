@@ -109,11 +109,7 @@ impl Text {
         let mut event: Option<Event> = None;
         let mut success = None;
         while used < text.len() {
-            let (line, has_end) =
-                super::first_line(&text[used..], context).map_err(|mut fault| {
-                    fault.at += used;
-                    fault
-                })?;
+            let (line, has_end) = super::line_at(text, used, context)?;
             if begins(line).is_some() {
                 break;
             }
@@ -161,7 +157,7 @@ impl Grammar for Text {
         if let Some(step) = self.transaction.due(text, op, context) {
             return Ok(step);
         }
-        let (line, has_end) = super::first_line(text, context)?;
+        let (line, has_end) = super::line_at(text, 0, context)?;
         let begins = begins(line).ok_or_else(|| ParseError::bad(0, BEGIN))?;
         let used = line.len() + usize::from(has_end);
         // A transaction ends only when the next transaction starts or the input ends.

@@ -112,7 +112,7 @@ impl Grammar for Lines {
         if text.is_empty() {
             return Ok(Step::End);
         }
-        let (line, ended) = super::first_line(text, context)?;
+        let (line, ended) = super::line_at(text, 0, context)?;
         let used = line.len();
         let Some(at) = (self.fields_at)(line) else {
             return Ok(Step::Nothing { used });

@@ -60,7 +60,7 @@ impl Grammar for Lines {
                 .unwrap_or(1);
             return Ok(Step::Nothing { used });
         }
-        let (line, ended) = super::first_line(text, context)?;
+        let (line, ended) = super::line_at(text, 0, context)?;
         self.has_long |= ended && line.trim_end() == "{";
         let mut json = Json::new(line, &mut self.scratch);
         match json.op(context, op) {

@@ -212,10 +212,7 @@ fn line(text: &str, at: usize, context: Context) -> Parsed<Line> {
     if let Some(line) = usual(&text.as_bytes()[at..]) {
         return Ok(line);
     }
-    let (line, ended) = super::first_line(&text[at..], context).map_err(|mut fault| {
-        fault.at += at;
-        fault
-    })?;
+    let (line, ended) = super::line_at(text, at, context)?;
     let bytes = line.as_bytes();
     let wrong = |offset: usize| {
         // A number at the very end of the text may be truncated.

@@ -6,6 +6,15 @@ use rustc_hash::FxHashMap;
 /// IDs start at 0 and most values are small.
 const DENSE: i64 = 1 << 16;
 
+/// The item at index `at`. Grows the vector if it is too short.
+#[inline]
+pub(crate) fn slot<T: Default>(items: &mut Vec<T>, at: usize) -> &mut T {
+    if items.len() <= at {
+        items.resize_with(at + 1, T::default);
+    }
+    &mut items[at]
+}
+
 /// Missing keys map to `T::default()`.
 #[derive(Debug, Default)]
 pub(crate) struct ByInt<T> {

@@ -134,6 +134,19 @@ impl OpError {
         }
     }
 
+    /// An error about the event's value. The problem reads "`lead` VALUE".
+    pub(crate) fn of_value(op: &Op, lead: &str, expected: &str) -> OpError {
+        OpError::new(op, format!("{lead} {}", op.value), expected)
+    }
+
+    pub(crate) fn wrong_value(op: &Op, expected: &str) -> OpError {
+        OpError::of_value(op, &format!("the value of `{}` is", op.f), expected)
+    }
+
+    pub(crate) fn in_transaction(op: &Op, found: &Value, expected: &str) -> OpError {
+        OpError::new(op, format!("a transaction contains {found}"), expected)
+    }
+
     pub fn unknown_function(op: &Op, vocabulary: &[&str]) -> OpError {
         OpError::new(
             op,

@@ -20,6 +20,7 @@ use crate::check::report::{Finding, Report};
 use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
+use crate::history::by_int::slot;
 use crate::history::names::Names;
 use crate::{Op, OpType};
 use answer::{Answer, Stage, State};
@@ -81,12 +82,9 @@ struct Suspect {
 
 impl Breaker {
     fn node(&mut self, op: &Op) -> usize {
-        let id = self
-            .names
-            .id(op.node.as_ref().unwrap_or(&Cow::Borrowed(""))) as usize;
-        if self.nodes.len() <= id {
-            self.nodes.resize_with(id + 1, Node::default);
-        }
+        let name = op.node.as_ref().unwrap_or(&Cow::Borrowed(""));
+        let id = self.names.id(name) as usize;
+        slot(&mut self.nodes, id);
         id
     }
 

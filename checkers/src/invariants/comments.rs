@@ -92,10 +92,10 @@ impl Comments {
                 insert.at = Moment::of(op);
             }
         } else {
-            let rows = op.value.as_items().ok_or_else(|| {
-                let problem = format!("a read returned {}", op.value);
-                OpError::new(op, problem, "a list of all rows")
-            })?;
+            let rows = op
+                .value
+                .as_items()
+                .ok_or_else(|| OpError::of_value(op, "a read returned", "a list of all rows"))?;
             let mut rows: Vec<ValueId> = rows.iter().map(|row| self.rows.intern(row)).collect();
             rows.sort_unstable();
             rows.dedup();

@@ -49,28 +49,24 @@ struct Call {
     acknowledged: Sums,
 }
 
-impl CounterBounds {
-    fn value(op: &Op) -> Result<i64, OpError> {
-        op.value.as_int().ok_or_else(|| {
-            let problem = format!("the value of `{}` is {}", op.f, op.value);
-            OpError::new(op, problem, "an integer")
-        })
-    }
-}
-
 impl Checker for CounterBounds {
     fn take(&mut self, CallId { number, .. }: CallId, op: &Op) -> Result<(), OpError> {
+        let value = || {
+            op.value
+                .as_int()
+                .ok_or_else(|| OpError::wrong_value(op, "an integer"))
+        };
         let is_read = op.f == "read";
         let is_completion = op.kind != OpType::Invoke;
         if is_completion {
             let call = &mut self.calls[number];
             if is_read && op.kind == OpType::Ok {
-                call.value = Self::value(op)?;
+                call.value = value()?;
             }
             call.kind = op.kind;
             call.at = Moment::of(op);
         } else {
-            let value = if is_read { 0 } else { Self::value(op)? };
+            let value = if is_read { 0 } else { value()? };
             self.calls.push(Call {
                 key: self.keys.intern(keys::of(op)),
                 kind: OpType::Info,

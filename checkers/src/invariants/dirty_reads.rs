@@ -53,8 +53,7 @@ impl Checker for DirtyReads {
         match (op.f.as_ref(), op.kind) {
             ("read", OpType::Ok) => {
                 let rows = op.value.as_items().ok_or_else(|| {
-                    let problem = format!("a read returned {}", op.value);
-                    OpError::new(op, problem, "a list of all rows")
+                    OpError::of_value(op, "a read returned", "a list of all rows")
                 })?;
                 let mut values: Vec<ValueId> = rows
                     .iter()

@@ -36,8 +36,11 @@ impl GuardedInserts {
             (None, Some([key, _])) => key,
             (None, None) => &op.value,
             _ => {
-                let problem = format!("the value of `insert` is {}", op.value);
-                return Err(OpError::new(op, problem, "a key, or [key ids]"));
+                return Err(OpError::of_value(
+                    op,
+                    "the value of `insert` is",
+                    "a key, or [key ids]",
+                ));
             }
         };
         Ok(self.keys.intern(key))

@@ -42,10 +42,9 @@ struct Entry {
 impl LogAgreement {
     fn read(&mut self, op: &Op) -> Result<(), OpError> {
         let wrong = || {
-            let problem = format!("a read of the log returned {}", op.value);
-            OpError::new(
+            OpError::of_value(
                 op,
-                problem,
+                "a read of the log returned",
                 "a list of entries, or {:from position :entries […]}",
             )
         };

@@ -46,7 +46,7 @@ struct GroupRead {
 
 impl LongFork {
     fn access<'a>(op: &Op, micro_op: &'a Value) -> Result<(bool, &'a Value, &'a Value), OpError> {
-        let wrong = || OpError::new(op, format!("a transaction contains {micro_op}"), MICRO_OPS);
+        let wrong = || OpError::in_transaction(op, micro_op, MICRO_OPS);
         let Some([f, key, value]) = micro_op.as_items() else {
             return Err(wrong());
         };

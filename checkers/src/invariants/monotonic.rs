@@ -83,8 +83,11 @@ impl Checker for Monotonic {
                 Value::Nil => self.read(op, call.process, None),
                 Value::Int(value) => self.read(op, call.process, Some(value)),
                 _ => {
-                    let problem = format!("a read returned {}", op.value);
-                    return Err(OpError::new(op, problem, "an integer or nil"));
+                    return Err(OpError::of_value(
+                        op,
+                        "a read returned",
+                        "an integer or nil",
+                    ));
                 }
             }
         }

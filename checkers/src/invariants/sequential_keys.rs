@@ -32,8 +32,11 @@ pub struct SequentialKeys {
 impl SequentialKeys {
     fn read(&mut self, op: &Op) -> Result<(), OpError> {
         let wrong = || {
-            let problem = format!("a read returned {}", op.value);
-            OpError::new(op, problem, "[key subkeys], with the newest subkey first")
+            OpError::of_value(
+                op,
+                "a read returned",
+                "[key subkeys], with the newest subkey first",
+            )
         };
         let (key, subkeys) = match (&op.key, op.value.as_items()) {
             (Some(key), Some(subkeys)) => (key, subkeys),

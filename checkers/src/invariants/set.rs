@@ -20,6 +20,7 @@ use crate::check::report::{Finding, Report, Validity};
 use crate::check::words::{self, Refusal};
 use crate::check::{Checker, OpError, Params, keys};
 use crate::history::CallId;
+use crate::history::by_int::slot;
 use crate::history::events::Timeline;
 use crate::history::intern::Interner;
 use crate::{Op, OpType, Value};
@@ -76,11 +77,9 @@ impl Set {
 
     fn begin(&mut self, call: CallId, op: &Op, begin: Moment) {
         let key = self.keys.intern(keys::of(op));
-        if self.sets.len() <= key as usize {
-            self.sets.resize_with(key as usize + 1, OneSet::default);
-        }
+        let set = slot(&mut self.sets, key as usize);
         self.linearizable &= op.f != BROADCAST && !op.is_final;
-        let element = (op.f != "read").then(|| self.sets[key as usize].attempt(&op.value));
+        let element = (op.f != "read").then(|| set.attempt(&op.value));
         let begun = Call {
             key,
             begin,

@@ -14,6 +14,7 @@ use crate::check::report::{Finding, Report, Validity};
 use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
+use crate::history::by_int::slot;
 use crate::history::intern::Interner;
 use crate::{Op, OpType, Value};
 
@@ -54,19 +55,15 @@ impl Counts {
 
 impl TotalQueue {
     fn count(&mut self, element: &Value) -> &mut Counts {
-        let id = self.elements.intern(element) as usize;
-        if self.counts.len() <= id {
-            self.counts.resize(id + 1, Counts::default());
-        }
-        &mut self.counts[id]
+        slot(&mut self.counts, self.elements.intern(element) as usize)
     }
 
     fn complete(&mut self, op: &Op) -> Result<(), OpError> {
         let taken: &[Value] = match (op.f.as_ref(), op.kind) {
-            ("drain", OpType::Ok) => op.value.as_items().ok_or_else(|| {
-                let problem = format!("a drain returned {}", op.value);
-                OpError::new(op, problem, "a list of elements")
-            })?,
+            ("drain", OpType::Ok) => op
+                .value
+                .as_items()
+                .ok_or_else(|| OpError::of_value(op, "a drain returned", "a list of elements"))?,
             ("dequeue", OpType::Ok) if !op.value.is_nil() => std::slice::from_ref(&op.value),
             _ => &[],
         };

@@ -7,6 +7,7 @@ use crate::check::report::{Finding, Report};
 use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
+use crate::history::by_int::slot;
 use crate::history::intern::Interner;
 use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
@@ -36,10 +37,7 @@ struct Given {
 impl UniqueIds {
     fn give(&mut self, op: &Op) {
         let id = self.ids.intern(&keys::with(op, &op.value)) as usize;
-        if self.given.len() <= id {
-            self.given.resize(id + 1, Given::default());
-        }
-        let given = &mut self.given[id];
+        let given = slot(&mut self.given, id);
         given.times += 1;
         match given.times {
             1 => given.first = Moment::of(op),

@@ -125,12 +125,17 @@ impl Watch {
         for pair in stream.windows(2) {
             meter.step(0)?;
             let (before, event) = (pair[0], pair[1]);
-            let (anomaly, what) = match event.revision.cmp(&before.revision) {
+            let anomaly = match event.revision.cmp(&before.revision) {
                 std::cmp::Ordering::Greater => continue,
-                std::cmp::Ordering::Equal => ("duplicate-event", "though it had already seen"),
-                std::cmp::Ordering::Less => ("out-of-order", "though it had already seen"),
+                std::cmp::Ordering::Equal => "duplicate-event",
+                std::cmp::Ordering::Less => "out-of-order",
             };
-            add(anomaly, &[before, event], what, None);
+            add(
+                anomaly,
+                &[before, event],
+                "though it had already seen",
+                None,
+            );
         }
         for event in stream {
             meter.step(0)?;

@@ -35,10 +35,9 @@ use crate::check::OpError;
 use crate::history::intern::{Interner, ValueId};
 
 fn number(op: &Op) -> Result<i64, OpError> {
-    op.value.as_int().ok_or_else(|| {
-        let problem = format!("the value of `{}` is {}", op.f, op.value);
-        OpError::new(op, problem, "a whole number")
-    })
+    op.value
+        .as_int()
+        .ok_or_else(|| OpError::wrong_value(op, "a whole number"))
 }
 
 /// The event's integer value, or `absent` if the value is nil.

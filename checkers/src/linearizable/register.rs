@@ -10,8 +10,7 @@
 pub(super) mod conflict;
 pub mod zones;
 
-use rustc_hash::FxHashMap;
-use std::collections::hash_map::Entry;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::Op;
 use crate::check::budget::{Exhausted, Meter};
@@ -132,8 +131,11 @@ impl Vocabulary for Registers {
             "write" => RegisterOp::Write(self.values.intern(&op.value)),
             _ => {
                 let Some([old, new]) = op.value.as_items() else {
-                    let problem = format!("the arguments of a cas are {}", op.value);
-                    return Err(OpError::new(op, problem, "a pair [old new]"));
+                    return Err(OpError::of_value(
+                        op,
+                        "the arguments of a cas are",
+                        "a pair [old new]",
+                    ));
                 };
                 RegisterOp::Cas {
                     old: self.values.intern(old),
@@ -297,20 +299,14 @@ pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
             other => pending.extend(other.found()),
         }
     }
-    let mut found = FxHashMap::default();
+    let mut found = FxHashSet::default();
     while let Some(value) = pending.pop() {
-        if let Entry::Vacant(entry) = found.entry(value) {
-            entry.insert(());
+        if found.insert(value) {
             pending.extend(olds.remove(&value).into_iter().flatten());
         }
     }
-    ops.retain(|op| {
-        !op.is_indefinite()
-            || op
-                .op
-                .written()
-                .is_some_and(|value| found.contains_key(&value))
-    });
+    let is_found = |value| found.contains(&value);
+    ops.retain(|op| !op.is_indefinite() || op.op.written().is_some_and(is_found));
 }
 
 #[cfg(test)]

@@ -38,15 +38,12 @@ pub enum Agreement {
 impl Agreement {
     pub fn new(params: &Params) -> Agreement {
         let assume = params.assume;
-        match assume.linearizable_writes {
-            true if !params.sessions_only => Agreement::RealTime,
-            is_one => {
-                if is_one || assume.one_order {
-                    Agreement::OneOrder
-                } else {
-                    Agreement::None
-                }
-            }
+        if assume.linearizable_writes && !params.sessions_only {
+            Agreement::RealTime
+        } else if assume.linearizable_writes || assume.one_order {
+            Agreement::OneOrder
+        } else {
+            Agreement::None
         }
     }
 
@@ -100,13 +97,11 @@ impl Agreement {
             times: times.as_ref(),
             is_united: true,
         };
-        let order = check.together(guarantees, meter)?;
-        let found = match (self, order) {
-            (_, None) => Vec::new(),
-            (Agreement::None, Some(order)) => order.violations_of_each(meter)?,
-            (_, Some(order)) => order.violations(meter)?,
-        };
-        Ok(found)
+        match (self, check.together(guarantees, meter)?) {
+            (_, None) => Ok(Vec::new()),
+            (Agreement::None, Some(order)) => order.violations_of_each(meter),
+            (_, Some(order)) => order.violations(meter),
+        }
     }
 }
 
@@ -147,12 +142,10 @@ impl OrderCheck<'_> {
                 let broken = self.already_violating(broken, meter)?;
                 self.order(None, Visibility::Sessions, &broken, meter)
             }
-            Model::Pram => self.order(
-                Some(Visibility::Sessions),
-                Visibility::Sessions,
-                &broken,
-                meter,
-            ),
+            Model::Pram => {
+                let sessions = Visibility::Sessions;
+                self.order(Some(sessions), sessions, &broken, meter)
+            }
             _ => {
                 let Ok(causality) = Causality::new(history, meter)? else {
                     return Ok(Vec::new());

@@ -15,12 +15,12 @@ mod violation;
 use super::calls::Calls;
 use super::judge::judge;
 use crate::Op;
-use crate::check::budget::Budget;
+use crate::check::budget::{Budget, Meter};
 use crate::check::report::Report;
 use crate::check::{self, OpError};
 use crate::consistency::Model;
 use crate::history::CallId;
-use history::Lowering;
+use history::{History, Lowering};
 
 /// Checks sets and lists. An `add` or `append` takes one element, and a `read` returns all
 /// elements. A `txn` is a list of `[append key element]` and `[r key elements]`.
@@ -61,19 +61,17 @@ impl check::Checker for CollectionsChecker {
         let (succeeded, is_ordered) = (self.calls.succeeded, self.is_ordered);
         let history = self.calls.finish().finish();
         let objects = if is_ordered { "lists" } else { "sets" };
+        let violations = |part: &History, claims: &[Model], meter: &mut Meter| match claims {
+            [claim] => rules::violations(part, *claim, is_ordered, meter),
+            _ => rules::violations_together(part, &super::united(claims), is_ordered, meter),
+        };
         judge(
             &history,
             &self.claims,
             objects,
             succeeded,
             budget,
-            |part, claims, meter| match claims {
-                [claim] => rules::violations(part, *claim, is_ordered, meter),
-                several => {
-                    let several = super::united(several);
-                    rules::violations_together(part, &several, is_ordered, meter)
-                }
-            },
+            &violations,
         )
     }
 }

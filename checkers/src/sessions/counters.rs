@@ -91,10 +91,9 @@ impl Recording for Counters {
             "increment" | "decrement" if op.value.is_nil() => Some(1),
             _ => (is_read && !is_ok).then_some(0),
         };
-        let value = by_default.or_else(|| op.value.as_int()).ok_or_else(|| {
-            let problem = format!("the value of `{}` is {}", op.f, op.value);
-            OpError::new(op, problem, "an integer")
-        })?;
+        let value = by_default
+            .or_else(|| op.value.as_int())
+            .ok_or_else(|| OpError::wrong_value(op, "an integer"))?;
         Ok(Done {
             key: self.keys.intern(keys::of(op)),
             value: if op.f == "decrement" { value.saturating_neg() } else { value },

@@ -45,25 +45,28 @@ pub(crate) enum Mark {
     Sort(&'static str),
 }
 
-struct Judge<'a, H, F> {
+/// Finds the violations of a set of claims in a history.
+type Find<'a, H> =
+    &'a dyn Fn(&H, &[Model], &mut Meter) -> Result<Vec<<H as Judged>::Violation>, Exhausted>;
+
+struct Judge<'a, H: Judged> {
     history: &'a H,
     /// The plural name of the objects, such as "registers".
     objects: &'a str,
     succeeded: u64,
     budget: &'a Budget<'a>,
-    violations: F,
+    violations: Find<'a, H>,
     misreads: (usize, Vec<Finding>),
 }
 
-/// Checks each claim separately. If no claim is violated, also checks the claims together. The
-/// callback `violations` checks one set of claims.
+/// Checks each claim separately. If no claim is violated, also checks the claims together.
 pub(super) fn judge<H: Judged>(
     history: &H,
     claims: &[Model],
     objects: &str,
     succeeded: u64,
     budget: &Budget,
-    violations: impl Fn(&H, &[Model], &mut Meter) -> Result<Vec<H::Violation>, Exhausted>,
+    violations: Find<H>,
 ) -> Report {
     let judge = Judge {
         history,
@@ -83,18 +86,14 @@ pub(super) fn judge<H: Judged>(
     Report::joined(reports).expect("there is at least one report")
 }
 
-impl<H, F> Judge<'_, H, F>
-where
-    H: Judged,
-    F: Fn(&H, &[Model], &mut Meter) -> Result<Vec<H::Violation>, Exhausted>,
-{
+impl<H: Judged> Judge<'_, H> {
     /// Reports a minimal set of claims that cannot hold together. Returns `None` if there is none.
     fn together(&self, claims: &[Model]) -> Option<Report> {
         let found = |claims: &[Model]| {
             if claims.len() < 2 {
                 return Ok(Vec::new());
             }
-            self.find(self.history, claims, &mut self.budget.meter())
+            (self.violations)(self.history, claims, &mut self.budget.meter())
         };
         match found(claims) {
             Ok(broken) if broken.is_empty() => return None,
@@ -117,15 +116,6 @@ where
         Some(self.answer(&broken))
     }
 
-    fn find(
-        &self,
-        history: &H,
-        claims: &[Model],
-        meter: &mut Meter,
-    ) -> Result<Vec<H::Violation>, Exhausted> {
-        (self.violations)(history, claims, meter)
-    }
-
     fn answer(&self, claims: &[Model]) -> Report {
         let (history, budget) = (self.history, self.budget);
         let mut report = Report::new("sessions", format!("{} {}", names(claims), self.objects));
@@ -135,7 +125,7 @@ where
         report.figure("units", history.units());
         report.figure("misreads", self.misreads.0);
         report.figure(ambiguous, count);
-        let found = self.find(history, claims, &mut budget.meter());
+        let found = (self.violations)(history, claims, &mut budget.meter());
         if let Ok(found) = &found {
             report.figure("violations", found.len());
             report.findings.extend(self.explain(claims, found));
@@ -175,7 +165,7 @@ where
                 let Some(part) = history.part(units, keys) else {
                     return Some(false);
                 };
-                let found = self.find(&part, claims, &mut budget.meter()).ok()?;
+                let found = (self.violations)(&part, claims, &mut budget.meter()).ok()?;
                 Some(found.iter().any(|found| part.mark(found) == mark))
             };
             let between = between.unwrap_or_default();

@@ -9,7 +9,7 @@
 
 use serde::Serialize;
 
-use crate::history::by_int::ByInt;
+use crate::history::by_int::{ByInt, slot};
 use crate::history::names::NameId;
 use crate::{Op, OpType, Value};
 
@@ -128,11 +128,7 @@ impl ClientTime {
     }
 
     fn retired_at(&mut self, node: Option<NameId>) -> &mut Vec<i64> {
-        let at = node.map_or(0, |node| node as usize + 1);
-        if self.retired.len() <= at {
-            self.retired.resize_with(at + 1, Vec::new);
-        }
-        &mut self.retired[at]
+        slot(&mut self.retired, node.map_or(0, |node| node as usize + 1))
     }
 }
 

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::history::by_int::slot;
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::names::{NameId, Names};
 
@@ -113,14 +114,10 @@ impl Recorder {
     }
 
     fn service(&mut self, who: Option<NameId>) -> &mut Service {
-        let Some(node) = who else {
-            return &mut self.all;
-        };
-        let at = node as usize;
-        if self.nodes.len() <= at {
-            self.nodes.resize_with(at + 1, Service::default);
+        match who {
+            None => &mut self.all,
+            Some(node) => slot(&mut self.nodes, node as usize),
         }
-        &mut self.nodes[at]
     }
 
     /// Attributes a finished outage to the relevant faults.
@@ -143,10 +140,7 @@ impl Recorder {
                 end: next.map_or(outage.end, |next| outage.end.min(next.begin)),
                 ..outage
             };
-            if self.faults.len() <= fault {
-                self.faults.resize_with(fault + 1, Longest::default);
-            }
-            let longest = &mut self.faults[fault];
+            let longest = slot(&mut self.faults, fault);
             let longest = match who {
                 None => longest.all.get_or_insert(outage),
                 Some(node) => longest.nodes.entry(node).or_insert(outage),

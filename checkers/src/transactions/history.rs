@@ -247,6 +247,7 @@ impl<D: Datatype> History<D> {
 
     fn lower(&mut self, op: &Op, txn: TxnId, results: bool) -> Result<(u32, u32), OpError> {
         let first = self.mops.len() as u32;
+        let malformed = |item: &Value| OpError::in_transaction(op, item, D::EXPECTED);
         // Validate everything first, so that a rejected event stores no read results.
         match &op.value {
             Value::Nil => {}
@@ -254,18 +255,18 @@ impl<D: Datatype> History<D> {
                 let part = |mop: &MicroOp| Part::of_packed(mop, packed);
                 let fits = |mop: &&MicroOp| part(mop).fits::<D>(results);
                 if let Some(bad) = packed.as_slice().iter().find(|mop| !fits(mop)) {
-                    return Err(Self::malformed(op, &packed.unpacked_op(bad)));
+                    return Err(malformed(&packed.unpacked_op(bad)));
                 }
                 for mop in packed.as_slice() {
                     self.append(op, txn, Part::of_packed(mop, packed), results)?;
                 }
             }
             other => {
-                let items = other.as_items().ok_or_else(|| Self::malformed(op, other))?;
+                let items = other.as_items().ok_or_else(|| malformed(other))?;
                 let fits = |part: &Part| part.fits::<D>(results);
                 let bad = |item: &&Value| !Part::of(item).as_ref().is_some_and(fits);
                 if let Some(bad) = items.iter().find(bad) {
-                    return Err(Self::malformed(op, bad));
+                    return Err(malformed(bad));
                 }
                 for part in items.iter().filter_map(Part::of) {
                     self.append(op, txn, part, results)?;
@@ -310,10 +311,6 @@ impl<D: Datatype> History<D> {
             kind,
         });
         Ok(())
-    }
-
-    fn malformed(op: &Op, item: &Value) -> OpError {
-        OpError::new(op, format!("a transaction contains {item}"), D::EXPECTED)
     }
 
     pub fn txn(&self, txn: TxnId) -> &Txn {

@@ -113,12 +113,13 @@ impl Datatype for List {
         for number in 0..lists.len() {
             meter.step(inference.builder.bytes())?;
             let branch = lists.branch(number);
-            if number != longest {
-                branch.iter().for_each(|element| {
-                    self.elsewhere.insert(*element, 0);
-                });
+            if number == longest {
+                continue;
             }
-            if number != longest && !order.starts_with(branch) {
+            for element in branch {
+                self.elsewhere.insert(*element, 0);
+            }
+            if !order.starts_with(branch) {
                 let reader_of = |list: &[Code]| {
                     let mut reads = mops.iter().map(|number| &history.mops[*number as usize]);
                     reads.find(|mop| mop.is_read() && history.elements(mop) == list)

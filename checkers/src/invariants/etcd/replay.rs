@@ -80,14 +80,11 @@ impl Store {
         let (mut count, mut rows) = (0, Vec::new());
         match action {
             Action::Range(range) => {
-                let shown = self.range(range);
-                count = shown.len() as i64;
-                let limit = usize::try_from(range.limit).unwrap_or(0);
-                rows.extend(
-                    shown
-                        .into_iter()
-                        .take(if limit == 0 { usize::MAX } else { limit }),
-                );
+                rows = self.range(range);
+                count = rows.len() as i64;
+                if let Ok(limit @ 1..) = usize::try_from(range.limit) {
+                    rows.truncate(limit);
+                }
             }
             Action::Change(change, lease) => {
                 let is_there = self.keys.contains_key(&change.key);

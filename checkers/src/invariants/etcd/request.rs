@@ -126,10 +126,7 @@ fn action(value: &Value, values: &mut Interner) -> Option<Action> {
 
 impl Request {
     pub fn of(op: &Op, values: &mut Interner) -> Result<Request, OpError> {
-        let wrong = || {
-            let problem = format!("the value of `{}` is {}", op.f, op.value);
-            OpError::new(op, problem, "a request in the etcd-report format")
-        };
+        let wrong = || OpError::wrong_value(op, "a request in the etcd-report format");
         let arguments = op.value.as_items();
         let mut actions = |list: &Value| -> Option<Vec<Action>> {
             let list = list.as_items()?.iter();

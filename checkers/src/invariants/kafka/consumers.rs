@@ -98,13 +98,10 @@ impl Operation<'_> {
                 continue;
             };
             let key = message.key;
-            match own.insert(key, position) {
-                Some(before) => self.compare(key, names, None, before, position, found),
-                None => {
-                    if let Some((before, by)) = places.get(&(done.process, key)).copied() {
-                        self.compare(key, names, Some(by), before, position, found);
-                    }
-                }
+            if let Some(before) = own.insert(key, position) {
+                self.compare(key, names, None, before, position, found);
+            } else if let Some((before, by)) = places.get(&(done.process, key)).copied() {
+                self.compare(key, names, Some(by), before, position, found);
             }
         }
         if done.kind == OpType::Ok {

@@ -94,16 +94,15 @@ impl History {
     }
 
     fn keys_of(&mut self, op: &Op) -> Result<Vec<ValueId>, OpError> {
-        let keys = op.value.as_items().ok_or_else(|| {
-            let problem = format!("the value of `{}` is {}", op.f, op.value);
-            OpError::new(op, problem, "a list of keys")
-        })?;
+        let keys = op
+            .value
+            .as_items()
+            .ok_or_else(|| OpError::wrong_value(op, "a list of keys"))?;
         Ok(keys.iter().map(|key| self.keys.intern(key)).collect())
     }
 
     fn messages(&mut self, op: &Op) -> Result<Vec<Message>, OpError> {
-        let wrong =
-            |found: &Value| OpError::new(op, format!("a transaction contains {found}"), MICRO_OPS);
+        let wrong = |found: &Value| OpError::in_transaction(op, found, MICRO_OPS);
         let mut messages = Vec::new();
         let micro_ops = match &op.value {
             Value::Nil => &[],

@@ -32,34 +32,24 @@ pub(super) struct Orders {
 impl Orders {
     pub fn new(history: &History, meter: &mut Meter) -> Result<Orders, Exhausted> {
         let mut orders = Orders::default();
-        let mut shown: FxHashSet<Entry> = FxHashSet::default();
         for (number, done) in (0..).zip(&history.done) {
             for message in &done.messages {
                 meter.step(0)?;
                 let entry = (message.key, message.value);
-                match (message.is_polled, done.kind) {
-                    (true, OpType::Ok) => {
-                        shown.insert(entry);
-                        orders.read.insert(entry);
+                if !message.is_polled {
+                    let writer = orders.writers.entry(entry).or_insert(number);
+                    if history.done[*writer as usize].kind == OpType::Fail {
+                        *writer = number;
                     }
-                    (true, _) => {}
-                    (false, _) => {
-                        let writer = orders.writers.entry(entry).or_insert(number);
-                        if history.done[*writer as usize].kind == OpType::Fail {
-                            *writer = number;
-                        }
-                    }
+                } else if done.kind == OpType::Ok {
+                    orders.read.insert(entry);
                 }
             }
         }
         for done in &history.done {
             let mut sent = done.messages.iter().filter(|message| !message.is_polled);
-            let is_seen = sent.any(|message| shown.contains(&(message.key, message.value)));
-            let is_committed = match done.kind {
-                OpType::Ok => true,
-                OpType::Info => is_seen,
-                _ => false,
-            };
+            let is_seen = sent.any(|message| orders.read.contains(&(message.key, message.value)));
+            let is_committed = done.kind == OpType::Ok || (done.kind == OpType::Info && is_seen);
             orders.committed.push(is_committed);
             for message in &done.messages {
                 meter.step(0)?;
@@ -99,8 +89,8 @@ impl Orders {
                 }
                 if values.len() > 1 {
                     found.add("inconsistent-offsets", || {
-                        let ends =
-                            sightings(history, *key, values.iter().map(|value| (*offset, *value)));
+                        let pairs = values.iter().map(|value| (*offset, *value));
+                        let ends = sightings(history, *key, pairs);
                         let texts = values.iter().map(|value| history.value_text(*value));
                         let texts: Vec<String> = texts.collect();
                         let key = history.key_text(*key);
@@ -117,11 +107,8 @@ impl Orders {
             }
             for (value, offsets) in places.iter().filter(|(_, offsets)| offsets.len() > 1) {
                 found.add("duplicate", || {
-                    let ends = sightings(
-                        history,
-                        *key,
-                        offsets.iter().map(|offset| (*offset, *value)),
-                    );
+                    let pairs = offsets.iter().map(|offset| (*offset, *value));
+                    let ends = sightings(history, *key, pairs);
                     let listed: Vec<String> = offsets.iter().map(i64::to_string).collect();
                     let (key, value) = (history.key_text(*key), history.value_text(*value));
                     let summary = format!(

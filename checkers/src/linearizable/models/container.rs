@@ -299,30 +299,19 @@ impl<'a> Items<'a> {
             let ContainerOp::Take(element) = op.op else {
                 continue;
             };
+            let wrong = |others: &[u32], reason| Some(Err(unexplained(i, others, reason)));
             let Some(&item) = by_element.get(&element) else {
-                return Some(Err(unexplained(
-                    i,
-                    &[],
-                    "no client had inserted that element",
-                )));
+                return wrong(&[], "no client had inserted that element");
             };
             let item = &mut items[item as usize];
             if let Some(first) = item.take.replace(i) {
                 if op.is_indefinite() || ops[first as usize].is_indefinite() {
                     return None;
                 }
-                return Some(Err(unexplained(
-                    i,
-                    &[first],
-                    "the same element was also returned by",
-                )));
+                return wrong(&[first], "the same element was also returned by");
             }
             if op.finish < ops[item.put as usize].start {
-                return Some(Err(unexplained(
-                    i,
-                    &[item.put],
-                    "it finished before the start of",
-                )));
+                return wrong(&[item.put], "it finished before the start of");
             }
         }
         Some(Ok(Items {

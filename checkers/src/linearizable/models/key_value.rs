@@ -185,8 +185,11 @@ impl Vocabulary for KeyValues {
             "delete" => KeyValueOp::Put(EMPTY),
             _ => {
                 let Some([old, new]) = op.value.as_items() else {
-                    let problem = format!("the arguments of a cas are {}", op.value);
-                    return Err(OpError::new(op, problem, "a pair [old new]"));
+                    return Err(OpError::of_value(
+                        op,
+                        "the arguments of a cas are",
+                        "a pair [old new]",
+                    ));
                 };
                 let (old, new) = (self.id(old), self.id(new));
                 KeyValueOp::Cas {

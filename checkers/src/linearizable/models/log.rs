@@ -76,13 +76,10 @@ impl Vocabulary for Logs {
             "read" => Ok(LogOp::Read(Box::default())),
             _ => {
                 let offset = op.value.as_items().and_then(<[Value]>::first);
-                match place(offset.unwrap_or(&op.value)) {
-                    Some(place) => Ok(LogOp::Get(place, 0)),
-                    None => {
-                        let problem = format!("the offset of a get is {}", op.value);
-                        Err(OpError::new(op, problem, "a non-negative integer"))
-                    }
-                }
+                let wrong =
+                    || OpError::of_value(op, "the offset of a get is", "a non-negative integer");
+                let place = place(offset.unwrap_or(&op.value)).ok_or_else(wrong)?;
+                Ok(LogOp::Get(place, 0))
             }
         }
     }
@@ -105,11 +102,8 @@ impl Vocabulary for Logs {
             (LogOp::Read(_), None) if op.value.is_nil() => Ok(Some(LogOp::Read(Box::default()))),
             _ => {
                 let problem = format!("a `{}` returned {}", op.f, op.value);
-                Err(OpError::new(
-                    op,
-                    problem,
-                    "[offset value] or a list of all entries",
-                ))
+                let expected = "[offset value] or a list of all entries";
+                Err(OpError::new(op, problem, expected))
             }
         }
     }

@@ -108,23 +108,16 @@ impl MultiRegisters {
     fn lower(&mut self, op: &Op) -> Result<MultiRegisterOp, OpError> {
         let mut micros = Vec::new();
         for micro in op.value.as_items().unwrap_or_default() {
-            let parts = match micro.as_items() {
-                Some([f, register, value]) => f.as_name().map(|f| (f, register, value)),
-                _ => None,
+            let wrong = || OpError::in_transaction(op, micro, "[:read x v] or [:write x v]");
+            let Some([f, register, value]) = micro.as_items() else {
+                return Err(wrong());
             };
-            let register = parts.map(|(_, register, _)| self.values.intern(register));
-            let value = parts.map(|(_, _, value)| self.values.intern(value));
-            micros.push(match (parts, register, value) {
-                (Some(("r" | "read", ..)), Some(register), Some(value)) => {
-                    Micro::Read { register, value }
-                }
-                (Some(("w" | "write", ..)), Some(register), Some(value)) => {
-                    Micro::Write { register, value }
-                }
-                _ => {
-                    let problem = format!("a transaction contains {micro}");
-                    return Err(OpError::new(op, problem, "[:read x v] or [:write x v]"));
-                }
+            let f = f.as_name().ok_or_else(wrong)?;
+            let (register, value) = (self.values.intern(register), self.values.intern(value));
+            micros.push(match f {
+                "r" | "read" => Micro::Read { register, value },
+                "w" | "write" => Micro::Write { register, value },
+                _ => return Err(wrong()),
             });
         }
         Ok(micros.into())
@@ -142,12 +135,11 @@ impl Vocabulary for MultiRegisters {
 
     fn invoked(&mut self, op: &Op) -> Result<MultiRegisterOp, OpError> {
         let call = self.lower(op)?;
-        let written = |blank: &ValueId| {
-            let writes =
-                |micro: &Micro| matches!(micro, Micro::Write { value, .. } if value == blank);
-            call.iter().any(writes)
-        };
-        self.blank.retain(|blank| !written(blank));
+        for micro in &call {
+            if let Micro::Write { value, .. } = micro {
+                self.blank.retain(|blank| blank != value);
+            }
+        }
         Ok(call)
     }
 

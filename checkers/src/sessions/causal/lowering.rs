@@ -48,17 +48,18 @@ impl Recording for Lowering {
             "write" => accesses.push(recorder.write(key, &op.value)),
             "cas" => {
                 let Some([old, new]) = op.value.as_items() else {
-                    let problem = format!("the arguments of a cas are {}", op.value);
-                    return Err(OpError::new(op, problem, "[old new]"));
+                    return Err(OpError::of_value(
+                        op,
+                        "the arguments of a cas are",
+                        "[old new]",
+                    ));
                 };
                 // This read is ignored later unless the compare-and-set succeeded.
                 accesses.push(recorder.read(key, old));
                 accesses.push(recorder.write(key, new));
             }
             "txn" => {
-                let wrong = |found: &Value| {
-                    OpError::new(op, format!("a transaction contains {found}"), MICRO_OPS)
-                };
+                let wrong = |found: &Value| OpError::in_transaction(op, found, MICRO_OPS);
                 for micro_op in op.value.as_items().ok_or_else(|| wrong(&op.value))? {
                     let Some([f, key, value]) = micro_op.as_items() else {
                         return Err(wrong(micro_op));

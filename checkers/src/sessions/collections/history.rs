@@ -41,9 +41,7 @@ impl Recording for Lowering {
         let key = keys::of(op);
         match op.f.as_ref() {
             "txn" => {
-                let wrong = |found: &Value| {
-                    OpError::new(op, format!("a transaction contains {found}"), MICRO_OPS)
-                };
+                let wrong = |found: &Value| OpError::in_transaction(op, found, MICRO_OPS);
                 let micro_ops = op.value.as_items().ok_or_else(|| wrong(&op.value))?;
                 for micro_op in micro_ops {
                     let Some([f, key, value]) = micro_op.as_items() else {
