@@ -93,29 +93,41 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
 
     fn finish(mut self: Box<Self>, budget: &Budget) -> Report {
         let follows = self.follows.take();
-        let object = V::OBJECT;
-        let mut report = if self.sequential {
-            Report::new("sequential", format!("a sequentially consistent {object}"))
-        } else {
-            Report::new("linearizable", format!("a linearizable {object}"))
-        };
-        report.figure("calls", self.calls.calls.len());
-        report.figure("ok", self.calls.succeeded);
         let judge = Judge {
             objects: &ByKey::new(&self.calls),
             budget,
             witness: self.witness,
             writes_in_time: self.writes_in_time,
         };
-        let outcomes = judge.decide();
-        report.figure("keys", outcomes.len());
-        if self.sequential {
-            sequential::conclude(&judge, &outcomes, follows, &mut report)
-        } else {
-            judge.conclude(&outcomes, &mut report)
-        }
-        report
+        let (calls, succeeded) = (self.calls.calls.len(), self.calls.succeeded);
+        report(&judge, self.sequential, follows, calls, succeeded)
     }
+}
+
+/// The part of the check that is the same for all types of objects, so it is compiled only once.
+fn report(
+    judge: &Judge,
+    sequential: bool,
+    follows: Option<Box<dyn Checker>>,
+    calls: usize,
+    succeeded: u64,
+) -> Report {
+    let object = judge.objects.history().object();
+    let mut report = if sequential {
+        Report::new("sequential", format!("a sequentially consistent {object}"))
+    } else {
+        Report::new("linearizable", format!("a linearizable {object}"))
+    };
+    report.figure("calls", calls);
+    report.figure("ok", succeeded);
+    let outcomes = judge.decide();
+    report.figure("keys", outcomes.len());
+    if sequential {
+        sequential::conclude(judge, &outcomes, follows, &mut report)
+    } else {
+        judge.conclude(&outcomes, &mut report)
+    }
+    report
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use crate::history::Paired;
 use crate::history::by_int::{ByInt, slot};
 use crate::history::events::{FaultWindow, Leader, Phase, Timeline};
 use crate::history::names::{NameId, Names};
+use crate::history::sorting::sort_few;
 
 pub use crate::statistics::availability::Availability;
 use crate::statistics::availability::{ClientTime, is_served};
@@ -266,7 +267,7 @@ impl Collector {
         let named = self.nodes.iter().zip(&self.by_node);
         let nodes = named.map(|(node, tally)| tally.scope(node.to_owned(), functions, first, last));
         let mut nodes: Vec<Scope> = nodes.collect();
-        nodes.sort_by(|a, b| a.name.cmp(&b.name));
+        sort_few(&mut nodes, |node| node.name.clone());
         let exposure = self.exposure.iter().map(|exposed| Exposure {
             observations: self.observations - exposed.observations_before,
             nodes: exposed

@@ -45,6 +45,9 @@ pub(crate) trait Shrinkable {
     fn with_sources(&self, story: &[u32], keys: &[u32]) -> Option<Vec<u32>>;
 }
 
+/// Tests whether the sub-history of these units and keys shows the anomaly.
+type Shows<'a> = &'a dyn Fn(&[u32], &[u32], &Budget) -> Option<bool>;
+
 /// The units and keys that shrinking starts from. Both lists are sorted.
 type Start = (Vec<u32>, Vec<u32>);
 
@@ -67,12 +70,12 @@ pub fn reached<S: IntoIterator<Item = u32>>(
 
 /// Returns the minimal counterexample for a finding about `events`, as JSON. `more` lists extra
 /// units that may be needed. `shows` tests a sub-history for the anomaly; see [`Minimal::of`].
-pub(crate) fn minimal<H: Shrinkable>(
-    history: &H,
+pub(crate) fn minimal(
+    history: &dyn Shrinkable,
     events: &[u64],
     more: Vec<u32>,
     budget: &Budget,
-    shows: impl Fn(&[u32], &[u32], &Budget) -> Option<bool>,
+    shows: Shows,
 ) -> Option<Json> {
     let events: FxHashSet<u64> = events.iter().copied().collect();
     let units = || 0..history.units();
@@ -86,6 +89,12 @@ pub(crate) fn minimal<H: Shrinkable>(
         let touched = history.touched(*unit);
         touched.iter().any(|key| keys.binary_search(key).is_ok())
     };
+    let keys_of = |units: &[u32]| {
+        let mut keys: Vec<u32> = units.iter().flat_map(|u| history.touched(*u)).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    };
     let starts: [&dyn Fn() -> Option<Start>; 3] = [
         &|| Some((history.with_sources(&story, &keys)?, keys.clone())),
         &|| {
@@ -94,25 +103,20 @@ pub(crate) fn minimal<H: Shrinkable>(
         },
         &|| {
             let all: Vec<u32> = units().take(UNITS_MAX + 1).collect();
-            let keys: BTreeSet<u32> = all.iter().flat_map(|unit| history.touched(*unit)).collect();
-            Some((all, keys.into_iter().collect()))
+            let keys = keys_of(&all);
+            Some((all, keys))
         },
     ];
     starts.iter().find_map(|start| {
         let (units, keys) = start()?;
         let minimal = Minimal::of(units, budget, |kept, budget| shows(kept, &keys, budget))?;
         let kept = &minimal.kept;
-        let touched: BTreeSet<u32> = kept
-            .iter()
-            .flat_map(|unit| history.touched(*unit))
-            .collect();
-        let named = keys.iter().filter(|key| touched.contains(key));
+        let touched = keys_of(kept);
+        let named = keys.iter().filter(|key| touched.binary_search(key).is_ok());
         let named: Vec<String> = named.filter_map(|key| history.key_name(*key)).collect();
         let spans = kept.iter().map(|unit| history.span(*unit));
-        Some(minimal.json(
-            spans.flat_map(|span| [span.invoked, span.completed]),
-            &named,
-        ))
+        let ops = spans.flat_map(|span| [span.invoked, span.completed]);
+        Some(minimal.json(ops, &named))
     })
 }
 

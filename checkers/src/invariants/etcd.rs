@@ -122,7 +122,9 @@ impl Checker for Etcd {
         report.figure("requests", self.calls.len());
         report.figure("answered", answered.count());
         report.figure("revisions_watched", self.watched.len());
-        self.watched.values_mut().for_each(|changes| changes.sort());
+        for changes in self.watched.values_mut() {
+            changes.sort_unstable();
+        }
         self.find_old_revisions();
         let replay = Replay::new(&self.calls, &self.watched, &self.values);
         let doubt = replay.run(&mut self.found);

@@ -19,6 +19,7 @@ use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
 use crate::history::intern::{Interner, ValueId};
+use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["read", "write", "txn"];
@@ -146,7 +147,8 @@ impl Checker for LongFork {
         let mut forks: Kept<(), Finding> = Kept::default();
         let mut groups = std::mem::take(&mut self.groups);
         for (group, seen) in &mut groups {
-            seen.sort_by_key(|read| (read.keys.len(), read.at.index));
+            sort_by_number(seen, |read| read.at.index);
+            sort_by_number(seen, |read| read.keys.len() as u64);
             reads += seen.len() as u64;
             early += seen.iter().filter(|read| read.keys.is_empty()).count() as u64;
             late += seen

@@ -23,6 +23,7 @@ use crate::history::CallId;
 use crate::history::by_int::slot;
 use crate::history::events::Timeline;
 use crate::history::intern::Interner;
+use crate::history::sorting::sort_few;
 use crate::{Op, OpType, Value};
 use elements::{Add, Moment, OneSet, Verdicts};
 use explain::Explainer;
@@ -199,9 +200,8 @@ impl Checker for Set {
         if report.findings.iter().any(breaks) {
             report.validity = Validity::Invalid;
         }
-        report
-            .findings
-            .sort_by_key(|finding| (severity(finding.anomaly), finding.time));
+        let rank = |finding: &Finding| (severity(finding.anomaly), finding.time);
+        sort_few(&mut report.findings, rank);
         report.findings.truncate(Report::FINDINGS_MAX);
         report.figure("adds_ok", self.adds_ok);
         report.figure("reads_ok", self.reads_ok);

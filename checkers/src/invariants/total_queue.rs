@@ -16,6 +16,7 @@ use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
 use crate::history::by_int::slot;
 use crate::history::intern::Interner;
+use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
@@ -100,7 +101,7 @@ impl TotalQueue {
     ) -> (u64, Option<Finding>) {
         let wrong = self.counts.iter().zip(0u32..);
         let mut wrong: Vec<(&Counts, u32)> = wrong.filter(|(c, _)| count(c) > 0).collect();
-        wrong.sort_by_key(|(counts, id)| (counts.at.index, *id));
+        sort_by_number(&mut wrong, |(counts, _)| counts.at.index);
         let total = wrong.iter().map(|(counts, _)| count(counts)).sum();
         let finding = wrong.first().map(|(first, id)| {
             let element = self.elements.value(*id);

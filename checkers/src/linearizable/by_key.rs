@@ -57,6 +57,29 @@ pub(crate) struct Operations<'a> {
 }
 
 impl<'a> Operations<'a> {
+    /// `ops` ends with one operation for each call in `refused`.
+    fn new(
+        objects: &'a dyn Objects,
+        keys: &[u32],
+        object: Numbered<'a>,
+        mut ops: Vec<Interval<OpId>>,
+        refused: Vec<u32>,
+    ) -> Operations<'a> {
+        let refused_ops = ops.split_off(ops.len() - refused.len());
+        sort_by_number(&mut ops, |op| op.start.into());
+        let calls: Vec<&[u32]> = keys.iter().map(|key| objects.calls(*key)).collect();
+        let mut calls = calls.concat();
+        calls.sort_unstable();
+        Operations {
+            object,
+            ops,
+            refused: refused.into_iter().zip(refused_ops).collect(),
+            history: objects.history(),
+            key: if let [key] = keys { *key } else { NO_KEY },
+            calls,
+        }
+    }
+
     /// Returns an explainer that identifies operations by their index in `ops`.
     pub fn explainer(&self) -> Explainer<'a> {
         let mut ops = self.ops.iter().peekable();
@@ -139,29 +162,18 @@ impl<V: Vocabulary> Objects for ByKey<'_, V> {
 
     fn operations(&self, keys: &[u32]) -> Operations<'_> {
         let mut ops = Vec::new();
-        let mut refused = Vec::new();
         for key in keys {
             ops.append(&mut self.of_key(*key));
-            let calls = self.calls(*key).iter();
-            refused.extend(calls.filter_map(|call| Some((*call, self.history.refused(*call)?))));
         }
-        let count = ops.len();
-        let (calls, more): (Vec<u32>, Vec<_>) = refused.into_iter().unzip();
-        let all = ops.into_iter().chain(more);
-        let (object, mut ops) = Numbered::of(&self.history.vocabulary, all);
-        let refused = calls.into_iter().zip(ops.split_off(count)).collect();
-        let calls: Vec<&[u32]> = keys.iter().map(|key| self.calls(*key)).collect();
-        let mut calls = calls.concat();
-        sort_by_number(&mut ops, |op| op.start.into());
-        calls.sort_unstable();
-        Operations {
-            object,
-            ops,
-            refused,
-            history: self.history,
-            key: if let [key] = keys { *key } else { NO_KEY },
-            calls,
+        let mut refused = Vec::new();
+        for call in keys.iter().flat_map(|key| self.calls(*key)) {
+            if let Some(op) = self.history.refused(*call) {
+                refused.push(*call);
+                ops.push(op);
+            }
         }
+        let (object, ops) = Numbered::of(&self.history.vocabulary, ops.into_iter());
+        Operations::new(self, keys, object, ops, refused)
     }
 
     fn taken(&self, keys: &[u32]) -> FxHashMap<u32, u32> {

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 
 use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Finding, Report, Validity, Witness};
+use crate::history::sorting::sort_by_number;
 use crate::linearizable::beam;
 use crate::linearizable::by_key::Objects;
 use crate::linearizable::evidence::Explainer;
@@ -74,7 +75,7 @@ impl<'a> Judge<'a> {
             |(at, outcome): (usize, &Result<_, usize>)| Some((*outcome.as_ref().err()?, at));
         let mut waiting: Vec<(usize, usize)> =
             decided.iter().enumerate().filter_map(waits).collect();
-        waiting.sort_unstable();
+        sort_by_number(&mut waiting, |(ops, _)| *ops as u64);
         let searched = self.on_all_threads(&waiting, |(ops, at)| self.search_long(keys[*at], *ops));
         let mut outcomes: Vec<Option<SearchResult>> = decided.into_iter().map(Result::ok).collect();
         for ((_, at), outcome) in waiting.iter().zip(searched) {
@@ -198,7 +199,7 @@ impl<'a> Judge<'a> {
             .collect();
         let at = |(key, cause): &(u32, &Cause)| self.objects.finish(*key, cause.about());
         let mut wrong: Vec<(u32, usize)> = causes.iter().map(at).zip(0..).collect();
-        wrong.sort_unstable();
+        sort_by_number(&mut wrong, |(finish, _)| (*finish).into());
         wrong.truncate(Report::FINDINGS_MAX);
         self.on_all_threads(&wrong, |(_, number)| {
             let (key, cause) = causes[*number];

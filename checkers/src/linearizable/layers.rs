@@ -25,7 +25,8 @@ pub(crate) fn contradiction(ops: &[Interval<Layers>]) -> Option<[u32; 2]> {
         .zip(ops)
         .map(|(at, op)| (op.op[0], op.finish, at))
         .collect();
-    by_first.sort_unstable_by_key(|entry| Reverse(*entry));
+    by_first.sort_unstable();
+    by_first.reverse();
     let mut earliest = (u32::MAX, 0);
     for (_, finish, at) in &mut by_first {
         earliest = earliest.min((*finish, *at));

@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 use crate::check::Checker;
 use crate::check::budget::Exhausted;
 use crate::check::report::{Finding, Report, Validity};
+use crate::history::sorting::sort_by_number;
 use crate::linearizable::by_key::Operations;
 use crate::linearizable::evidence::Explainer;
 use crate::linearizable::explain::try_steps;
@@ -82,7 +83,7 @@ fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report
             wrong.push((judge.objects.finish(doubtful[number], stuck.op), number));
         }
     }
-    wrong.sort_unstable();
+    sort_by_number(&mut wrong, |(finish, _)| (*finish).into());
     let visited: usize = alone.iter().map(|(_, visited)| visited).sum();
     report.figure("configurations", visited);
     if !wrong.is_empty() {

@@ -169,7 +169,7 @@ impl<H: Judged> Judge<'_, H> {
                 Some(found.iter().any(|found| part.mark(found) == mark))
             };
             let between = between.unwrap_or_default();
-            let minimal = shrink::minimal(history, &finding.ops, between, budget, shows);
+            let minimal = shrink::minimal(history, &finding.ops, between, budget, &shows);
             finding.add("minimal", minimal);
         }
         findings

@@ -7,6 +7,7 @@
 //! Healing can also disrupt a store, so an outage that continues past healing or starts soon after
 //! it counts too, up to the start of the next fault.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
@@ -14,6 +15,7 @@ use serde::Serialize;
 use crate::history::by_int::slot;
 use crate::history::events::{FaultWindow, Timeline};
 use crate::history::names::{NameId, Names};
+use crate::history::sorting::sort_few;
 
 /// An outage that starts within this period after healing is attributed to the healed fault. The
 /// period ends early if another fault starts.
@@ -171,7 +173,9 @@ impl Recorder {
             let mut nodes: Vec<(String, Outage)> = nodes
                 .map(|(node, outage)| (names.name(node).to_owned(), outage))
                 .collect();
-            nodes.sort_by(|(a, one), (b, other)| (other.ns(), a).cmp(&(one.ns(), b)));
+            sort_few(&mut nodes, |(node, outage)| {
+                (Reverse(outage.ns()), node.clone())
+            });
             Outages {
                 all: longest.all,
                 nodes,

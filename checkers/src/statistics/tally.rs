@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use crate::OpType;
 use crate::history::names::{NameId, Names};
+use crate::history::sorting::sort_few;
 use crate::statistics::Scope;
 use crate::statistics::availability::Availability;
 
@@ -138,7 +139,7 @@ impl Tally {
             .filter(|(_, counts)| counts.invoked > 0 || counts.client_ns > 0)
             .map(|(f, counts)| counts.statistics(f, seconds))
             .collect();
-        functions.sort_by(|a, b| a.f.cmp(&b.f));
+        sort_few(&mut functions, |function| function.f.clone());
         let each = functions.iter().map(|function| function.availability);
         Scope {
             name,

@@ -39,7 +39,7 @@ pub(crate) fn shrink<D: Datatype>(
             let is_same = |found: Anomaly| found.name() == anomaly;
             Some(found.iter().any(is_same) && found.iter().all(|other| shown.contains(other)))
         };
-        let minimal = shrink::minimal(history, &finding.ops, Vec::new(), budget, shows);
+        let minimal = shrink::minimal(history, &finding.ops, Vec::new(), budget, &shows);
         finding.add("minimal", minimal);
     }
 }

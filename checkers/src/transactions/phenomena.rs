@@ -23,7 +23,7 @@ use crate::graph::components::{Components, components};
 use crate::graph::cycles::{CycleSearch, Edge, Rule, states};
 use crate::graph::reach::{PAIRS_MAX, Reach};
 use crate::graph::{Graph, Kinds, Node, PROCESS, REALTIME, RW, THROUGH, WR, WW};
-use crate::history::sorting::sort_by_number;
+use crate::history::sorting::{sort_by_number, sort_by_numbers};
 
 const WITNESSES_MAX: usize = 8;
 
@@ -238,7 +238,7 @@ impl Levels<'_> {
             .iter()
             .map(|edge| (parts.of[edge.from as usize], *edge))
             .collect();
-        by_part.sort_by_key(|(part, edge)| (*part, edge.from, edge.to));
+        sort_by_numbers(&mut by_part, |(part, edge)| [*part, edge.from, edge.to]);
         let mut found: Vec<Witness> = Vec::new();
         for same in by_part.chunk_by(|a, b| a.0 == b.0) {
             let mut best: Option<Vec<Edge>> = None;

@@ -5,7 +5,7 @@ use serde_json::{Map, json};
 use super::evidence::Evidence;
 use super::history::{Mop, Outcome};
 use super::inference::{Ambiguous, Case, Inference};
-use super::phenomena;
+use super::phenomena::{self, Witness};
 use super::{Datatype, Shown};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::NOTHING_TESTED;
@@ -14,17 +14,9 @@ use crate::consistency::{
     Anomaly, AnomalySet, MODELS, Model, ModelSet, breaks, ruled_out, weaker_or_equal,
 };
 use crate::graph::WW;
-use crate::history::sorting::sort_by_number;
+use crate::history::sorting::{sort_by_number, sort_few};
 
 const NO_DEPENDENCY: &str = "no transaction read or replaced another's write: nothing was tested";
-
-fn transactional() -> ModelSet {
-    MODELS
-        .iter()
-        .map(|kind| kind.model)
-        .filter(|model| *model < Model::Linearizable)
-        .collect()
-}
 
 const INFERENCE: &str = "the inference of dependencies";
 const SEARCH: &str = "the search for cycles";
@@ -62,29 +54,15 @@ impl<'h, D: Datatype> Evidence<'h, D> {
 
     fn findings(&self) -> Vec<(Anomaly, Finding)> {
         let mut cases: Vec<&(Anomaly, Case)> = self.cases.first().iter().collect();
-        cases.sort_by_key(|(anomaly, _)| *anomaly);
+        sort_few(&mut cases, |(anomaly, _)| *anomaly);
         let cases = cases.into_iter().map(|(anomaly, case)| {
             let count = self.cases.count_of(*anomaly);
             (*anomaly, case.finding(self.history, *anomaly, count))
         });
         let mut findings: Vec<(Anomaly, Finding)> = cases.collect();
-        // For each anomaly, list the shortest cycle first, since it is easiest to follow. A `ww`
-        // edge counts twice, because it cannot be seen in the store's answers.
-        let all = &self.phenomena.witnesses;
-        let mut witnesses = Vec::from_iter(all);
-        sort_by_number(&mut witnesses, |witness| {
-            let group = all
-                .iter()
-                .take_while(|other| other.anomaly != witness.anomaly)
-                .count();
-            let hidden = witness.cycle.iter().filter(|edge| edge.kind == WW).count();
-            (group as u64) << 32 | (witness.cycle.len() + hidden) as u64
-        });
-        for witness in witnesses {
-            findings.push((
-                witness.anomaly,
-                self.history.cycle(witness.anomaly, &witness.cycle),
-            ));
+        for witness in easiest_first(&self.phenomena.witnesses) {
+            let finding = self.history.cycle(witness.anomaly, &witness.cycle);
+            findings.push((witness.anomaly, finding));
         }
         findings.extend(self.searched.refuted.iter().cloned());
         findings
@@ -97,25 +75,9 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let mut report = Report::new(D::MODEL, promise);
         let findings = self.findings();
         let shown = self.shown();
-        let out = ruled_out(shown);
-        self.figures(&mut report, shown, out);
-        let is_breach = |anomaly: Anomaly| self.claims.iter().any(|model| breaks(anomaly, *model));
-        self.answer(&mut report, out);
-        // Interleave the findings, so that each anomaly is listed once before any is listed twice.
-        let mut ranked: Vec<(usize, Finding)> = Vec::new();
-        let mut allowed = Map::new();
-        for (anomaly, finding) in findings {
-            if is_breach(anomaly) {
-                let same = |(_, other): &&(usize, Finding)| other.anomaly == finding.anomaly;
-                ranked.push((ranked.iter().filter(same).count(), finding));
-            } else if !allowed.contains_key(anomaly.name()) {
-                allowed.insert(anomaly.name().to_owned(), finding.summary.into());
-            }
-        }
-        sort_by_number(&mut ranked, |(rank, _)| *rank as u64);
-        ranked.truncate(Report::FINDINGS_MAX);
-        report.findings = ranked.into_iter().map(|(_, finding)| finding).collect();
-        report.figure("allowed_by_the_claim", allowed);
+        self.figures(&mut report, shown);
+        self.answer(&mut report, ruled_out(shown));
+        add_findings(&mut report, findings, self.claims);
         report
     }
 
@@ -214,7 +176,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         )
     }
 
-    fn figures(&self, report: &mut Report, shown: AnomalySet, out: ModelSet) {
+    fn figures(&self, report: &mut Report, shown: AnomalySet) {
         let count = |outcome| {
             let txns = self.history.txns.iter();
             txns.filter(|txn| txn.outcome == outcome).count() as u64
@@ -233,34 +195,71 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             report.figure("cyclic_components", self.phenomena.components);
             report.figure("nodes_in_cycles", self.phenomena.nodes_in_cycles);
         }
-        let names: Vec<&str> = shown.iter().map(Anomaly::name).collect();
-        report.figure("anomalies", names);
-        let by_what = |model: Model| {
-            let by = shown.iter().filter(|anomaly| breaks(*anomaly, model));
-            by.map(Anomaly::name).collect::<Vec<&str>>()
-        };
-        let tested = transactional();
-        let ruled_out: Map<String, serde_json::Value> = out
-            .and(tested)
-            .iter()
-            .map(|model| (model.name().to_owned(), by_what(model).into()))
-            .collect();
-        report.figure("ruled_out", ruled_out);
-        let named = |models: Vec<Model>| models.into_iter().map(Model::name).collect::<Vec<_>>();
-        report.figure("weakest_ruled_out", named(out.and(tested).weakest()));
-        let decided = tested.iter().filter(|model| self.holds(*model));
-        let standing = decided.collect::<ModelSet>().without(out);
-        report.figure("strongest_standing", named(standing.strongest()));
-        let undecided = tested.iter().filter(|model| !self.holds(*model));
-        let undecided = undecided.collect::<ModelSet>().without(out);
-        // A model that holds implies all weaker ones.
-        let below: ModelSet = standing
-            .iter()
-            .flat_map(|model| weaker_or_equal(model).iter())
-            .collect();
-        report.figure(
-            "not_decided",
-            named(undecided.without(below).iter().collect()),
-        );
+        let models = MODELS.iter().map(|kind| kind.model);
+        let tested: ModelSet = models.filter(|model| model.is_transactional()).collect();
+        let holding = tested.iter().filter(|model| self.holds(*model)).collect();
+        add_model_figures(report, shown, tested, holding);
     }
+}
+
+/// For each anomaly, lists the shortest cycle first, since it is easiest to follow. A `ww` edge
+/// counts twice, because it cannot be seen in the store's answers.
+fn easiest_first(all: &[Witness]) -> Vec<&Witness> {
+    let mut witnesses = Vec::from_iter(all);
+    sort_by_number(&mut witnesses, |witness| {
+        let group = all
+            .iter()
+            .take_while(|other| other.anomaly != witness.anomaly)
+            .count();
+        let hidden = witness.cycle.iter().filter(|edge| edge.kind == WW).count();
+        (group as u64) << 32 | (witness.cycle.len() + hidden) as u64
+    });
+    witnesses
+}
+
+/// Adds the findings that break a claim, and lists the others in a figure. Interleaves the
+/// findings, so that each anomaly is listed once before any is listed twice.
+fn add_findings(report: &mut Report, findings: Vec<(Anomaly, Finding)>, claims: &[Model]) {
+    let mut ranked: Vec<(usize, Finding)> = Vec::new();
+    let mut allowed = Map::new();
+    for (anomaly, finding) in findings {
+        if claims.iter().any(|model| breaks(anomaly, *model)) {
+            let same = |(_, other): &&(usize, Finding)| other.anomaly == finding.anomaly;
+            ranked.push((ranked.iter().filter(same).count(), finding));
+        } else if !allowed.contains_key(anomaly.name()) {
+            allowed.insert(anomaly.name().to_owned(), finding.summary.into());
+        }
+    }
+    sort_by_number(&mut ranked, |(rank, _)| *rank as u64);
+    ranked.truncate(Report::FINDINGS_MAX);
+    report.findings = ranked.into_iter().map(|(_, finding)| finding).collect();
+    report.figure("allowed_by_the_claim", allowed);
+}
+
+/// Reports which `tested` models are ruled out, which hold, and which are undecided.
+fn add_model_figures(report: &mut Report, shown: AnomalySet, tested: ModelSet, holding: ModelSet) {
+    let names: Vec<&str> = shown.iter().map(Anomaly::name).collect();
+    report.figure("anomalies", names);
+    let by_what = |model: Model| {
+        let by = shown.iter().filter(|anomaly| breaks(*anomaly, model));
+        by.map(Anomaly::name).collect::<Vec<&str>>()
+    };
+    let out = ruled_out(shown);
+    let ruled_out: Map<String, serde_json::Value> = out
+        .and(tested)
+        .iter()
+        .map(|model| (model.name().to_owned(), by_what(model).into()))
+        .collect();
+    report.figure("ruled_out", ruled_out);
+    let named = |models: Vec<Model>| models.into_iter().map(Model::name).collect::<Vec<_>>();
+    report.figure("weakest_ruled_out", named(out.and(tested).weakest()));
+    let standing = holding.without(out);
+    report.figure("strongest_standing", named(standing.strongest()));
+    // A model that holds implies all weaker ones.
+    let below: ModelSet = standing
+        .iter()
+        .flat_map(|model| weaker_or_equal(model).iter())
+        .collect();
+    let undecided = tested.without(holding).without(out).without(below);
+    report.figure("not_decided", named(undecided.iter().collect()));
 }

@@ -1,6 +1,6 @@
 //! Replays requests in revision order on a model of a single server.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use rustc_hash::FxHashMap;
@@ -72,7 +72,7 @@ impl Store {
             }
             Request::Other(_) => {}
         }
-        outcome.changes.sort();
+        outcome.changes.sort_unstable();
         outcome
     }
 
@@ -230,7 +230,9 @@ impl<'a> Replay<'a> {
 
     /// Replays all revisions. Returns a reason if the replay had to stop early.
     pub fn run(mut self, found: &mut Kept<&'static str, Finding>) -> Option<String> {
-        let revisions: BTreeSet<i64> = self.at.keys().chain(self.watched.keys()).copied().collect();
+        let mut revisions: Vec<i64> = self.at.keys().chain(self.watched.keys()).copied().collect();
+        revisions.sort_unstable();
+        revisions.dedup();
         let mut last = EMPTY;
         for revision in revisions {
             let at = self.at.remove(&revision).unwrap_or_default();

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use crate::Value;
 use crate::check::words::{self, Refusal};
 use crate::history::intern::Interner;
-use crate::history::sorting::sort_by_number;
+use crate::history::sorting::{sort_by_number, sort_by_numbers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Moment {
@@ -204,7 +204,7 @@ impl OneSet {
             );
         }
         let mut duplicated = self.duplicated.clone();
-        duplicated.sort_by_key(|(id, read)| (*id, read.end.position));
+        sort_by_numbers(&mut duplicated, |(id, read)| [*id, read.end.position]);
         duplicated.dedup_by_key(|(id, _)| *id);
         verdicts.duplicated = duplicated;
         verdicts

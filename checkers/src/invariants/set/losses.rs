@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 use super::elements::{Fate, OneSet};
 use crate::check::words::{self, seconds};
 use crate::history::events::{FaultWindow, Timeline};
-use crate::history::sorting::sort_by_number;
+use crate::history::sorting::{sort_by_number, sort_few};
 
 const GROUPS_LISTED_MAX: usize = 4;
 
@@ -79,9 +79,9 @@ impl<'a> Losses<'a> {
     /// One sentence for each of the largest groups.
     pub fn sentences(&self, set: &OneSet) -> Vec<String> {
         let mut largest: Vec<&Loss> = self.groups.iter().collect();
-        largest.sort_by_key(|loss| std::cmp::Reverse(loss.count));
+        sort_few(&mut largest, |loss| std::cmp::Reverse(loss.count));
         largest.truncate(GROUPS_LISTED_MAX);
-        largest.sort_by_key(|loss| loss.gone);
+        sort_few(&mut largest, |loss| loss.gone);
         let groups = largest.into_iter().map(|loss| {
             let (first, last) = (set.element(loss.first.1), set.element(loss.last.1));
             let elements = match loss.count {

@@ -261,7 +261,8 @@ impl<'h> Arbitration<'h> {
         let session = |reason: &Reason| self.history.session_of(reason.2);
         let mut readers = self.readers.clone();
         readers.retain(|(older, newer, _)| parts.joins(*older, *newer));
-        readers.sort_unstable_by_key(|reason| (session(reason), *reason));
+        readers.sort_unstable();
+        sort_by_number(&mut readers, |reason| session(reason).into());
         let mut found: Vec<Violation> = self.stale_reads().collect();
         for own in readers.chunk_by(|a, b| session(a) == session(b)) {
             let mut order = GraphBuilder::with_nodes(writes.len() as u32);

@@ -6,6 +6,7 @@ use super::convergence::{Overwritten, Violation};
 use super::history::{Fault, History, INIT, Misread, UnitId};
 use super::path::{self, Step};
 use crate::check::{shrink, words};
+use crate::history::sorting::sort_few;
 use crate::sessions::explain::Explanation;
 
 /// The maximum number of steps printed in a proof. The finding's details list every step.
@@ -232,7 +233,7 @@ impl History {
             .filter_map(|step| self.view(step))
             .take(2)
             .collect();
-        views.sort_unstable();
+        sort_few(&mut views, Clone::clone);
         let (views, titles): (Vec<String>, Vec<&str>) = views.into_iter().unzip();
         match (steps, &views[..]) {
             (_, [only]) => (

@@ -8,6 +8,7 @@ use super::history::{AddId, History, Read};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::{Edge, shortest_of_any};
 use crate::graph::{GraphBuilder, PROCESS, RW, THROUGH, WR, WW};
+use crate::history::sorting::sort_by_numbers;
 
 /// Finds a cycle in the session's constraints. Assumes that the session's reads of a key are all
 /// prefixes of one list.
@@ -19,7 +20,8 @@ pub(super) fn cycle(
 ) -> Result<Option<Vec<Edge>>, Exhausted> {
     let units = history.session(session);
     let mut reads: Vec<&Read> = units.flat_map(|unit| history.reads_of(unit)).collect();
-    reads.sort_by_key(|read| (read.key, history.shown(read).len()));
+    let rank = |read: &&Read| [read.key, history.shown(read).len() as u32];
+    sort_by_numbers(&mut reads, rank);
     let unit_of = |add: &AddId| history.add(*add).unit;
     for same in reads.chunk_by(|a, b| a.key == b.key) {
         let longest = history.shown(same[same.len() - 1]);

@@ -11,6 +11,7 @@ use super::violation::{Violation, Why};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::cycles::shortest_of_any;
 use crate::graph::{GraphBuilder, Node, THROUGH, WW};
+use crate::history::sorting::{sort_by_number, sort_by_numbers};
 
 /// Finds reads that conflict with a smaller read. If there are none, looks for an ordering cycle.
 pub(super) fn violations(
@@ -22,7 +23,9 @@ pub(super) fn violations(
     let mut builder = own_order::sessions(history);
     let mut reads: Vec<&Read> = history.data.reads.all().iter().collect();
     let completed = |read: &Read| history.span(read.unit).completed;
-    reads.sort_by_key(|read| (read.key, history.shown(read).len(), completed(read)));
+    let length = |read: &Read| history.shown(read).len() as u32;
+    sort_by_number(&mut reads, |read| completed(read));
+    sort_by_numbers(&mut reads, |read| [read.key, length(read)]);
     let mut present = vec![0u32; history.data.adds.len()];
     let mut stamp = 0;
     for same in reads.chunk_by(|a, b| a.key == b.key) {

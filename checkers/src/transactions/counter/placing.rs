@@ -330,7 +330,8 @@ impl<'a, 'h> Placing<'a, 'h> {
             if idle.is_empty() {
                 let begin = |txn: TxnId| self.evidence.history.txn(txn).begin;
                 let is_later = |txn| first_end.is_some_and(|end| begin(txn) > end);
-                others.sort_by_key(|candidate| Reverse((is_later(candidate.2), *candidate)));
+                others
+                    .sort_unstable_by_key(|candidate| Reverse((is_later(candidate.2), *candidate)));
                 return Ok(others);
             }
             idle.into_iter().for_each(|candidate| self.place(candidate));

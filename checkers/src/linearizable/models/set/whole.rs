@@ -8,6 +8,7 @@ use rustc_hash::FxHashMap;
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::ValueId;
+use crate::history::sorting::sort_by_number;
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
 use crate::linearizable::models::gaps::unexplained;
@@ -63,7 +64,7 @@ fn layered(
             _ => {}
         }
     }
-    reads.sort_unstable_by_key(|(shown, at)| (shown.len(), *at));
+    sort_by_number(&mut reads, |(shown, _)| shown.len() as u64);
     let mut layers = vec![[0, LAST]; ops.len()];
     let mut first_shown: FxHashMap<ValueId, u32> = FxHashMap::default();
     let mut before: (&[ValueId], u32) = (&[], u32::MAX);

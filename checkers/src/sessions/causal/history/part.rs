@@ -6,6 +6,7 @@ use crate::check::report::{Finding, Report};
 use crate::check::shrink::{Shrinkable, reached};
 use crate::consistency::Model;
 use crate::history::Span;
+use crate::history::sorting::sort_by_number;
 use crate::sessions::anomaly;
 use crate::sessions::causal::convergence::Violation;
 use crate::sessions::causal::path::path;
@@ -53,7 +54,8 @@ impl Judged for History {
 
     fn misreads(&self) -> (usize, Vec<Finding>) {
         let mut misreads = self.data.misreads.clone();
-        misreads.sort_by_key(|misread| (misread.fault, self.span(misread.unit).completed));
+        sort_by_number(&mut misreads, |misread| self.span(misread.unit).completed);
+        sort_by_number(&mut misreads, |misread| misread.fault as u64);
         let first = misreads.iter().take(Report::FINDINGS_MAX);
         let findings = first.map(|misread| {
             let mut finding = self.finding(self.misread(misread));
