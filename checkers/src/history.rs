@@ -7,6 +7,7 @@ pub mod json;
 pub(crate) mod names;
 pub mod op;
 pub mod pairing;
+pub(crate) mod plural;
 pub(crate) mod sorting;
 mod span;
 pub mod value;

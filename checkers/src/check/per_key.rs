@@ -3,11 +3,15 @@
 use std::collections::HashMap;
 
 use super::budget::Budget;
-use super::report::{Finding, Report, Validity};
+use super::report::{Finding, NOTHING_TESTED, Report, Validity};
 use super::{Checker, OpError, words};
 use crate::history::CallId;
 use crate::history::intern::Interner;
 use crate::{Op, Value};
+
+/// The `unknown` reason to report when the transactions have no dependencies.
+pub(crate) const NO_DEPENDENCY: &str =
+    "no transaction read or replaced another's write: nothing was tested";
 
 type Make = Box<dyn Fn() -> Box<dyn Checker> + Send>;
 
@@ -121,7 +125,8 @@ fn of_key(key: &Value, mut report: Report) -> Report {
 
 /// Whether `reason` says that a key was untested. Untested keys do not affect the overall verdict.
 fn is_untested(reason: &str) -> bool {
-    reason.ends_with("nothing was tested")
+    // A report on several claims lists one reason for each.
+    reason.ends_with(NOTHING_TESTED) || reason.ends_with(NO_DEPENDENCY)
 }
 
 fn and(mut one: Report, mut other: Report) -> Report {

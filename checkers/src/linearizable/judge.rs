@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 
 use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Finding, Report, Validity, Witness};
+use crate::history::plural::counted;
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::beam;
 use crate::linearizable::by_key::Objects;
@@ -220,9 +221,9 @@ impl<'a> Judge<'a> {
         report.witness = witnesses.into_iter().flatten().collect();
         if missing > 0 {
             report.warnings.push(format!(
-                "no witness for {missing} of {} keys: each is valid, but the search for an order \
-                 ran out of budget",
-                outcomes.len()
+                "no witness for {missing} of {}: the history is valid, but the search for an \
+                 order ran out of budget",
+                counted(outcomes.len(), "key")
             ));
         }
     }

@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 
 use crate::check::report::{Report, Validity};
 use crate::check::words;
+use crate::history::plural::counted;
 use crate::linearizable::calls::CallLog;
 use crate::linearizable::outcome::{SearchResult, Unfinished, Verdict};
 
@@ -45,11 +46,7 @@ pub(crate) fn conclude(history: &dyn CallLog, outcomes: &[SearchResult], report:
         let listed = unknown.iter().take(KEYS_LISTED_MAX);
         let listed: Vec<Json> = listed.map(|key| key.details.clone()).collect();
         report.figure("unknown_keys", listed);
-        report.doubt(format!(
-            "{} of {} keys undecided; {}",
-            unknown.len(),
-            outcomes.len(),
-            first.reason
-        ));
+        let (count, keys) = (unknown.len(), counted(outcomes.len(), "key"));
+        report.doubt(format!("{count} of {keys} undecided; {}", first.reason));
     }
 }

@@ -89,6 +89,8 @@ impl Recording for Counters {
         let is_read = op.f == "read";
         let by_default = match op.f.as_ref() {
             "increment" | "decrement" if op.value.is_nil() => Some(1),
+            // Clients return nil for a counter that was never written.
+            "read" if is_ok && op.value.is_nil() => Some(self.init),
             _ => (is_read && !is_ok).then_some(0),
         };
         let value = by_default

@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use crate::history::by_int::{ByInt, slot};
 use crate::history::names::NameId;
+use crate::history::plural::counted;
 use crate::{Op, OpType, Value};
 
 /// Operation counts and client time, both in total and for served operations.
@@ -78,17 +79,12 @@ impl Availability {
             return "no requests".to_owned();
         };
         let percent = 100.0 * self.share();
+        let invoked = counted(self.invoked, "operation");
         if self.is_lower_bound {
-            return format!(
-                "100 % of {} operations (at least {nines:.1} nines at 95 % confidence)",
-                self.invoked
-            );
+            return format!("100 % of {invoked} (at least {nines:.1} nines at 95 % confidence)");
         }
         match self.client_ns {
-            0 => format!(
-                "{percent:.3} % of {} operations ({nines:.1} nines)",
-                self.invoked
-            ),
+            0 => format!("{percent:.3} % of {invoked} ({nines:.1} nines)"),
             _ => format!("{percent:.3} % of the time ({nines:.1} nines)"),
         }
     }
@@ -176,6 +172,25 @@ mod tests {
         assert_eq!(nines(Availability::new(999, 1000, 50, 45)), Some(100.0));
         assert_eq!(nines(Availability::new(0, 10, 0, 0)), Some(0.0));
         assert_eq!(nines(Availability::new(0, 0, 0, 0)), None);
+    }
+
+    #[test]
+    fn one_operation_is_singular() {
+        assert!(
+            Availability::new(1, 1, 0, 0)
+                .text()
+                .starts_with("100 % of 1 operation (")
+        );
+        assert!(
+            Availability::new(0, 1, 0, 0)
+                .text()
+                .starts_with("0.000 % of 1 operation (")
+        );
+        assert!(
+            Availability::new(1, 2, 0, 0)
+                .text()
+                .starts_with("50.000 % of 2 operations (")
+        );
     }
 
     #[test]

@@ -44,7 +44,7 @@ impl Outage {
             10.0.. => format!("{ms:.0} ms"),
             _ => format!("{ms:.1} ms"),
         };
-        if self.is_over { length } else { format!("{length}, to the end") }
+        if self.is_over { length } else { format!("{length}, until the history ended") }
     }
 }
 

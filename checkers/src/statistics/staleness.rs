@@ -22,6 +22,7 @@ use super::tally::{Latency, NS_MAX, SIGNIFICANT_DIGITS};
 use crate::history::by_int::ByInt;
 use crate::history::intern::{Interner, ValueId};
 use crate::history::names::{NameId, Names};
+use crate::history::plural::counted;
 use crate::history::sorting::sort_by_numbers;
 use crate::{Op, OpType, Value};
 pub use convergence::Convergence;
@@ -91,13 +92,10 @@ impl Stale {
     /// `7 of 120 reads stale (5.8 %), by up to 3 writes and 12.0 ms (p50 4.1 ms)`.
     pub fn text(&self) -> String {
         let share = 100.0 * self.stale as f64 / self.reads.max(1) as f64;
-        let mut text = format!(
-            "{} of {} reads stale ({share:.1} %)",
-            self.stale, self.reads
-        );
+        let reads = counted(self.reads, "read");
+        let mut text = format!("{} of {reads} stale ({share:.1} %)", self.stale);
         if self.stale > 0 {
-            let plural = if self.k_max == 1 { "" } else { "s" };
-            text += &format!(", by up to {} write{plural}", self.k_max);
+            text += &format!(", by up to {}", counted(self.k_max, "write"));
         }
         if let Some(delta) = self.delta {
             let ms = |ns: u64| ns as f64 / 1e6;

@@ -154,5 +154,5 @@ fn an_outage_that_is_not_over_lasts_to_the_end() {
     recording.invoke(1, "read", 1);
     let outages = collect(&recording).outages;
     let outage = outages[0].all.expect("an outage is recorded");
-    assert_eq!(outage.text(), "2.0 ms, to the end");
+    assert_eq!(outage.text(), "2.0 ms, until the history ended");
 }

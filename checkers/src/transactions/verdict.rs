@@ -8,15 +8,15 @@ use super::inference::{Ambiguous, Case, Inference};
 use super::phenomena::{self, Witness};
 use super::{Datatype, Shown};
 use crate::check::budget::{Exhausted, Meter};
+use crate::check::per_key::NO_DEPENDENCY;
 use crate::check::report::NOTHING_TESTED;
 use crate::check::report::{Claim, Finding, Report, Validity};
 use crate::consistency::{
     Anomaly, AnomalySet, MODELS, Model, ModelSet, breaks, ruled_out, weaker_or_equal,
 };
 use crate::graph::WW;
+use crate::history::plural::counted;
 use crate::history::sorting::{sort_by_number, sort_few};
-
-const NO_DEPENDENCY: &str = "no transaction read or replaced another's write: nothing was tested";
 
 const INFERENCE: &str = "the inference of dependencies";
 const SEARCH: &str = "the search for cycles";
@@ -170,9 +170,9 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             None => format!("{wrote} wrote {value} to key {key}, which is also its initial value"),
         };
         format!(
-            "{why}, so a read of that value does not identify its writer (keys skipped: {}); \
+            "{why}, so a read of that value does not identify its writer; skipped {}, because \
              values must be unique for each key",
-            self.ambiguous.len()
+            counted(self.ambiguous.len(), "key")
         )
     }
 

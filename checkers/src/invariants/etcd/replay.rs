@@ -11,6 +11,7 @@ use super::request::{Action, Answer, Change, Lease, Range, Request, Shown};
 use crate::check::kept::Kept;
 use crate::check::report::Finding;
 use crate::history::intern::{Interner, ValueId};
+use crate::history::plural::counted;
 use crate::history::value::Text;
 
 const TWO_CHANGES: &str = "two-changes";
@@ -240,8 +241,8 @@ impl<'a> Replay<'a> {
             let is_made = !at.writers.is_empty() || seen.is_some();
             if revision > last + 1 || (revision > last && !is_made) {
                 return Some(format!(
-                    "cannot check responses after revision {}, because neither a response nor a \
-                     watch shows what changed in that revision",
+                    "cannot check responses from revision {} on, because neither a response nor \
+                     a watch shows what changed in that revision",
                     last + 1
                 ));
             }
@@ -406,8 +407,7 @@ impl<'a> Replay<'a> {
                 let value = self.values.value(*value);
                 format!("{key} = {value} (written at revision {revision})")
             }
-            None if shown.count == 1 => "1 key".to_owned(),
-            None => format!("{} keys", shown.count),
+            None => counted(shown.count, "key"),
         }
     }
 }

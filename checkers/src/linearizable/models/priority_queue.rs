@@ -68,4 +68,4 @@ fn place(items: &Items<'_>, ascending: &[&Item]) -> Option<Contradiction> {
 }
 
 const SMALLER: &str =
-    "the queue held a smaller number at every point where this dequeue could take effect; see";
+    "the queue held a smaller number at every point where this delete-min could take effect; see";

@@ -4,6 +4,7 @@
 //! The free permits are modelled as a bounded counter.
 
 use crate::check::{OpError, Params};
+use crate::history::plural::counted;
 use crate::linearizable::models::counter::{Counter, CounterOp};
 use crate::linearizable::models::number_or;
 use crate::linearizable::vocabulary::Vocabulary;
@@ -56,6 +57,6 @@ impl Vocabulary for Semaphores {
     }
 
     fn describe_state(&self, free: &i64) -> String {
-        format!("{free} free permit{}", if *free == 1 { "" } else { "s" })
+        counted(free, "free permit")
     }
 }

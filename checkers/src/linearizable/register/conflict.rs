@@ -157,8 +157,8 @@ fn crossed(
     }
     if a_end.is_some_and(|a_end| held(a_end) != stale || held(b_begin) != newer) {
         reason.push(Piece::text(format!(
-            ". The values of those two operations are linked to {newer} and {stale} by \
-             compare-and-set"
+            ". The first of those two operations counts for {newer} and the second for {stale}, \
+             because no write can come between a value and the compare-and-set that replaced it"
         )));
     }
     let source = |op: u32| {

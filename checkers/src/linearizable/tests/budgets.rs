@@ -93,5 +93,5 @@ fn a_witness_that_is_not_found_leaves_the_answer_valid() {
     let report = checker.finish(&budget);
     assert_eq!(report.validity, Validity::Valid, "{:?}", report.unknown);
     assert!(report.witness.is_empty());
-    assert!(report.warnings[0].starts_with("no witness for 1 of 1 keys"));
+    assert!(report.warnings[0].starts_with("no witness for 1 of 1 key: "));
 }

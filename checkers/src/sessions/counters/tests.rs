@@ -57,6 +57,29 @@ fn each_bound_breaks_its_guarantee() {
 }
 
 #[test]
+fn a_read_of_nil_is_a_read_of_the_initial_value() {
+    let mut recording = Recording::default();
+    recording.call(0, "read", Value::Nil);
+    recording.call(0, "add", 5);
+    assert_eq!(judged(&recording, ReadYourWrites).validity, Validity::Valid);
+    recording.call(0, "read", Value::Nil);
+    assert_eq!(
+        judged(&recording, ReadYourWrites).validity,
+        Validity::Invalid
+    );
+    let params = Params {
+        init: Some(Value::Int(7)),
+        ..Params::default()
+    };
+    let mut checker = Box::new(Counters::new(vec![ReadYourWrites], &params));
+    each_call(&recording.ops[..4], |call, op| checker.take(call, op)).expect("a readable history");
+    assert_eq!(
+        checker.finish(&Budget::unlimited()).validity,
+        Validity::Valid
+    );
+}
+
+#[test]
 fn a_later_add_does_not_imply_an_add_with_unknown_outcome() {
     let mut recording = Recording::default();
     recording.invoke(0, "add", 2);

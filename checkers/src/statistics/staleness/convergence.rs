@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::{NEVER, Read, Write};
+use crate::history::plural::counted;
 use crate::history::sorting::sort_by_number;
 
 /// The number of keys on which replicas did and did not converge.
@@ -69,8 +70,7 @@ impl Counter {
 
 impl Convergence {
     pub fn text(&self) -> String {
-        let plural = if self.converged == 1 { "" } else { "s" };
-        let mut text = format!("{} key{plural} converged", self.converged);
+        let mut text = format!("{} converged", counted(self.converged, "key"));
         if let Some(ns) = self.slowest_ns {
             let ms = ns as f64 / 1e6;
             text += &format!(" (within {ms:.1} ms after writes and faults stopped)");

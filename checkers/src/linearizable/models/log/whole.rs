@@ -9,7 +9,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::{NIL, ValueId};
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
-use crate::linearizable::models::gaps::unexplained;
+use crate::linearizable::models::gaps::{out_of_order, unexplained};
 use crate::linearizable::models::log::LogOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
@@ -50,11 +50,7 @@ pub(super) fn decide(
         layered.push(op.with(layers));
     }
     Ok(Some(direct(match layers::contradiction(&layered) {
-        Some([late, early]) => {
-            let reason =
-                "the log places it ahead of an operation that had already completed, namely";
-            Err(unexplained(late, &[early], reason))
-        }
+        Some([late, early]) => Err(out_of_order(late, early, "the log shows")),
         None => Ok(order.then(|| layers::order(&layered))),
     })))
 }

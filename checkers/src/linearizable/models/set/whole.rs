@@ -11,7 +11,7 @@ use crate::history::intern::ValueId;
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
-use crate::linearizable::models::gaps::unexplained;
+use crate::linearizable::models::gaps::{out_of_order, unexplained};
 use crate::linearizable::models::set::SetOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
@@ -30,7 +30,11 @@ pub(super) fn decide(
     let outcome = match layered(ops, meter)? {
         Err(found) => Err(found),
         Ok(layered) => match layers::contradiction(&layered) {
-            Some([late, early]) => Err(unexplained(late, &[early], reason(&ops[late as usize].op))),
+            Some([late, early]) if matches!(ops[late as usize].op, SetOp::Read(_)) => {
+                let reason = "it missed an element that was already in the set; see";
+                Err(unexplained(late, &[early], reason))
+            }
+            Some([late, early]) => Err(out_of_order(late, early, "the reads show")),
             None => Ok(order.then(|| layers::order(&layered))),
         },
     };
@@ -38,13 +42,6 @@ pub(super) fn decide(
         method: "layers",
         outcome,
     }))
-}
-
-fn reason(late: &SetOp) -> &'static str {
-    match late {
-        SetOp::Read(_) => "it missed an element that was already in the set; see",
-        _ => "the reads place it ahead of an operation that had already completed, namely",
-    }
 }
 
 /// Assigns layers to the operations. Fails if two reads conflict or a read has an invalid element.
@@ -83,11 +80,8 @@ fn layered(
                 continue;
             }
             if !added.contains_key(element) {
-                return Ok(Err(unexplained(
-                    at,
-                    &[],
-                    "it returned an element that was never added",
-                )));
+                let reason = "it returned an element that was never added";
+                return Ok(Err(unexplained(at, &[], reason)));
             }
             first_shown.insert(*element, layer - 1);
         }
