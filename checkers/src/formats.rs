@@ -12,11 +12,13 @@ pub mod cobra;
 pub mod edn;
 pub mod json_lines;
 
-mod answers;
+pub(crate) mod aliases;
 mod awdit;
 mod beginning;
 mod calls;
+mod carriage_returns;
 mod chronos;
+mod completions;
 mod compression;
 mod dbcop;
 mod dbcop_yaml;
@@ -28,21 +30,19 @@ mod jepsen_log;
 mod json;
 mod json_array;
 mod names;
+mod not_a_history;
 mod objects;
-pub(crate) mod other_names;
 mod outcome;
-mod outline;
 mod packing;
 mod pieces;
 mod plume;
 mod porcupine_kv;
+mod predicted_keys;
 mod prefix;
 mod quoted;
 mod reader;
-mod returns;
 mod scan;
 mod scratch;
-mod strangers;
 mod times;
 mod transaction;
 mod utf16;
@@ -56,10 +56,10 @@ mod tests;
 
 use std::fmt;
 
+pub(crate) use aliases::plain as plain_name;
 pub use compression::{UNPACKED_FREE_BYTES, UNPACKED_RATIO_MAX};
 pub use error::ReadError;
 pub use fields::MISSING_PROCESS;
-pub(crate) use other_names::plain as plain_name;
 pub use reader::{OpReader, ReadOptions, Skipped, open};
 pub use scan::{DEPTH_MAX, OP_VALUES_MAX};
 pub use window::OP_BYTES_MAX;
@@ -147,7 +147,7 @@ trait Grammar {
 
     /// Whether it is safe to drop a truncated operation at the end of the file. It is unsafe if the
     /// file is grouped by session, because whole sessions may be missing.
-    fn tears(&self) -> bool {
+    fn may_drop_truncated_end(&self) -> bool {
         true
     }
 

@@ -2,14 +2,14 @@
 
 mod claims;
 mod clock;
+mod counter_transactions;
 mod detect;
 mod locks;
 mod models;
+mod quoted_numbers;
 mod settings;
 #[cfg(test)]
 mod tests;
-mod texts;
-mod together;
 mod understand;
 mod words;
 

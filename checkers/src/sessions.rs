@@ -103,7 +103,7 @@ pub fn judge(
 ) -> Report {
     let violations = |history: &History, claims: &[Model], meter: &mut Meter| {
         let [claim] = claims else {
-            return match united(claims).as_slice() {
+            return match joint_guarantees(claims).as_slice() {
                 [] | [_] => Ok(Vec::new()),
                 several => agreement.violations_together(history, several, meter),
             };
@@ -117,18 +117,18 @@ pub fn judge(
 
 /// Returns the guarantees that must be checked against one common write order. Returns none if a
 /// single claim already requires such an order for all of them.
-fn united(claims: &[Model]) -> Vec<Model> {
+fn joint_guarantees(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();
         claims.any(|claim| weaker_or_equal(*claim).contains(*guarantee))
     };
-    let united: Vec<Model> = UNITED.into_iter().filter(is_claimed).collect();
+    let joint_guarantees: Vec<Model> = UNITED.into_iter().filter(is_claimed).collect();
     let has_order = |claim: &Model| match claim {
         CausalConvergence | CausalMemory => true,
-        Pram => !united.contains(&WritesFollowReads),
+        Pram => !joint_guarantees.contains(&WritesFollowReads),
         _ => false,
     };
-    if claims.iter().any(has_order) { Vec::new() } else { united }
+    if claims.iter().any(has_order) { Vec::new() } else { joint_guarantees }
 }
 
 pub(crate) fn anomaly(guarantee: Model) -> &'static str {

@@ -64,7 +64,7 @@ pub(crate) trait Datatype: Default + 'static {
     const WRITE: MicroF;
     /// Describes the valid micro-operations, for error messages.
     const EXPECTED: &'static str;
-    const READS_SHOW: Shown;
+    const READS_REVEAL: ReadsReveal;
     /// Adapts the history for the weak isolation axioms. If `None`, the axioms are not checked.
     const AXIOMS: Option<View<Self>> = None;
     /// Checks the models that the dependency graph can neither prove nor rule out.
@@ -117,7 +117,7 @@ type Search<D> = fn(&Evidence<D>, &Graph, Vec<Access>, &mut Meter) -> Searched;
 
 /// How much a read reveals about earlier writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shown {
+pub(crate) enum ReadsReveal {
     /// All writes, so reads reveal most of the version order (lists, sets).
     Order,
     /// Only the last write (registers).

@@ -6,7 +6,7 @@ use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
 
-use super::words::Refusal;
+use super::words::ReportedFailure;
 use crate::{Op, OpType};
 
 /// The writes of a history, indexed by value.
@@ -23,7 +23,7 @@ struct Writes {
     /// The invocation index of the earliest write that may have taken effect.
     begun: Option<u64>,
     /// The first failed write.
-    refused: Option<Refusal>,
+    refused: Option<ReportedFailure>,
 }
 
 /// The source of an observed value.
@@ -32,7 +32,7 @@ pub(crate) enum Origin<'a> {
     /// A write that may have taken effect before the observation.
     Write,
     /// Every write that started before the observation was reported as failed.
-    Refused(&'a Refusal),
+    Refused(&'a ReportedFailure),
     /// No client had tried to write the value.
     Nobody,
 }
@@ -67,7 +67,9 @@ impl<K: Copy + Eq + Hash> Attempts<K> {
         match op.kind {
             OpType::Fail => {
                 let writes = self.of.entry(value).or_default();
-                writes.refused.get_or_insert_with(|| Refusal::of(op));
+                writes
+                    .refused
+                    .get_or_insert_with(|| ReportedFailure::of(op));
             }
             _ => self.may_write(value, begun),
         }

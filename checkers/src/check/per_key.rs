@@ -21,10 +21,10 @@ pub(crate) struct PerKey {
     keyless: Box<dyn Checker>,
     has_keyless: bool,
     keys: Interner,
-    parts: Vec<Part>,
+    parts: Vec<KeyChecker>,
 }
 
-struct Part {
+struct KeyChecker {
     checker: Box<dyn Checker>,
     /// Maps call numbers in the whole history to call numbers within this key.
     numbers: HashMap<usize, usize>,
@@ -63,7 +63,7 @@ impl Checker for PerKey {
         };
         let id = self.keys.intern(key) as usize;
         while self.parts.len() <= id {
-            self.parts.push(Part {
+            self.parts.push(KeyChecker {
                 checker: (self.make)(),
                 numbers: HashMap::new(),
             });

@@ -150,17 +150,17 @@ pub(crate) fn json(value: &Value) -> Json {
 /// The completion of a failed operation whose effect was nevertheless observed. It is displayed as
 /// "was reported as failed (error)", to follow a subject such as "the write of 3".
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Refusal {
+pub(crate) struct ReportedFailure {
     pub end: Moment,
     pub error: Option<Value>,
 }
 
-impl Refusal {
+impl ReportedFailure {
     /// Errors are truncated to this length, because an error may contain a whole traceback.
     const ERROR_CHARS_MAX: usize = 120;
 
-    pub fn of(op: &Op) -> Refusal {
-        Refusal {
+    pub fn of(op: &Op) -> ReportedFailure {
+        ReportedFailure {
             end: Moment::of(op),
             error: op.error.clone(),
         }
@@ -178,15 +178,15 @@ impl Errors {
         self.by_number.extend(error);
     }
 
-    pub fn refusal(&self, number: usize, end: Moment) -> Refusal {
-        Refusal {
+    pub fn refusal(&self, number: usize, end: Moment) -> ReportedFailure {
+        ReportedFailure {
             end,
             error: self.by_number.get(&number).cloned(),
         }
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ReportedFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("was reported as failed")?;
         if let Some(error) = &self.error {
@@ -235,7 +235,7 @@ mod tests {
             time: None,
         };
         let error = Some(Value::str("no\n\u{1b}[32mvalid"));
-        let message = Refusal { end, error }.to_string();
+        let message = ReportedFailure { end, error }.to_string();
         assert!(message.contains(r#"("no\n\u{1b}[32mvalid")"#), "{message}");
     }
 

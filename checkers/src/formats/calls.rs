@@ -1,7 +1,7 @@
 //! Porcupine-style histories, in which a single object records both a call and its return:
 //! `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Output":"1","Return":9}`
 //!
-//! Each project picks its own field names, so the reader accepts common aliases ([`other_names`]).
+//! Each project picks its own field names, so the reader accepts common [`aliases`].
 //! The fields of `Input` may also appear at the top level. A function may be a number, as in
 //! Porcupine's key-value model: 0 is get, 1 is put, 2 is append. The [`outcome`] module decides
 //! whether the call succeeded.
@@ -10,12 +10,12 @@
 
 use crate::history::{Op, OpType, Value};
 
+use super::aliases::{self, named, plain};
 use super::error::{ParseError, Parsed};
 use super::fields::{Context, Field, argument};
 use super::in_order::{Call, End, InOrder, Stamp};
 use super::names::interned;
 use super::objects::{self, Found, Objects};
-use super::other_names::{self, named, plain};
 use super::outcome::{self, OutcomeClues};
 use super::{Format, Grammar, Step, times};
 
@@ -118,10 +118,10 @@ fn call(object: &Value) -> Parsed<Call> {
     let input = named(object, &INPUTS).unwrap_or(object);
     let f = field(input, Field::F)
         .or_else(|| field(input, Field::Type))
-        .and_then(other_names::function)
+        .and_then(aliases::function)
         .ok_or_else(|| ParseError::bad(0, FUNCTION))?;
     let argument = argument(input).or_else(|| field(input, Field::Value).cloned());
-    let client = field(object, Field::Process).and_then(other_names::process);
+    let client = field(object, Field::Process).and_then(aliases::process);
     Ok(Call {
         client: client.unwrap_or_default(),
         end: end.map(|at| answer(at, &f, object)),

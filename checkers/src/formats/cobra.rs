@@ -94,7 +94,7 @@ impl Grammar for Records {
         Ok(self.transaction.invoke(end, op, context))
     }
 
-    fn tears(&self) -> bool {
+    fn may_drop_truncated_end(&self) -> bool {
         false
     }
 }

@@ -117,7 +117,7 @@ impl Grammar for Sessions {
         Ok(Step::Nothing { used: 1 })
     }
 
-    fn tears(&self) -> bool {
+    fn may_drop_truncated_end(&self) -> bool {
         false
     }
 }

@@ -183,7 +183,7 @@ impl Grammar for Text {
         Ok(self.transaction.invoke(end, op, context))
     }
 
-    fn tears(&self) -> bool {
+    fn may_drop_truncated_end(&self) -> bool {
         false
     }
 }

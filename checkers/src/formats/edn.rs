@@ -22,7 +22,7 @@ use crate::history::Op;
 
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
-use super::outline::Outline;
+use super::predicted_keys::Outline;
 use super::scratch::Scratch;
 use super::{Format, Grammar, Step};
 

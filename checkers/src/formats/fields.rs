@@ -13,7 +13,7 @@ pub(super) use guess::argument;
 
 use super::error::{ParseError, Parsed};
 use super::names::interned;
-use super::{other_names, times};
+use super::{aliases, times};
 
 /// The recognized keys of an operation map. Jepsen adds many others, which are ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +81,7 @@ pub(super) type FieldSet = u16;
 
 /// A common field name and the byte after it, packed into a `u64` for fast comparison.
 #[derive(Clone, Copy)]
-struct Usual {
+struct PackedName {
     field: Field,
     length: usize,
     mask: u64,
@@ -96,7 +96,7 @@ const fn slot_of(word: u64) -> usize {
     (word ^ (word >> 8)) as usize % SLOTS
 }
 
-const fn usual_fields(end: u8) -> [Usual; SLOTS] {
+const fn usual_fields(end: u8) -> [PackedName; SLOTS] {
     let names: [(Field, &[u8]); 7] = [
         (Field::Index, b"index"),
         (Field::Time, b"time"),
@@ -107,7 +107,7 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
         (Field::Key, b"key"),
     ];
     // An empty slot never matches: input masked with 0 cannot equal 1.
-    let mut slots = [Usual {
+    let mut slots = [PackedName {
         field: Field::Index,
         length: 0,
         mask: 0,
@@ -124,7 +124,7 @@ const fn usual_fields(end: u8) -> [Usual; SLOTS] {
         }
         let slot = slot_of(word);
         assert!(slots[slot].length == 0, "two names hash to the same slot");
-        slots[slot] = Usual {
+        slots[slot] = PackedName {
             field,
             length: name.len() + 1,
             mask: u64::MAX >> (8 * (7 - name.len())),
@@ -217,7 +217,7 @@ impl<'o> Fields<'o> {
 
     /// Marks several fields as seen at once, without checking for duplicates.
     #[inline]
-    pub fn claim_again(&mut self, seen: FieldSet) {
+    pub fn mark_seen(&mut self, seen: FieldSet) {
         self.seen = seen;
     }
 
@@ -274,7 +274,7 @@ impl<'o> Fields<'o> {
             Field::F if self.op.f == name => {}
             Field::F => self.op.f = interned(name),
             Field::Process => {
-                self.op.process = match other_names::numbered(name) {
+                self.op.process = match aliases::numbered(name) {
                     Some(id) => Process::Client(id),
                     None => Process::Named(interned(name)),
                 }
@@ -288,9 +288,9 @@ impl<'o> Fields<'o> {
     /// Sets the event type from an alias used by other tools.
     #[cold]
     fn set_other_kind(&mut self, name: &str, at: usize) -> Parsed<()> {
-        let kind = other_names::kind(name);
+        let kind = aliases::kind(name);
         self.op.kind = kind.ok_or_else(|| self.wrong(Field::Type, at))?;
-        if other_names::is_event(name) {
+        if aliases::is_event(name) {
             self.note_end();
         }
         Ok(())

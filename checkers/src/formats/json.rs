@@ -11,8 +11,8 @@ use crate::history::Value;
 
 use super::error::{ParseError, Parsed};
 use super::fields::{Context, Field, Fields};
-use super::outline::Maps;
 use super::packing::InJson;
+use super::predicted_keys::Maps;
 use super::quoted::Quoting;
 use super::scan::{Cursor, json_plain_length};
 use super::scratch::Scratch;

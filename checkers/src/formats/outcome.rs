@@ -6,7 +6,7 @@
 
 use crate::history::{OpType, Value};
 
-use super::other_names::{self, plain};
+use super::aliases::{self, plain};
 
 /// Evidence about the outcome, collected from an operation's members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -137,7 +137,7 @@ impl OutcomeClues {
             // HTTP statuses that mean the request was not applied.
             Value::Int(400..=407 | 409..=428) => self.has_failed = true,
             Value::Int(408 | 429..=599) => self.is_unknown = true,
-            value => match value.as_name().and_then(other_names::kind) {
+            value => match value.as_name().and_then(aliases::kind) {
                 Some(OpType::Info) => self.is_unknown = true,
                 Some(OpType::Fail) => self.has_failed = true,
                 _ => {}

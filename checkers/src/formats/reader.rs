@@ -5,15 +5,15 @@ use std::iter::FusedIterator;
 
 use crate::history::Op;
 
-use super::answers::Answers;
 use super::beginning::{self, Beginning};
+use super::completions::Answers;
 use super::error::{ParseError, ReadError, excerpt};
 use super::fields::{Context, UNNAMED, missing_function};
 use super::jepsen_log::JEPSEN_LOG;
 use super::window::{Ending, OP_BYTES_MAX, Window};
 use super::{
-    FORMATS, Format, Grammar, Step, cobra, compression, dbcop, edn, prefix, returns, strangers,
-    utf16, wrapped,
+    FORMATS, Format, Grammar, Step, carriage_returns, cobra, compression, dbcop, edn,
+    not_a_history, prefix, utf16, wrapped,
 };
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -134,8 +134,8 @@ pub fn open(
 fn open_window(input: Box<dyn BufRead>) -> io::Result<Window> {
     let mut window = Window::new(input);
     window.grow()?;
-    if returns::end_lines(window.text()) {
-        window = Window::new(returns::replaced(window.into_input()));
+    if carriage_returns::end_lines(window.text()) {
+        window = Window::new(carriage_returns::replaced(window.into_input()));
         window.grow()?;
     }
     if window.text().starts_with('\u{feff}') {
@@ -158,7 +158,7 @@ fn beginning_of(format: &Result<&Format, ReadError>, window: &Window) -> Beginni
 
 fn recognised(window: &Window, source: &str) -> Result<&'static Format, ReadError> {
     let text = window.text();
-    if let Some(stranger) = strangers::recognised(text, window.ending()) {
+    if let Some(stranger) = not_a_history::recognised(text, window.ending()) {
         return Err(ReadError::Stranger {
             file: source.to_owned(),
             what: stranger.what,
@@ -306,7 +306,10 @@ impl OpReader {
     }
 
     fn is_torn(&self, fault: &ParseError, at_end: bool) -> bool {
-        self.options.drop_torn_tail && fault.incomplete && at_end && self.grammar.tears()
+        self.options.drop_torn_tail
+            && fault.incomplete
+            && at_end
+            && self.grammar.may_drop_truncated_end()
     }
 
     /// Handles a possibly truncated last line. Returns true if the line was dropped.
@@ -359,7 +362,7 @@ impl OpReader {
         let at = fault.at.min(text.len());
         let (line, column) = self.window.position(at);
         let at_end = self.window.ending() == Ending::End;
-        let torn = fault.incomplete && at_end && self.grammar.tears();
+        let torn = fault.incomplete && at_end && self.grammar.may_drop_truncated_end();
         let found = match fault.found {
             Some(found) => found,
             None if fault.incomplete => "the file ends too early".to_owned(),

@@ -73,7 +73,7 @@ fn date(text: &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::other_names::plain;
+    use crate::formats::aliases::plain;
 
     #[test]
     fn parses_common_date_formats() {

@@ -163,7 +163,7 @@ proptest! {
         prop_assert!(!petgraph::algo::is_cyclic_directed(&graph));
         for (tag, (from, to, taken_out)) in (0..).zip(steps) {
             if from == to {
-                let left = topology.came().saturating_sub(taken_out);
+                let left = topology.inserted().saturating_sub(taken_out);
                 topology.truncate(left);
                 let edges = graph.edge_count();
                 let gone = pairs.len() + left..edges;

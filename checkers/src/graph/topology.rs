@@ -77,7 +77,7 @@ impl Neighbours {
     }
 
     /// The node's inserted edges, newest first.
-    fn came(&self, node: Node) -> impl Iterator<Item = u32> {
+    fn inserted(&self, node: Node) -> impl Iterator<Item = u32> {
         let known = |edge: u32| (edge != NO_EDGE).then_some(edge);
         std::iter::successors(known(self.last[node as usize]), move |edge| {
             known(self.before[*edge as usize])
@@ -89,7 +89,7 @@ impl Neighbours {
 pub(crate) struct Topology {
     out: Neighbours,
     into: Neighbours,
-    came: Vec<Tagged>,
+    inserted: Vec<Tagged>,
     /// The position of each node in `order`.
     place: Vec<u32>,
     order: Vec<Node>,
@@ -116,7 +116,7 @@ impl Topology {
         let topology = Topology {
             out: Neighbours::new(nodes, edges, 0),
             into: Neighbours::new(nodes, edges, 1),
-            came: Vec::new(),
+            inserted: Vec::new(),
             place: Vec::new(),
             order: Vec::with_capacity(nodes as usize),
             moved: Vec::new(),
@@ -144,7 +144,7 @@ impl Topology {
         self.place.resize(nodes as usize, u32::MAX);
         let open = (0..nodes).map(|node| self.into.given(node).len() as u32);
         let mut open: Vec<u32> = open.collect();
-        for edge in &self.came {
+        for edge in &self.inserted {
             open[edge.to as usize] += 1;
         }
         for node in (0..nodes).filter(|node| open[*node as usize] == 0) {
@@ -154,8 +154,11 @@ impl Topology {
             meter.step(0)?;
             self.place[node as usize] = self.order.len() as u32;
             self.order.push(node);
-            let came = self.out.came(node).map(|edge| self.came[edge as usize].to);
-            for to in self.out.given(node).iter().copied().chain(came) {
+            let inserted = self
+                .out
+                .inserted(node)
+                .map(|edge| self.inserted[edge as usize].to);
+            for to in self.out.given(node).iter().copied().chain(inserted) {
                 open[to as usize] -= 1;
                 if open[to as usize] == 0 {
                     choose.ready(to);
@@ -171,8 +174,11 @@ impl Topology {
     /// Sets each node's value to the minimum over the node and its descendants. Call `sort` first.
     pub fn least(&self, of_node: &mut [u32]) {
         for node in self.order.iter().rev() {
-            let came = self.out.came(*node).map(|edge| self.came[edge as usize].to);
-            let behind = self.out.given(*node).iter().copied().chain(came);
+            let inserted = self
+                .out
+                .inserted(*node)
+                .map(|edge| self.inserted[edge as usize].to);
+            let behind = self.out.given(*node).iter().copied().chain(inserted);
             let least = behind.map(|to| of_node[to as usize]).min();
             let own = &mut of_node[*node as usize];
             *own = least.map_or(*own, |least| least.min(*own));
@@ -182,11 +188,11 @@ impl Topology {
     /// Sets each node's value to the maximum over the node and its ancestors. Call `sort` first.
     pub fn greatest(&self, of_node: &mut [u32]) {
         for node in &self.order {
-            let came = self
+            let inserted = self
                 .into
-                .came(*node)
-                .map(|edge| self.came[edge as usize].from);
-            let before = self.into.given(*node).iter().copied().chain(came);
+                .inserted(*node)
+                .map(|edge| self.inserted[edge as usize].from);
+            let before = self.into.given(*node).iter().copied().chain(inserted);
             let greatest = before.map(|from| of_node[from as usize]).max();
             let own = &mut of_node[*node as usize];
             *own = greatest.map_or(*own, |greatest| greatest.max(*own));
@@ -223,8 +229,8 @@ impl Topology {
 
     pub fn bytes(&self) -> u64 {
         let per_node = size_of::<[u32; 8]>() + size_of::<Tagged>();
-        let came = self.came.capacity() * (size_of::<Tagged>() + 2 * size_of::<u32>());
-        (self.seen.len() * per_node + 2 * self.out.given.all().len() * size_of::<Node>() + came)
+        let inserted = self.inserted.capacity() * (size_of::<Tagged>() + 2 * size_of::<u32>());
+        (self.seen.len() * per_node + 2 * self.out.given.all().len() * size_of::<Node>() + inserted)
             as u64
     }
 
@@ -242,14 +248,14 @@ impl Topology {
     }
 
     /// The number of inserted edges, not counting initial edges.
-    pub fn came(&self) -> usize {
-        self.came.len()
+    pub fn inserted(&self) -> usize {
+        self.inserted.len()
     }
 
     /// Removes inserted edges, newest first, until `left` remain.
     pub fn truncate(&mut self, left: usize) {
-        while self.came.len() > left {
-            if let Some(edge) = self.came.pop() {
+        while self.inserted.len() > left {
+            if let Some(edge) = self.inserted.pop() {
                 self.out.pop(edge.from);
                 self.into.pop(edge.to);
             }
@@ -270,10 +276,10 @@ impl Topology {
             }
             self.move_between(edge.to, edge.from, meter)?;
         }
-        let number = self.came.len() as u32;
+        let number = self.inserted.len() as u32;
         self.out.push(edge.from, number);
         self.into.push(edge.to, number);
-        self.came.push(edge);
+        self.inserted.push(edge);
         Ok(Ok(()))
     }
 
@@ -303,11 +309,11 @@ impl Topology {
                 };
                 self.see(edge.to, last, Some(edge));
             }
-            let mut came = self.out.last[node as usize];
-            while came != NO_EDGE {
-                let edge = self.came[came as usize];
+            let mut inserted = self.out.last[node as usize];
+            while inserted != NO_EDGE {
+                let edge = self.inserted[inserted as usize];
                 self.see(edge.to, last, Some(edge));
-                came = self.out.before[came as usize];
+                inserted = self.out.before[inserted as usize];
             }
             if self.seen[to as usize] == self.searches {
                 return Ok(Some(self.unwind(from, to)));
@@ -350,11 +356,11 @@ impl Topology {
         while let Some(node) = self.stack.pop() {
             meter.step(0)?;
             self.behind.push(node);
-            let came = self
+            let inserted = self
                 .into
-                .came(node)
-                .map(|edge| self.came[edge as usize].from);
-            for before in self.into.given(node).iter().copied().chain(came) {
+                .inserted(node)
+                .map(|edge| self.inserted[edge as usize].from);
+            for before in self.into.given(node).iter().copied().chain(inserted) {
                 let is_new = self.seen[before as usize] != self.searches;
                 if is_new && self.place[before as usize] >= first {
                     self.seen[before as usize] = self.searches;

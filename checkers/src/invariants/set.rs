@@ -17,7 +17,7 @@ use serde_json::json;
 
 use crate::check::budget::Budget;
 use crate::check::report::{Finding, Report, Validity};
-use crate::check::words::{self, Refusal};
+use crate::check::words::{self, ReportedFailure};
 use crate::check::{Checker, OpError, Params, keys};
 use crate::history::CallId;
 use crate::history::by_int::slot;
@@ -121,7 +121,7 @@ impl Set {
                 set.acknowledge(element, now, by_leader);
                 self.adds_ok += 1;
             }
-            (Some(element), OpType::Fail) => set.refuse(element, Refusal::of(op)),
+            (Some(element), OpType::Fail) => set.refuse(element, ReportedFailure::of(op)),
             (None, OpType::Ok) => {
                 set.read(call.begin, now, shown);
                 self.reads_ok += 1;

@@ -13,7 +13,7 @@ use crate::check::attempts::{Attempts, Origin};
 use crate::check::budget::{Budget, Exhausted};
 use crate::check::kept::Kept;
 use crate::check::report::{Finding, Report};
-use crate::check::words::{self, Moment, Refusal};
+use crate::check::words::{self, Moment, ReportedFailure};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
 use crate::history::intern::{Interner, ValueId};
@@ -114,7 +114,7 @@ impl Watch {
         budget: &Budget,
     ) -> Result<(), Exhausted> {
         let mut meter = budget.meter();
-        let mut add = |anomaly, events: &[Event], what: &str, refusal: Option<&Refusal>| {
+        let mut add = |anomaly, events: &[Event], what: &str, refusal: Option<&ReportedFailure>| {
             found.add(anomaly, || {
                 let mut finding = self.finding(anomaly, (key, process), events, what);
                 let refused = refusal.map(|refusal| refusal.end.index);

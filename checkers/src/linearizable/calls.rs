@@ -1,6 +1,6 @@
 //! Compact storage for the calls of a history.
 
-use crate::check::words::{Errors, Moment, Refusal};
+use crate::check::words::{Errors, Moment, ReportedFailure};
 use crate::check::{OpError, keys};
 use crate::graph::rows::Rows;
 use crate::history::CallId;
@@ -176,7 +176,7 @@ pub(crate) trait CallLog {
     /// The event at a position; `None` for [`NEVER`].
     fn moment(&self, position: u32) -> Option<Moment>;
 
-    fn refusal(&self, call: u32) -> Option<Refusal>;
+    fn refusal(&self, call: u32) -> Option<ReportedFailure>;
 }
 
 impl<V: Vocabulary> CallLog for Calls<V> {
@@ -211,7 +211,7 @@ impl<V: Vocabulary> CallLog for Calls<V> {
         self.events.get((position as usize).checked_sub(1)?)
     }
 
-    fn refusal(&self, call: u32) -> Option<Refusal> {
+    fn refusal(&self, call: u32) -> Option<ReportedFailure> {
         let end = self.moment(self.calls[call as usize].finish)?;
         Some(self.errors.refusal(call as usize, end))
     }

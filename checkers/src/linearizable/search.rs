@@ -50,7 +50,7 @@ pub struct Search<'a, M: Model> {
     class_of: Vec<u32>,
     /// Each class's index in `indefinite`, or [`NONE`] if the class has no indefinite operations.
     supply_of: Vec<u32>,
-    indefinite: Vec<Supply>,
+    indefinite: Vec<EqualOps>,
     /// Interned states, for hashing.
     state_ids: FxHashMap<M::State, u32>,
     memory: Visited,
@@ -81,7 +81,7 @@ pub(crate) struct Placed {
 }
 
 /// A group of equal indefinite operations, in invocation order. `ops[..used]` are already placed.
-struct Supply {
+struct EqualOps {
     ops: Vec<u32>,
     used: usize,
 }
@@ -102,7 +102,7 @@ impl<'a, M: Model> Search<'a, M> {
         debug_assert!(ops.is_sorted_by_key(|op| op.start));
         let mut classes: FxHashMap<&M::Op, u32> = FxHashMap::default();
         let mut supply_of: Vec<u32> = Vec::new();
-        let mut indefinite: Vec<Supply> = Vec::new();
+        let mut indefinite: Vec<EqualOps> = Vec::new();
         let mut class_of = Vec::with_capacity(ops.len());
         for (i, op) in ops.iter().enumerate() {
             let next = classes.len() as u32;
@@ -115,7 +115,7 @@ impl<'a, M: Model> Search<'a, M> {
                 let supply = &mut supply_of[class as usize];
                 if *supply == NONE {
                     *supply = indefinite.len() as u32;
-                    indefinite.push(Supply {
+                    indefinite.push(EqualOps {
                         ops: Vec::new(),
                         used: 0,
                     });
@@ -368,7 +368,7 @@ impl<'a, M: Model> Search<'a, M> {
         self.shared = self.shared.min(len);
     }
 
-    fn supply_mut(&mut self, op: u32) -> &mut Supply {
+    fn supply_mut(&mut self, op: u32) -> &mut EqualOps {
         let supply = self.supply_of[self.class_of[op as usize] as usize];
         &mut self.indefinite[supply as usize]
     }

@@ -56,9 +56,9 @@ impl Judged {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Procedure {
     /// The data model's default checker, with one instance shared between claims.
-    Own,
+    Shared,
     /// The data model's default checker, with a separate instance for each claim.
-    Alone,
+    PerClaim,
     /// The session guarantee checker, with one instance shared between claims.
     Sessions,
 }
@@ -72,11 +72,11 @@ impl Procedure {
                 && claim.is_transactional();
         let has_sessions = !matches!(judged, Invariant | Bank | Objects | Transactions);
         match claim {
-            _ if is_of_transactions => Some(Procedure::Own),
+            _ if is_of_transactions => Some(Procedure::Shared),
             Model::Linearizable if judged.is_object() || matches!(judged, Bank | GrowingSets) => {
-                Some(Procedure::Own)
+                Some(Procedure::Shared)
             }
-            Model::Sequential if judged.is_object() => Some(Procedure::Alone),
+            Model::Sequential if judged.is_object() => Some(Procedure::PerClaim),
             // The consistent prefix model can be checked only if reads return whole collections.
             Model::Prefix if !matches!(judged, Sets | GrowingSets | Logs) => None,
             claim => (has_sessions && GUARANTEES.contains(&claim)).then_some(Procedure::Sessions),
@@ -98,7 +98,7 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
     let claimed = |procedure| {
         let claims = params.consistency.iter().copied();
         // Unsupported claims go to the default checker.
-        let by = |claim| Procedure::of(judged, claim).unwrap_or(Procedure::Own);
+        let by = |claim| Procedure::of(judged, claim).unwrap_or(Procedure::Shared);
         claims.filter(move |claim| by(*claim) == procedure)
     };
     let own = |claims: &[Model]| {
@@ -107,9 +107,9 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
             ..params.clone()
         })
     };
-    let together: Vec<Model> = claimed(Procedure::Own).collect();
+    let together: Vec<Model> = claimed(Procedure::Shared).collect();
     let guarantees: Vec<Model> = claimed(Procedure::Sessions).collect();
-    let mut alone = claimed(Procedure::Alone).peekable();
+    let mut alone = claimed(Procedure::PerClaim).peekable();
     if guarantees.is_empty() && alone.peek().is_none() {
         return own(&together);
     }

@@ -15,8 +15,8 @@ pub struct TimeUnit {
     pub name: &'static str,
     in_full: &'static str,
     nanos: i64,
-    /// The largest plausible value of [`fast_call`], in this unit.
-    fast_max: i64,
+    /// The largest plausible value of [`short_latency`], in this unit.
+    short_latency_max: i64,
 }
 
 /// All units, longest first.
@@ -25,25 +25,25 @@ pub static TIME_UNITS: [TimeUnit; 4] = [
         name: "s",
         in_full: "seconds",
         nanos: 1_000_000_000,
-        fast_max: 10,
+        short_latency_max: 10,
     },
     TimeUnit {
         name: "ms",
         in_full: "milliseconds",
         nanos: 1_000_000,
-        fast_max: 1000,
+        short_latency_max: 1000,
     },
     TimeUnit {
         name: "us",
         in_full: "microseconds",
         nanos: 1000,
-        fast_max: 100_000,
+        short_latency_max: 100_000,
     },
     TimeUnit {
         name: "ns",
         in_full: "nanoseconds",
         nanos: 1,
-        fast_max: i64::MAX,
+        short_latency_max: i64::MAX,
     },
 ];
 
@@ -78,12 +78,12 @@ pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Opt
     if let Some(unit) = asked {
         return (unit.clock(*first), None);
     }
-    let fast = fast_call(ops).unwrap_or_else(|| mean_gap(&times));
+    let fast = short_latency(ops).unwrap_or_else(|| mean_gap(&times));
     /// A unit is implausible if it makes the sampled operations span more than 30 days.
     const SPAN_NS_MAX: i64 = 30 * 24 * 3600 * 1_000_000_000;
     let span = times[times.len() - 1].saturating_sub(*first);
     let dated = TIME_UNITS.iter().find(|unit| {
-        unit.is_date(*first) && fast <= unit.fast_max && span <= SPAN_NS_MAX / unit.nanos
+        unit.is_date(*first) && fast <= unit.short_latency_max && span <= SPAN_NS_MAX / unit.nanos
     });
     let (unit, why) = match dated {
         Some(unit) => (*unit, "since 1970"),
@@ -98,7 +98,7 @@ pub(super) fn clock(ops: &[&Op], asked: Option<TimeUnit>) -> (Option<Clock>, Opt
 }
 
 /// The 25th percentile of latency.
-fn fast_call(ops: &[&Op]) -> Option<i64> {
+fn short_latency(ops: &[&Op]) -> Option<i64> {
     let mut begun = FxHashMap::default();
     let mut took = Vec::new();
     for op in ops {

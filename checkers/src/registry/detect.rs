@@ -4,9 +4,9 @@
 //! functions are distinguished by their values. If several models still fit, this module picks the
 //! strictest and adds a note for the user.
 
+use super::counter_transactions;
 use super::locks;
 use super::models::{MODELS, model_named};
-use super::together;
 use super::words::{self, MappedFunction, Words};
 use crate::{Op, OpType, Value};
 
@@ -202,7 +202,7 @@ fn is_long_fork(seen: &Sample<'_>) -> bool {
 
 /// Detects histories that read several counters at once.
 fn counters(seen: &Sample<'_>) -> Option<Detected> {
-    let fits = together::fits(&seen.ops, &seen.functions);
+    let fits = counter_transactions::fits(&seen.ops, &seen.functions);
     fits.then(|| {
         let note = "transactions on counters, because some reads return several counters";
         Detected::noted("counter-inc", note)
@@ -353,11 +353,11 @@ fn rows(seen: &Sample<'_>) -> Detected {
 
 /// Picks the first model that has aliases for all of the history's functions.
 fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
-    let spoken = words::spoken().filter_map(|model| {
+    let models_with_aliases = words::models_with_aliases().filter_map(|model| {
         let functions = words::in_words_of(model, &seen.functions)?;
         Some((model, functions))
     });
-    let (kind, functions) = spoken.into_iter().next()?;
+    let (kind, functions) = models_with_aliases.into_iter().next()?;
     let said = with_renamed_functions(seen, &functions);
     let model = match kind.name {
         "mutex" => which_lock(&Sample::of(&said)).model,

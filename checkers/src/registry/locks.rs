@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::models::ModelKind;
-use super::texts::number_in;
+use super::quoted_numbers::number_in;
 use crate::formats::plain_name;
 use crate::{Op, OpType, Value};
 

@@ -93,14 +93,14 @@ impl Setting {
                 is_searched && (kind.judged == Judged::Registers || is_of(&["multi-register"]))
             }
             (Setting::FailedCasInforms, _) => is_searched && is_of(&["cas-register"]),
-            (Setting::SessionsOnly, Procedure::Own) => matches!(
+            (Setting::SessionsOnly, Procedure::Shared) => matches!(
                 kind.judged,
                 Judged::Lists | Judged::RegisterTransactions | Judged::Transactions
             ),
             (Setting::SessionsOnly, Procedure::Sessions) => kind.judged != Judged::Counters,
-            (Setting::SessionsOnly, Procedure::Alone) => true,
+            (Setting::SessionsOnly, Procedure::PerClaim) => true,
             (Setting::Witness, _) => is_searched,
-            (Setting::Assumption(name), Procedure::Own) => {
+            (Setting::Assumption(name), Procedure::Shared) => {
                 let is_of_lists = name == "linearizable-keys" && is_of(&["list-append"]);
                 OF_TRANSACTIONS.contains(&name) && is_of(&["rw-register"]) || is_of_lists
             }
@@ -115,7 +115,7 @@ impl Setting {
             .filter_map(|claim| Procedure::of(kind.judged, *claim))
             .collect();
         if procedures.is_empty() {
-            procedures.push(Procedure::Own);
+            procedures.push(Procedure::Shared);
         }
         let mut used = procedures.iter().map(|by| self.is_used(kind, *by));
         match self {

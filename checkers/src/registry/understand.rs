@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use super::Judged;
 use super::clock::{self, TimeUnit};
+use super::counter_transactions;
 use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
-use super::texts::Texts;
-use super::together;
+use super::quoted_numbers::Texts;
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::history::events::says_sessions_only;
@@ -89,7 +89,8 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     };
     let model = model_named(choice.model).expect("a registered model");
     let mut notes = choice.notes;
-    let together = model.name == "counter-inc" && together::fits(&seen.ops, &seen.functions);
+    let together =
+        model.name == "counter-inc" && counter_transactions::fits(&seen.ops, &seen.functions);
     let (clock, guessed) = clock::clock(&seen.ops, asked.time_unit);
     notes.extend(guessed);
     let mut words = Words {
@@ -264,7 +265,7 @@ fn infer_initial(
     theirs: &[&Op],
     together: bool,
 ) -> Option<(Value, String)> {
-    if let Some(absent) = together::initial_value(theirs).filter(|_| together) {
+    if let Some(absent) = counter_transactions::initial_value(theirs).filter(|_| together) {
         let note =
             "counters that start at -1, because some reads return -1; use --init to override";
         return Some((absent, note.to_owned()));

@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
+use super::counter_transactions;
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
-use super::texts::numbers;
-use super::together;
-use crate::formats::{other_names, plain_name};
+use super::quoted_numbers::numbers;
+use crate::formats::{aliases, plain_name};
 use crate::{Op, OpType, Process, Value};
 
 /// Rules for rewriting a history's operations into the form that a model expects.
@@ -77,7 +77,7 @@ impl Words {
         }
         self.locks.say(&mut op);
         if self.together {
-            together::say(&mut op);
+            counter_transactions::say(&mut op);
         }
         if self.numbers_in_text {
             op.value = numbers(op.value);
@@ -92,7 +92,7 @@ fn client_named(process: &Process) -> Option<Process> {
     let Process::Named(name) = process else {
         return None;
     };
-    let number = other_names::process(&Value::str(name))?;
+    let number = aliases::process(&Value::str(name))?;
     (*process != Process::NEMESIS).then_some(Process::Client(number))
 }
 
@@ -236,7 +236,7 @@ fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<MappedFuncti
 }
 
 /// The models that have function aliases, in detection order.
-pub(super) fn spoken() -> impl Iterator<Item = &'static ModelKind> {
+pub(super) fn models_with_aliases() -> impl Iterator<Item = &'static ModelKind> {
     VOCABULARIES
         .iter()
         .filter_map(|(name, _)| model_named(name))

@@ -75,7 +75,7 @@ impl Agreement {
         let check = OrderCheck {
             history,
             times: times.as_ref(),
-            is_united: false,
+            is_joint: false,
         };
         check.violations(guarantee, sorted(broken), meter)
     }
@@ -95,7 +95,7 @@ impl Agreement {
         let check = OrderCheck {
             history,
             times: times.as_ref(),
-            is_united: true,
+            is_joint: true,
         };
         match (self, check.together(guarantees, meter)?) {
             (_, None) => Ok(Vec::new()),
@@ -123,7 +123,7 @@ struct OrderCheck<'h> {
     history: &'h History,
     times: Option<&'h Times>,
     /// Whether several guarantees are checked jointly.
-    is_united: bool,
+    is_joint: bool,
 }
 
 impl OrderCheck<'_> {
@@ -190,9 +190,9 @@ impl OrderCheck<'_> {
         meter: &mut Meter,
     ) -> Result<Arbitration<'_>, Exhausted> {
         let mut order = Arbitration::new(self.history, self.times);
-        order.counts_initial = self.is_united;
-        if let Some(sight) = written {
-            order.keep_known(&mut VisibleWrites::new(self.history, sight), meter)?;
+        order.counts_initial = self.is_joint;
+        if let Some(visibility) = written {
+            order.keep_known(&mut VisibleWrites::new(self.history, visibility), meter)?;
         }
         order.keep_read(&mut VisibleWrites::new(self.history, read), broken, meter)?;
         Ok(order)

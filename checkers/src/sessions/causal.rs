@@ -12,11 +12,11 @@ pub mod constraint;
 pub mod convergence;
 pub mod evidence;
 pub mod history;
-pub(crate) mod known;
 pub mod lowering;
 pub mod order;
 pub mod path;
 pub mod serialization;
+pub(crate) mod suspects;
 
 #[cfg(test)]
 pub(crate) mod oracle;

@@ -63,7 +63,12 @@ impl check::Checker for CollectionsChecker {
         let objects = if is_ordered { "lists" } else { "sets" };
         let violations = |part: &History, claims: &[Model], meter: &mut Meter| match claims {
             [claim] => rules::violations(part, *claim, is_ordered, meter),
-            _ => rules::violations_together(part, &super::united(claims), is_ordered, meter),
+            _ => rules::violations_together(
+                part,
+                &super::joint_guarantees(claims),
+                is_ordered,
+                meter,
+            ),
         };
         judge(
             &history,

@@ -29,7 +29,7 @@ use crate::history::intern::Interner;
 use crate::history::sorting::sort_by_number;
 use crate::history::{CallId, Span};
 use crate::{Op, Value};
-use sums::{Add, Answer, Rule, Shown};
+use sums::{Add, Answer, ReadSum, Rule};
 
 const UNDECIDED: &str = "every read is within its bounds, but that does not prove the guarantee: \
                          a sum does not show which adds it includes";
@@ -276,11 +276,11 @@ impl Counters {
                 ..*add
             };
             let of_key: Vec<Add> = of_key.iter().map(own).collect();
-            let shown = |read: &&Call| Shown {
+            let shown = |read: &&Call| ReadSum {
                 sum: i128::from(read.done.value) - i128::from(self.init),
                 ended: read.span.completed,
             };
-            let shown: Vec<Shown> = reads.iter().map(shown).collect();
+            let shown: Vec<ReadSum> = reads.iter().map(shown).collect();
             match sums::decide(&of_key, &shown, rule, meter)? {
                 Answer::Holds => {}
                 Answer::Open => answer = Chosen::Open,

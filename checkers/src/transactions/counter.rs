@@ -25,7 +25,7 @@ use super::codes::Code;
 use super::history::{History, Mop, MopKind, Outcome, TxnId};
 use super::inference::{Inference, by_txn};
 use super::part::ValueRef;
-use super::{Datatype, Explain, Search, Shown};
+use super::{Datatype, Explain, ReadsReveal, Search};
 use crate::check::Params;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::sums::Sums;
@@ -120,7 +120,7 @@ impl Datatype for Counter {
     const WRITE: MicroF = MicroF::Inc;
     const EXPECTED: &'static str =
         "micro-operations [:inc key integer] and [:r key integer-or-nil]";
-    const READS_SHOW: Shown = Shown::Sum;
+    const READS_REVEAL: ReadsReveal = ReadsReveal::Sum;
     const SEARCH: Search<Counter> = placing::search;
     const EXPLAIN: Explain<Counter> = explain::reason;
     type Results = ();

@@ -4,10 +4,10 @@ use rustc_hash::FxHashSet;
 
 use super::branches::{BranchRef, Stored};
 use super::codes::{Code, Codes, Keys, NIL};
-use super::part::Part;
+use super::part::MicroOpRef;
 use super::{Datatype, Results};
 use crate::check::OpError;
-use crate::check::words::{Errors, Moment, Refusal};
+use crate::check::words::{Errors, Moment, ReportedFailure};
 use crate::graph::rows::Rows;
 use crate::history::CallId;
 use crate::history::value::{MicroF, MicroOp};
@@ -212,7 +212,7 @@ impl<D: Datatype> History<D> {
         Ok(())
     }
 
-    pub fn refusal(&self, txn: TxnId) -> Refusal {
+    pub fn refusal(&self, txn: TxnId) -> ReportedFailure {
         let row = self.txn(txn);
         let end = Moment {
             index: row.indices[1],
@@ -252,23 +252,23 @@ impl<D: Datatype> History<D> {
         match &op.value {
             Value::Nil => {}
             Value::Packed(packed) => {
-                let part = |mop: &MicroOp| Part::of_packed(mop, packed);
+                let part = |mop: &MicroOp| MicroOpRef::of_packed(mop, packed);
                 let fits = |mop: &&MicroOp| part(mop).fits::<D>(results);
                 if let Some(bad) = packed.as_slice().iter().find(|mop| !fits(mop)) {
                     return Err(malformed(&packed.unpacked_op(bad)));
                 }
                 for mop in packed.as_slice() {
-                    self.append(op, txn, Part::of_packed(mop, packed), results)?;
+                    self.append(op, txn, MicroOpRef::of_packed(mop, packed), results)?;
                 }
             }
             other => {
                 let items = other.as_items().ok_or_else(|| malformed(other))?;
-                let fits = |part: &Part| part.fits::<D>(results);
-                let bad = |item: &&Value| !Part::of(item).as_ref().is_some_and(fits);
+                let fits = |part: &MicroOpRef| part.fits::<D>(results);
+                let bad = |item: &&Value| !MicroOpRef::of(item).as_ref().is_some_and(fits);
                 if let Some(bad) = items.iter().find(bad) {
                     return Err(malformed(bad));
                 }
-                for part in items.iter().filter_map(Part::of) {
+                for part in items.iter().filter_map(MicroOpRef::of) {
                     self.append(op, txn, part, results)?;
                 }
             }
@@ -278,7 +278,13 @@ impl<D: Datatype> History<D> {
 
     /// Encodes and stores a micro-operation that has already been validated.
     #[inline]
-    fn append(&mut self, op: &Op, txn: TxnId, part: Part, results: bool) -> Result<(), OpError> {
+    fn append(
+        &mut self,
+        op: &Op,
+        txn: TxnId,
+        part: MicroOpRef,
+        results: bool,
+    ) -> Result<(), OpError> {
         let code = self.codes.given(part.key);
         let key = self.keys.number(code);
         if self.results.len() <= key as usize {

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::codes::{Code, CodeMap};
 use super::history::{History, Mop, MopKind, Outcome, TxnId};
-use super::{Datatype, Shown};
+use super::{Datatype, ReadsReveal};
 use crate::check::Assume;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::kept::Kept;
@@ -121,7 +121,7 @@ pub(crate) fn infer<'h, D: Datatype>(
                 D::check_internal(own, &mut inference);
             }
         }
-        if D::READS_SHOW == Shown::Sum || inference.learn_writers(mops) {
+        if D::READS_REVEAL == ReadsReveal::Sum || inference.learn_writers(mops) {
             datatype.infer_key(key, mops, &mut inference, meter)?;
         }
         Ok(())

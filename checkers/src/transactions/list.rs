@@ -17,7 +17,7 @@ use super::codes::{Code, CodeMap};
 use super::history::{Mop, MopKind, Outcome, TxnId};
 use super::inference::{Case, Inference, Origin, Uncommitted, by_txn};
 use super::part::ValueRef;
-use super::{Datatype, Explain, Shown};
+use super::{Datatype, Explain, ReadsReveal};
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Anomaly;
 use crate::graph::fan::fan;
@@ -51,7 +51,7 @@ impl Datatype for List {
     const WRITE: MicroF = MicroF::Append;
     const EXPECTED: &'static str =
         "micro-operations [:append key element] and [:r key list-or-nil]";
-    const READS_SHOW: Shown = Shown::Order;
+    const READS_REVEAL: ReadsReveal = ReadsReveal::Order;
     const EXPLAIN: Explain<List> = explain::reason;
     const AXIOMS: Option<View<List>> = Some(axioms::VIEW);
     type Results = Branches<Prefixes>;

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use super::codes::Code;
 use super::history::{History, Mop, MopKind, NEVER, Outcome, TxnId};
-use super::{Datatype, Shown};
+use super::{Datatype, ReadsReveal};
 use crate::check::budget::Budget;
 use crate::check::report::Report;
 use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, Shrinkable, reached};
@@ -75,7 +75,7 @@ impl<D: Datatype> Shrinkable for History<D> {
                 if mop.kind == MopKind::Write {
                     writers.insert((mop.key, mop.value), txn);
                     // Any writer may have contributed to a sum, so keep all writers.
-                    open.extend((D::READS_SHOW == Shown::Sum).then_some(txn));
+                    open.extend((D::READS_REVEAL == ReadsReveal::Sum).then_some(txn));
                 }
                 if mop.kind == MopKind::ReadAll {
                     let known = longest.entry(mop.key).or_insert((mop.value, txn));

@@ -6,7 +6,7 @@ use crate::history::value::{MicroF, MicroOp, MicroOps, MicroValue};
 
 /// A borrowed micro-operation.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Part<'v> {
+pub(crate) struct MicroOpRef<'v> {
     pub f: MicroF,
     pub key: ValueRef<'v>,
     pub value: ValueRef<'v>,
@@ -42,15 +42,15 @@ impl<'v> ValueRef<'v> {
     }
 }
 
-impl<'v> Part<'v> {
+impl<'v> MicroOpRef<'v> {
     /// Parses `[f key]` or `[f key value]`.
-    pub fn of(item: &'v Value) -> Option<Part<'v>> {
+    pub fn of(item: &'v Value) -> Option<MicroOpRef<'v>> {
         let (name, key, value) = match item.as_items()? {
             [name, key] => (name, key, &Value::Nil),
             [name, key, value] => (name, key, value),
             _ => return None,
         };
-        Some(Part {
+        Some(MicroOpRef {
             f: MicroF::from_name(name.as_name()?)?,
             key: ValueRef::of(key),
             value: ValueRef::of(value),
@@ -58,8 +58,8 @@ impl<'v> Part<'v> {
     }
 
     #[inline]
-    pub fn of_packed(op: &MicroOp, transaction: &'v MicroOps) -> Part<'v> {
-        Part {
+    pub fn of_packed(op: &MicroOp, transaction: &'v MicroOps) -> MicroOpRef<'v> {
+        MicroOpRef {
             f: op.f,
             key: ValueRef::Int(op.key),
             value: match op.value {

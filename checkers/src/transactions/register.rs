@@ -18,7 +18,7 @@ use super::codes::{Code, CodeMap, NIL};
 use super::history::{Mop, MopKind, TxnId};
 use super::inference::{Ambiguous, Case, Inference, Origin, by_txn};
 use super::part::ValueRef;
-use super::{Datatype, Explain, SerialOrder, Shown};
+use super::{Datatype, Explain, ReadsReveal, SerialOrder};
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Anomaly;
 use crate::graph::fan::fan;
@@ -26,7 +26,7 @@ use crate::graph::{Kinds, RW, WR, WW};
 use crate::history::sorting::sort_pairs;
 use crate::history::value::MicroF;
 use crate::transactions::isolation::polygraph::{Access, INIT, NOTHING};
-use versions::{INITIAL, Orders, Touch, WFR};
+use versions::{INITIAL, Orders, RegisterAccess, WFR};
 
 /// Registers whose values are unique for each key: `[:w k v]` and `[:r k v]`.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ pub(crate) struct Register {
     readers: Vec<(u32, TxnId)>,
     /// `(version, txn)` pairs, where `txn` read the version and then wrote the key.
     updates: Vec<(u32, TxnId)>,
-    touches: Vec<Touch>,
+    touches: Vec<RegisterAccess>,
     /// Each transaction, the version that it read, and whether it wrote the key.
     accesses: Vec<(TxnId, Option<u32>, bool)>,
     orders: Orders,
@@ -51,7 +51,7 @@ impl Datatype for Register {
     const OBJECTS: &'static str = "registers";
     const WRITE: MicroF = MicroF::Write;
     const EXPECTED: &'static str = "micro-operations [:w key value] and [:r key value-or-nil]";
-    const READS_SHOW: Shown = Shown::Last;
+    const READS_REVEAL: ReadsReveal = ReadsReveal::Last;
     const AXIOMS: Option<View<Register>> = Some(axioms::VIEW);
     const EXPLAIN: Explain<Register> = explain::reason;
     const SERIAL_ORDER: Option<SerialOrder<Register>> = Some(serial::explained_reads);
@@ -190,7 +190,7 @@ impl Register {
         let is_asked = assume.sequential_keys || assume.linearizable_keys;
         if let (true, Some(first), Some(last)) = (is_asked, found.or(left), left.or(found)) {
             let row = inference.history.txn(txn);
-            self.touches.push(Touch {
+            self.touches.push(RegisterAccess {
                 process: row.process,
                 begin: row.begin,
                 end: row.end,

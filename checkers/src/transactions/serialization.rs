@@ -10,7 +10,7 @@ use super::axioms::{Axiom, Units, axiom, violations};
 use super::evidence::{Evidence, Searched};
 use super::history::{History, NEVER};
 use super::order::turns;
-use super::{Datatype, Shown};
+use super::{Datatype, ReadsReveal};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::Finding;
 use crate::consistency::{Anomaly, MODELS, Model, ModelSet, ruled_out, weaker_or_equal};
@@ -42,7 +42,7 @@ pub(crate) struct Method {
 
 /// How to check a model when the known dependencies are inconclusive.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum How {
+pub(crate) enum ModelCheck {
     Search(Method),
     Axiom(Axiom),
 }
@@ -50,40 +50,40 @@ pub(crate) enum How {
 /// Returns the check that `model` needs beyond the search for cycles, if any. Lists and sets need a
 /// search for snapshot isolation, because even their reads leave some writes unordered. Returns
 /// `None` for a real-time model if the history has no times.
-pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<How> {
+pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<ModelCheck> {
     if history.sessions_only && model.keeps_real_time() {
         return None;
     }
-    let method = method(model, history.sessions_only).map(How::Search);
-    let method = method.filter(|how| match D::READS_SHOW {
-        Shown::Order => !how.is(Form::Serial),
-        Shown::Last => true,
-        Shown::Sum => false,
+    let method = method(model, history.sessions_only).map(ModelCheck::Search);
+    let method = method.filter(|how| match D::READS_REVEAL {
+        ReadsReveal::Order => !how.is(Form::Serial),
+        ReadsReveal::Last => true,
+        ReadsReveal::Sum => false,
     });
     let axiom = axiom(model, history.sessions_only).filter(|_| D::AXIOMS.is_some());
-    method.or(axiom.map(How::Axiom))
+    method.or(axiom.map(ModelCheck::Axiom))
 }
 
-impl How {
+impl ModelCheck {
     fn anomaly(self) -> Anomaly {
         match self {
-            How::Search(method) => method.anomaly,
-            How::Axiom(axiom) => axiom.anomaly,
+            ModelCheck::Search(method) => method.anomaly,
+            ModelCheck::Axiom(axiom) => axiom.anomaly,
         }
     }
 
     /// The models that hold if `model` does.
     fn proves(self, model: Model) -> ModelSet {
         let strongest = match &self {
-            How::Search(_) => &[model],
-            How::Axiom(axiom) => axiom.proves,
+            ModelCheck::Search(_) => &[model],
+            ModelCheck::Axiom(axiom) => axiom.proves,
         };
         let weaker = strongest.iter().copied().map(weaker_or_equal);
         weaker.fold(ModelSet::default(), ModelSet::or)
     }
 
     pub fn is(self, form: Form) -> bool {
-        matches!(self, How::Search(method) if method.form == form)
+        matches!(self, ModelCheck::Search(method) if method.form == form)
     }
 }
 
@@ -138,11 +138,11 @@ impl<D: Datatype> Evidence<'_, D> {
     pub fn holds(&self, model: Model) -> bool {
         let by_anomalies = |model: Model| {
             let how = how(self.history, model);
-            let is_open = match D::READS_SHOW {
+            let is_open = match D::READS_REVEAL {
                 _ if self.history.sessions_only && model.keeps_real_time() => true,
                 _ if axiom(model, self.history.sessions_only).is_some() => true,
-                Shown::Sum => true,
-                Shown::Last if how.is_some() => true,
+                ReadsReveal::Sum => true,
+                ReadsReveal::Last if how.is_some() => true,
                 _ => !proves(model, self.is_open),
             };
             model.kind().complete && !is_open && !self.is_narrow
@@ -193,8 +193,8 @@ pub(crate) fn prove_by_axioms<'h, D: Datatype>(
 ) -> Option<Evidence<'h, D>> {
     let view = D::AXIOMS.filter(|view| view.stands_alone)?;
     let axiom = |claim: &Model| match how(history, *claim)? {
-        How::Axiom(axiom) => Some((How::Axiom(axiom).proves(*claim), axiom.level)),
-        How::Search(_) => None,
+        ModelCheck::Axiom(axiom) => Some((ModelCheck::Axiom(axiom).proves(*claim), axiom.level)),
+        ModelCheck::Search(_) => None,
     };
     let axioms: Vec<(ModelSet, Level)> = claims.iter().map(axiom).collect::<Option<_>>()?;
     let mut evidence = Evidence::new(history, claims);
@@ -228,9 +228,9 @@ pub(crate) fn search<D: Datatype>(
     // After a violation, users want to know whether snapshot isolation still holds.
     let is_violated = evidence.claims.iter().any(|claim| out.contains(*claim));
     let is_cheap = |model: &Model| {
-        let is_axiom = matches!(how(history, *model), Some(How::Axiom(_)));
+        let is_axiom = matches!(how(history, *model), Some(ModelCheck::Axiom(_)));
         is_axiom
-            || D::READS_SHOW == Shown::Last
+            || D::READS_REVEAL == ReadsReveal::Last
             || is_violated && *model == Model::SnapshotIsolation
     };
     let is_long = history.mops.len() > MOPS_UNCLAIMED_MAX;
@@ -299,11 +299,11 @@ struct Decider<'a, 'h, D: Datatype> {
 
 impl<D: Datatype> Decider<'_, '_, D> {
     /// The violations of a model. Empty if the model holds.
-    fn decide(&mut self, how: How, meter: &mut Meter) -> Result<Vec<Finding>, Exhausted> {
+    fn decide(&mut self, how: ModelCheck, meter: &mut Meter) -> Result<Vec<Finding>, Exhausted> {
         let history = self.evidence.history;
         let method = match how {
-            How::Search(method) => method,
-            How::Axiom(axiom) => {
+            ModelCheck::Search(method) => method,
+            ModelCheck::Axiom(axiom) => {
                 let units = match self.units.take() {
                     Some(units) => units,
                     None => {

@@ -27,7 +27,7 @@ use super::codes::Code;
 use super::history::{Mop, MopKind, TxnId};
 use super::inference::{Inference, Origin, Uncommitted, by_txn};
 use super::part::ValueRef;
-use super::{Datatype, Explain, Results, Shown};
+use super::{Datatype, Explain, ReadsReveal, Results};
 use crate::check::budget::{Exhausted, Meter};
 use crate::consistency::Anomaly;
 use crate::graph::fan::fan;
@@ -47,7 +47,7 @@ struct SetRead {
 
 /// A transaction with several adds. A read that includes `first` but not `last` saw only some.
 #[derive(Debug, Clone, Copy)]
-struct Torn {
+struct MultiAdd {
     txn: TxnId,
     first: Code,
     last: Code,
@@ -78,7 +78,7 @@ pub(crate) struct Set {
     unread: Vec<TxnId>,
     /// Transactions with several adds, each with the length of the shortest prefix of the chain
     /// that includes its `first` add.
-    torn: Vec<(u32, Torn)>,
+    torn: Vec<(u32, MultiAdd)>,
     /// Writers whose order is unknown, because no read separates their adds from another writer's.
     open: Vec<TxnId>,
 }
@@ -88,7 +88,7 @@ impl Datatype for Set {
     const OBJECTS: &'static str = "sets";
     const WRITE: MicroF = MicroF::Add;
     const EXPECTED: &'static str = "micro-operations [:add key element] and [:r key set-or-nil]";
-    const READS_SHOW: Shown = Shown::Order;
+    const READS_REVEAL: ReadsReveal = ReadsReveal::Order;
     const EXPLAIN: Explain<Set> = explain::reason;
     type Results = Branches<Chain>;
 
@@ -304,7 +304,7 @@ impl Set {
         if let Some([first, last]) = ends
             && first.0 < last.0
         {
-            let torn = Torn {
+            let torn = MultiAdd {
                 txn,
                 first: first.1,
                 last: last.1,
@@ -410,7 +410,7 @@ impl Set {
     }
 
     /// Finds a transaction whose adds are only partly within the chain's first `size` elements.
-    fn torn_at(&self, size: u32) -> Option<Torn> {
+    fn torn_at(&self, size: u32) -> Option<MultiAdd> {
         let begun = self.torn.partition_point(|(from, _)| *from <= size);
         let (_, torn) = self.torn[..begun].last()?;
         (size < torn.whole).then_some(*torn)

@@ -6,7 +6,7 @@ use super::evidence::Evidence;
 use super::history::{Mop, Outcome};
 use super::inference::{Ambiguous, Case, Inference};
 use super::phenomena::{self, Witness};
-use super::{Datatype, Shown};
+use super::{Datatype, ReadsReveal};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::per_key::NO_DEPENDENCY;
 use crate::check::report::NOTHING_TESTED;
@@ -145,9 +145,9 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         if let Some(ambiguous) = self.ambiguous.first() {
             return Some(self.ambiguity(ambiguous));
         }
-        let is_tested = match D::READS_SHOW {
+        let is_tested = match D::READS_REVEAL {
             // A sum can be checked even if it yields no dependency.
-            Shown::Sum => self.history.mops.iter().any(Mop::is_read),
+            ReadsReveal::Sum => self.history.mops.iter().any(Mop::is_read),
             _ => self.dependencies > 0,
         };
         (!is_tested).then(|| NO_DEPENDENCY.to_owned())

@@ -2,8 +2,8 @@
 
 use crate::formats::error::{ParseError, Parsed};
 use crate::formats::fields::{Context, Field, Fields};
-use crate::formats::outline::Maps;
 use crate::formats::packing::InEdn;
+use crate::formats::predicted_keys::Maps;
 use crate::formats::scan::Cursor;
 use crate::formats::scratch::Scratch;
 use crate::history::Op;

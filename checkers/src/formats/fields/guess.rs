@@ -1,10 +1,10 @@
 //! Recognizes operation fields by the names that other tools use.
 //!
-//! Names are [normalized](other_names::plain) before comparison. The standard name takes precedence
+//! Names are [normalized](aliases::plain) before comparison. The standard name takes precedence
 //! over aliases. If a field appears under several aliases, the first valid value is used.
 
 use crate::formats::outcome::{self, OutcomeClues};
-use crate::formats::{other_names, times};
+use crate::formats::{aliases, times};
 use crate::history::{OpType, Process, Value};
 
 use super::{Field, Fields};
@@ -57,16 +57,16 @@ impl Field {
     /// Looks up a field by an alias.
     #[cold]
     pub fn from_other_name(name: &str) -> Option<Field> {
-        Field::from_plain_name(&other_names::plain(name))
+        Field::from_plain_name(&aliases::plain(name))
     }
 }
 
 /// Combines named arguments into one value: `{:from … :to … :amount …}` if there is an `amount`,
 /// and the compare-and-set pair `[old new]` otherwise.
 pub(in crate::formats) fn argument(object: &Value) -> Option<Value> {
-    let old = other_names::named(object, &OLDS)?.clone();
-    let new = other_names::named(object, &NEWS)?.clone();
-    Some(match other_names::named(object, &[AMOUNT]) {
+    let old = aliases::named(object, &OLDS)?.clone();
+    let new = aliases::named(object, &NEWS)?.clone();
+    Some(match aliases::named(object, &[AMOUNT]) {
         Some(amount) => {
             let parts = [("from", old), ("to", new), (AMOUNT, amount.clone())];
             Value::Map(
@@ -90,7 +90,7 @@ fn is_envelope(name: &str, value: &Value) -> bool {
     };
     let is_part = |(name, _): &(Value, Value)| {
         name.as_name().is_some_and(|name| {
-            let name = other_names::plain(name);
+            let name = aliases::plain(name);
             Field::from_plain_name(&name).is_some()
                 || outcome::describes_outcome(&name)
                 || is_argument(&name)
@@ -104,7 +104,7 @@ impl Fields<'_> {
     /// unrelated data if the field is already set or the value has the wrong type.
     #[cold]
     pub fn guess(&mut self, name: &str, value: Value, at: usize) {
-        let name = other_names::plain(name);
+        let name = aliases::plain(name);
         let field = Field::from_plain_name(&name);
         match value {
             Value::Map(parts) if field == Some(Field::F) => self.guess_parts(parts, true, at),
@@ -125,7 +125,7 @@ impl Fields<'_> {
         };
         let is_function = is_function && !parts.iter().any(names_one);
         for (name, value) in parts {
-            let Some(name) = name.as_name().map(other_names::plain) else {
+            let Some(name) = name.as_name().map(aliases::plain) else {
                 continue;
             };
             let field = match Field::from_plain_name(&name) {
@@ -156,7 +156,7 @@ impl Fields<'_> {
         let event = value
             .as_name()
             .filter(|_| matches!(field, Field::F | Field::Type))
-            .filter(|word| field == Field::Type || other_names::is_event(word));
+            .filter(|word| field == Field::Type || aliases::is_event(word));
         if let Some(word) = event {
             return self.guess_kind(word);
         }
@@ -165,10 +165,10 @@ impl Fields<'_> {
         }
         let is_set = match field {
             Field::Type => None,
-            Field::Process => other_names::process(&value).map(|id| {
+            Field::Process => aliases::process(&value).map(|id| {
                 self.op.process = Process::Client(id);
             }),
-            Field::F => other_names::function(&value).map(|f| self.op.f = f),
+            Field::F => aliases::function(&value).map(|f| self.op.f = f),
             Field::Time => times::time(&value, times::named(name).1).map(|time| {
                 self.op.time = Some(time);
             }),
@@ -187,7 +187,7 @@ impl Fields<'_> {
     /// Sets the event type from `word`. Some tools also record the outcome on the invocation. If
     /// one alias says "invoke" and another gives an outcome, the event is an invocation.
     fn guess_kind(&mut self, word: &str) {
-        let Some(kind) = OpType::from_name(word).or_else(|| other_names::kind(word)) else {
+        let Some(kind) = OpType::from_name(word).or_else(|| aliases::kind(word)) else {
             return;
         };
         let is_new = !self.has(Field::Type);
@@ -195,7 +195,7 @@ impl Fields<'_> {
             self.op.kind = kind;
             self.guessed |= Field::Type.bit();
         }
-        if other_names::is_event(word) {
+        if aliases::is_event(word) {
             self.note_end();
         }
     }

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use serde_json::json;
 
 use super::Call;
-use super::request::{Action, Answer, Change, Lease, Range, Request, Shown};
+use super::request::{Action, ActionResult, Answer, Change, Lease, Range, Request};
 use crate::check::kept::Kept;
 use crate::check::report::Finding;
 use crate::history::intern::{Interner, ValueId};
@@ -22,7 +22,7 @@ const UNASKED: &str = "unasked-change";
 const EMPTY: i64 = 1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Held {
+struct StoredKey {
     value: ValueId,
     revision: i64,
     /// The number of puts since the key was created.
@@ -32,16 +32,16 @@ struct Held {
 
 #[derive(Debug, Default)]
 struct Store {
-    keys: BTreeMap<Text, Held>,
+    keys: BTreeMap<Text, StoredKey>,
     /// The undo log of the last request.
-    before: Vec<(Text, Option<Held>)>,
+    before: Vec<(Text, Option<StoredKey>)>,
 }
 
 /// The results and changes of a request.
 #[derive(Debug, Default, PartialEq)]
 struct Effects {
     failed: bool,
-    shown: Vec<Shown>,
+    shown: Vec<ActionResult>,
     changes: Vec<Change>,
 }
 
@@ -95,7 +95,7 @@ impl Store {
                 }
             }
         }
-        outcome.shown.push(Shown { count, rows });
+        outcome.shown.push(ActionResult { count, rows });
     }
 
     fn range(&self, range: &Range) -> Vec<(Text, ValueId, i64)> {
@@ -108,14 +108,14 @@ impl Store {
         // A range that ends before it starts is empty.
         let is_empty = !matches!(&*range.end, "" | "\0") && range.end <= range.begin;
         let keys = (!is_empty).then(|| self.keys.range::<str, _>((begin, end)));
-        let value = |held: &Held| range.hidden.unwrap_or(held.value);
-        let row = |(key, held): (&Text, &Held)| (key.clone(), value(held), held.revision);
+        let value = |held: &StoredKey| range.hidden.unwrap_or(held.value);
+        let row = |(key, held): (&Text, &StoredKey)| (key.clone(), value(held), held.revision);
         keys.into_iter().flatten().map(row).collect()
     }
 
     fn change(&mut self, change: Change, lease: Lease, revision: i64, outcome: &mut Effects) {
         let version = self.keys.get(&change.key).map_or(0, |held| held.version);
-        let held = change.value.map(|value| Held {
+        let held = change.value.map(|value| StoredKey {
             value,
             revision,
             version: version + 1,
@@ -127,7 +127,7 @@ impl Store {
     }
 
     /// Sets or removes a key, and returns its previous entry.
-    fn put(&mut self, key: Text, held: Option<Held>) -> Option<Held> {
+    fn put(&mut self, key: Text, held: Option<StoredKey>) -> Option<StoredKey> {
         match held {
             Some(held) => self.keys.insert(key, held),
             None => self.keys.remove(&key),
@@ -392,7 +392,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Describes the first result in `shown` that differs from `other`.
-    fn describe(&self, failed: bool, shown: &[Shown], other: &[Shown]) -> String {
+    fn describe(&self, failed: bool, shown: &[ActionResult], other: &[ActionResult]) -> String {
         let differs = shown.iter().enumerate();
         let mut differs = differs.filter(|(at, shown)| other.get(*at) != Some(shown));
         let Some((at, shown)) = differs.next() else {

@@ -86,7 +86,7 @@ pub(super) type Row = (Text, ValueId, i64);
 
 /// The result of one action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Shown {
+pub(super) struct ActionResult {
     /// The number of keys in the range, or the number deleted.
     pub count: i64,
     pub rows: Vec<Row>,
@@ -98,7 +98,7 @@ pub(super) struct Answer {
     /// Whether any guard failed.
     pub failed: bool,
     /// `None` if only the revision is known.
-    pub shown: Option<Vec<Shown>>,
+    pub shown: Option<Vec<ActionResult>>,
 }
 
 fn int(value: Option<&Value>) -> i64 {
@@ -198,7 +198,7 @@ impl Request {
 impl Answer {
     pub fn of(op: &Op, values: &mut Interner) -> Result<Answer, OpError> {
         let mut shown = |value: &Value| match value.as_items() {
-            None => Shown {
+            None => ActionResult {
                 count: int(Some(value)),
                 rows: Vec::new(),
             },
@@ -208,7 +208,7 @@ impl Answer {
                     let value = values.intern(row.get(1).unwrap_or(&Value::Nil));
                     (text(row.first()), value, int(row.get(2)))
                 };
-                Shown {
+                ActionResult {
                     count: int(items.first()),
                     rows: rows.map(row).collect(),
                 }

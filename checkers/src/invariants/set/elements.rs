@@ -6,7 +6,7 @@
 use rustc_hash::FxHashMap;
 
 use crate::Value;
-use crate::check::words::{self, Refusal};
+use crate::check::words::{self, ReportedFailure};
 use crate::history::intern::Interner;
 use crate::history::sorting::{sort_by_number, sort_by_numbers};
 
@@ -71,7 +71,7 @@ pub(super) struct OneSet {
     /// The adds that did not fail.
     pub adds: Vec<Add>,
     duplicated: Vec<(u32, ReadOf)>,
-    refusals: FxHashMap<u32, Refusal>,
+    refusals: FxHashMap<u32, ReportedFailure>,
 }
 
 /// An element that was acknowledged or read, but is missing from a later read.
@@ -148,13 +148,13 @@ impl OneSet {
         element.known.get_or_insert(now);
     }
 
-    pub fn refuse(&mut self, element: u32, refusal: Refusal) {
+    pub fn refuse(&mut self, element: u32, refusal: ReportedFailure) {
         self.elements[element as usize].refused += 1;
         self.refusals.entry(element).or_insert(refusal);
     }
 
     /// The first failed add of the element, if any.
-    pub fn refusal(&self, element: u32) -> Option<&Refusal> {
+    pub fn refusal(&self, element: u32) -> Option<&ReportedFailure> {
         self.refusals.get(&element)
     }
 

@@ -75,7 +75,7 @@ impl Contents for BTreeSet<Vec<Element>> {
 }
 
 /// Where a container inserts and removes elements, if it is stored as a list.
-pub(crate) trait Line {
+pub(crate) trait ListOrder {
     fn place(held: &[Element], element: Element) -> usize;
 
     /// The position of the next element to take. `held` is not empty.
@@ -83,9 +83,9 @@ pub(crate) trait Line {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct InLine<L>(PhantomData<L>);
+pub(crate) struct ListModel<L>(PhantomData<L>);
 
-impl<L: Line> Model for InLine<L> {
+impl<L: ListOrder> Model for ListModel<L> {
     type State = Vec<Element>;
     type Op = ContainerOp;
     const HEAP: Option<fn(&Vec<Element>) -> usize> = Some(heap_of);

@@ -10,7 +10,9 @@
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::model::NEVER;
-use crate::linearizable::models::container::{Discipline, Element, InLine, Item, Items, Line};
+use crate::linearizable::models::container::{
+    Discipline, Element, Item, Items, ListModel, ListOrder,
+};
 use crate::linearizable::models::gaps::{Gaps, unexplained};
 use crate::linearizable::models::queue;
 use crate::linearizable::vocabulary::Contradiction;
@@ -19,7 +21,7 @@ use crate::linearizable::vocabulary::Contradiction;
 pub(crate) struct PriorityQueue;
 
 /// Elements are sorted in descending order, so the smallest is last.
-impl Line for PriorityQueue {
+impl ListOrder for PriorityQueue {
     fn place(held: &[Element], element: Element) -> usize {
         held.partition_point(|other| *other > element)
     }
@@ -30,7 +32,7 @@ impl Line for PriorityQueue {
 }
 
 impl Discipline for PriorityQueue {
-    type Model = InLine<PriorityQueue>;
+    type Model = ListModel<PriorityQueue>;
     const OBJECT: &'static str = "priority queue";
     const FUNCTIONS: &'static [&'static str] = &["insert", "delete-min"];
     const ORDERED: bool = true;

@@ -11,14 +11,16 @@
 use crate::check::budget::{Exhausted, Meter};
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::model::NEVER;
-use crate::linearizable::models::container::{Discipline, Element, InLine, Item, Items, Line};
+use crate::linearizable::models::container::{
+    Discipline, Element, Item, Items, ListModel, ListOrder,
+};
 use crate::linearizable::models::gaps::{Gaps, unexplained};
 use crate::linearizable::vocabulary::Contradiction;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Queue;
 
-impl Line for Queue {
+impl ListOrder for Queue {
     fn place(held: &[Element], _element: Element) -> usize {
         held.len()
     }
@@ -29,7 +31,7 @@ impl Line for Queue {
 }
 
 impl Discipline for Queue {
-    type Model = InLine<Queue>;
+    type Model = ListModel<Queue>;
     const OBJECT: &'static str = "queue";
     const FUNCTIONS: &'static [&'static str] = &["enqueue", "dequeue"];
 

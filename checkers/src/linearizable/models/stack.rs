@@ -4,14 +4,14 @@ mod peeling;
 mod ranks;
 
 use crate::check::budget::{Exhausted, Meter};
-use crate::linearizable::models::container::{Discipline, Element, InLine, Items, Line};
+use crate::linearizable::models::container::{Discipline, Element, Items, ListModel, ListOrder};
 use crate::linearizable::models::queue;
 use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Stack;
 
-impl Line for Stack {
+impl ListOrder for Stack {
     fn place(held: &[Element], _element: Element) -> usize {
         held.len()
     }
@@ -22,7 +22,7 @@ impl Line for Stack {
 }
 
 impl Discipline for Stack {
-    type Model = InLine<Stack>;
+    type Model = ListModel<Stack>;
     const OBJECT: &'static str = "stack";
     const FUNCTIONS: &'static [&'static str] = &["push", "pop"];
 

@@ -10,7 +10,7 @@ use crate::check::report::{Report, Validity};
 use crate::consistency;
 use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::ContainerOp;
-use crate::linearizable::models::container::InLine;
+use crate::linearizable::models::container::ListModel;
 use crate::linearizable::models::{Queue, Stack};
 use crate::linearizable::register::{Register, RegisterOp};
 use crate::linearizable::tests::cases;
@@ -153,12 +153,12 @@ proptest! {
 
     #[test]
     fn queues_agree_with_all_orders(drawn in drawn()) {
-        agree(&InLine::<Queue>::default(), &operations(&drawn, &containers()))?;
+        agree(&ListModel::<Queue>::default(), &operations(&drawn, &containers()))?;
     }
 
     #[test]
     fn stacks_agree_with_all_orders(drawn in drawn()) {
-        agree(&InLine::<Stack>::default(), &operations(&drawn, &containers()))?;
+        agree(&ListModel::<Stack>::default(), &operations(&drawn, &containers()))?;
     }
 }
 

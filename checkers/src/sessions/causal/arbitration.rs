@@ -7,7 +7,7 @@
 //! a write must follow every write that its writer saw. Linearizable writes are also ordered by
 //! real time. The guarantee is violated if these constraints form a cycle.
 
-mod sight;
+mod visibility;
 
 use super::constraint::Constraint;
 use super::convergence::{Overwritten, Violation};
@@ -20,7 +20,7 @@ use crate::graph::cycles::{Edge, shortest_of_any, shortest_of_each};
 use crate::graph::intervals::{Interval, precedence};
 use crate::graph::{GraphBuilder, Kinds};
 use crate::history::sorting::sort_by_number;
-pub use sight::{Visibility, VisibleWrites};
+pub use visibility::{Visibility, VisibleWrites};
 
 /// The reasons for an edge from write A to write B. `KNOWN`: B's writer had seen A. `REAL_TIME`: A
 /// took effect before B started. `SEEN`: a read saw both writes and returned B.

@@ -18,9 +18,9 @@
 
 use super::constraint::{Constraint, settle};
 use super::history::{History, INIT, UnitId};
-use super::known::{self, Suspect, knows};
 use super::order::{self, Clocks, ranks};
 use super::path::Step;
+use super::suspects::{self, Suspect, knows};
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_by_number;
@@ -104,7 +104,7 @@ pub fn overwritten_reads(
 ) -> Result<Vec<Overwritten>, Exhausted> {
     let mut found = Vec::new();
     let clocks = &causality.clocks;
-    known::sweep(history, clocks, &causality.sorted, meter, |suspect| {
+    suspects::sweep(history, clocks, &causality.sorted, meter, |suspect| {
         let is_seen = |writer| knows(history, suspect.past, writer);
         found.extend(overwritten(history, clocks, &suspect, is_seen));
     })?;
@@ -123,7 +123,7 @@ pub fn forgotten_reads(
     let readers = readers(history);
     let mut found = Vec::new();
     let clocks = &causality.clocks;
-    known::sweep_reads(history, clocks, &rank, meter, |suspect| {
+    suspects::sweep_reads(history, clocks, &rank, meter, |suspect| {
         let own = history.session_of(suspect.unit);
         let is_own = |unit: UnitId| history.session_of(unit) == own && unit < suspect.unit;
         let is_seen = |writer| {
@@ -169,7 +169,7 @@ pub fn arbitrate_within(
     let clocks = &causality.clocks;
     let sweep = |sorted: &[UnitId], constraints: &mut Vec<Constraint>, meter: &mut Meter| {
         let mut broken = Vec::new();
-        known::sweep(history, clocks, sorted, meter, |suspect| {
+        suspects::sweep(history, clocks, sorted, meter, |suspect| {
             let is_seen = |writer| knows(history, suspect.past, writer);
             broken.extend(overwritten(history, clocks, &suspect, is_seen));
             conflicts(history, &suspect, constraints);

@@ -33,7 +33,7 @@ pub(super) struct Add {
 
 /// A read's result and completion index.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Shown {
+pub(super) struct ReadSum {
     pub sum: i128,
     pub ended: u64,
 }
@@ -55,11 +55,11 @@ const RANGE_MAX: i128 = 1 << 16;
 /// Checks one session. `adds` must be in invocation order and `reads` in session order.
 pub(super) fn decide(
     adds: &[Add],
-    reads: &[Shown],
+    reads: &[ReadSum],
     rule: Rule,
     meter: &mut Meter,
 ) -> Result<Answer, Exhausted> {
-    let begun = |read: &Shown| adds.partition_point(|add| add.begun < read.ended);
+    let begun = |read: &ReadSum| adds.partition_point(|add| add.begun < read.ended);
     if reads.iter().all(|read| begun(read) <= TRIED_MAX) {
         return Choices::new(adds).decide(reads, rule, meter);
     }
@@ -127,7 +127,12 @@ impl Choices<'_> {
     }
 
     /// Checks the reads in order, tracking the subsets that remain possible.
-    fn decide(&self, reads: &[Shown], rule: Rule, meter: &mut Meter) -> Result<Answer, Exhausted> {
+    fn decide(
+        &self,
+        reads: &[ReadSum],
+        rule: Rule,
+        meter: &mut Meter,
+    ) -> Result<Answer, Exhausted> {
         let bits = |is_in: &dyn Fn(&Add) -> bool| -> usize {
             let adds = self.adds.iter().enumerate().filter(|(_, add)| is_in(add));
             adds.map(|(at, _)| 1 << at).sum()

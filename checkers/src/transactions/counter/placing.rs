@@ -139,7 +139,7 @@ struct Placing<'a, 'h> {
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,
     /// A hash of the set of placed transactions. At worst, a collision hides a valid order.
-    print: u128,
+    fingerprint: u128,
     dead: FxHashSet<u128>,
     /// The length of the longest order so far, and the transaction at which that order got stuck.
     furthest: (usize, TxnId),
@@ -166,7 +166,7 @@ impl<'a, 'h> Placing<'a, 'h> {
             values: vec![history.initial_amount(); keys],
             signs: history.directions(),
             awaited: vec![BTreeMap::new(); keys],
-            print: 0,
+            fingerprint: 0,
             dead: FxHashSet::default(),
             furthest: (0, 0),
         };
@@ -261,7 +261,7 @@ impl<'a, 'h> Placing<'a, 'h> {
             self.values[*key] += sign * amount;
         }
         self.await_reads(txn, sign < 0);
-        self.print ^= zobrist(u64::from(txn));
+        self.fingerprint ^= zobrist(u64::from(txn));
     }
 
     fn place(&mut self, candidate: Candidate) {
@@ -353,7 +353,7 @@ impl<'a, 'h> Placing<'a, 'h> {
             let next = choice.rest.pop();
             self.take_back(placed);
             let Some(next) = next else {
-                self.dead.insert(self.print);
+                self.dead.insert(self.fingerprint);
                 choices.pop();
                 continue;
             };
@@ -363,7 +363,7 @@ impl<'a, 'h> Placing<'a, 'h> {
             }
             let rest = self.candidates(meter)?;
             self.note_progress();
-            if self.dead.contains(&self.print) {
+            if self.dead.contains(&self.fingerprint) {
                 continue;
             }
             choices.push(Decision {

@@ -57,7 +57,7 @@ impl Clauses {
 
     /// Call this when the literal `lost` becomes false. Visits the clauses that watch it, appends
     /// unit clauses to `units`, and returns the first conflicting clause.
-    pub fn lose(
+    pub fn propagate_false(
         &mut self,
         lost: Literal,
         value: impl Fn(Literal) -> Option<bool>,

@@ -16,8 +16,8 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::sessions::causal::constraint::Constraint;
 use crate::sessions::causal::convergence::{Overwritten, Violation};
 use crate::sessions::causal::history::{History, INIT, UnitId};
-use crate::sessions::causal::known::{self, knows};
 use crate::sessions::causal::order::{self, Clocks, ranks};
+use crate::sessions::causal::suspects::{self, knows};
 
 /// Maximum number of stale reads that `in_sessions` reports.
 const STALE_MAX: usize = 16;
@@ -70,7 +70,7 @@ fn in_sessions(
 ) -> Result<Vec<Violation>, Exhausted> {
     let clocks = Clocks::new(history, sorted, meter)?;
     let mut stale = Vec::new();
-    known::sweep(history, &clocks, sorted, meter, |suspect| {
+    suspects::sweep(history, &clocks, sorted, meter, |suspect| {
         if stale.len() == STALE_MAX {
             return;
         }

@@ -219,7 +219,7 @@ impl<'p, 'g> Search<'p, 'g> {
                 let commit = |txn: u32| self.topology.place(self.polygraph.events_of(txn)[1]);
                 let place = commit(choice.one).min(commit(choice.other));
                 self.place[number as usize] = place;
-                self.put_off(number);
+                self.postpone(number);
             }
         }
     }
@@ -278,7 +278,7 @@ impl<'p, 'g> Search<'p, 'g> {
     }
 
     /// Queues an active choice for a later decision.
-    fn put_off(&mut self, number: u32) {
+    fn postpone(&mut self, number: u32) {
         if self.is_active[number as usize] {
             self.open
                 .push(Reverse((self.place[number as usize], number)));

@@ -12,7 +12,7 @@ use crate::transactions::inference::{Case, Inference, by_txn};
 
 /// The lengths of a list during one transaction.
 #[derive(Debug, Clone, Copy)]
-struct Touch {
+struct ListLengths {
     txn: TxnId,
     begin: u32,
     end: u32,
@@ -34,12 +34,12 @@ impl List {
     ) {
         let history = inference.history;
         let touches = by_txn(history, mops).filter_map(|own| self.touch(own, order, inference));
-        let mut begun: Vec<Touch> = touches.collect();
+        let mut begun: Vec<ListLengths> = touches.collect();
         let mut ended = begun.clone();
         sort_by_number(&mut begun, |touch| touch.begin.into());
         sort_by_number(&mut ended, |touch| touch.end.into());
         let mut ended = ended.into_iter().peekable();
-        let mut most: Option<Touch> = None;
+        let mut most: Option<ListLengths> = None;
         for touch in begun {
             while let Some(before) = ended.next_if(|before| before.end < touch.begin) {
                 if most.is_none_or(|most| most.last < before.last) {
@@ -68,7 +68,12 @@ impl List {
         }
     }
 
-    fn touch(&self, own: &[u32], order: &[Code], inference: &Inference<List>) -> Option<Touch> {
+    fn touch(
+        &self,
+        own: &[u32],
+        order: &[Code],
+        inference: &Inference<List>,
+    ) -> Option<ListLengths> {
         let history = inference.history;
         let txn = inference.mop(own[0]).txn;
         let row = history.txn(txn);
@@ -90,7 +95,7 @@ impl List {
             .filter_map(|number| lengths(inference.mop(*number)))
             .collect();
         let (first, last) = (touched.first()?.0, touched.last()?.1);
-        is_known.then_some(Touch {
+        is_known.then_some(ListLengths {
             txn,
             begin: row.begin,
             end: row.end,

@@ -17,7 +17,7 @@ use std::cmp::Reverse;
 use super::Register;
 use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
-use store::{NOBODY, Store, Touch};
+use store::{KeyVersions, NOBODY, Store};
 
 /// The search gives up if `n` completions took more than `RUNS_MAX * n + RUNS_MORE` simulated runs.
 const RUNS_MAX: usize = 3;
@@ -241,7 +241,7 @@ impl<'h> Run<'h> {
     fn blame(&mut self, txn: TxnId) {
         self.missed[txn as usize] += 1;
         for at in self.store.touches.range(txn).take(SCAN_MAX) {
-            let Touch { key, found, left } = self.store.touches.all()[at];
+            let KeyVersions { key, found, left } = self.store.touches.all()[at];
             let top = self.store.current[key as usize];
             if found != self.store.none && found != top {
                 let writer = self.store.writers[found as usize];

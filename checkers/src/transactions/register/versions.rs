@@ -19,7 +19,7 @@ pub(super) const REAL_TIME: Kinds = 1 << 3;
 
 /// One transaction's accesses to a register.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Touch {
+pub(super) struct RegisterAccess {
     pub process: i64,
     pub begin: u32,
     pub end: u32,
@@ -35,8 +35,9 @@ pub(super) struct Touch {
 pub(super) type Orders = Vec<(u32, u32, Kinds)>;
 
 /// Adds the edges implied by session order. `touches` must be in invocation order.
-pub(super) fn session_order(touches: &[Touch], orders: &mut Orders) {
-    let mut by_process: Vec<&Touch> = touches.iter().filter(|touch| touch.is_timed).collect();
+pub(super) fn session_order(touches: &[RegisterAccess], orders: &mut Orders) {
+    let mut by_process: Vec<&RegisterAccess> =
+        touches.iter().filter(|touch| touch.is_timed).collect();
     sort_by_number(&mut by_process, |touch| touch.process as u64);
     for pair in by_process.windows(2) {
         if pair[0].process == pair[1].process && pair[0].last != pair[1].first {
@@ -46,9 +47,9 @@ pub(super) fn session_order(touches: &[Touch], orders: &mut Orders) {
 }
 
 /// Adds the edges implied by real-time order. `touches` must be in invocation order.
-pub(super) fn real_time_order(touches: &[Touch], orders: &mut Orders) {
-    let timed: Vec<&Touch> = touches.iter().filter(|touch| touch.is_timed).collect();
-    let interval = |touch: &&Touch| {
+pub(super) fn real_time_order(touches: &[RegisterAccess], orders: &mut Orders) {
+    let timed: Vec<&RegisterAccess> = touches.iter().filter(|touch| touch.is_timed).collect();
+    let interval = |touch: &&RegisterAccess| {
         let has_ended = touch.end != NEVER;
         (touch.begin.into(), has_ended.then_some(touch.end.into()))
     };

@@ -79,7 +79,7 @@ impl Search<'_, '_> {
                     let met = self.assign(literal, known.level, known.reason, meter)?;
                     conflict = conflict.or(met);
                 }
-                _ => self.put_off(number),
+                _ => self.postpone(number),
             }
         }
         Ok(conflict)
@@ -100,7 +100,7 @@ impl Search<'_, '_> {
             reason,
         });
         self.phase[number] = value;
-        self.trail.push((literal, self.topology.came() as u32));
+        self.trail.push((literal, self.topology.inserted() as u32));
         let mut edges = std::mem::take(&mut self.edges);
         self.polygraph
             .edges(self.choices[number], value, literal, &mut edges);
@@ -135,7 +135,7 @@ impl Search<'_, '_> {
                 let known: Known = known[literal as usize / 2]?;
                 Some(known.value == (literal % 2 == 1))
             };
-            let mut conflict = self.clauses.lose(lost, value, &mut units);
+            let mut conflict = self.clauses.propagate_false(lost, value, &mut units);
             for (clause, literal) in units.drain(..) {
                 match self.value(literal) {
                     Some(true) => continue,

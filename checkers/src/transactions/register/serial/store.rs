@@ -9,7 +9,7 @@ use crate::transactions::register::axioms::versions_of;
 /// The versions of a key that a transaction read (`found`) and wrote (`left`). Either may be the
 /// sentinel `Store::none`.
 #[derive(Debug, Clone, Copy)]
-pub struct Touch {
+pub struct KeyVersions {
     pub key: u32,
     pub found: u32,
     pub left: u32,
@@ -19,7 +19,7 @@ pub struct Touch {
 pub const NOBODY: TxnId = TxnId::MAX;
 
 pub struct Store {
-    pub touches: Rows<Touch>,
+    pub touches: Rows<KeyVersions>,
     pub none: u32,
     /// This field and the next three are indexed by version. `unread` counts the pending readers.
     /// `last_read` is the invocation time of the version's last reader.
@@ -74,13 +74,13 @@ impl Store {
 
     /// Whether `touch` is a blind write that still has pending readers. The search must choose
     /// where such a write goes in the version order.
-    pub fn is_open(&self, touch: &Touch) -> bool {
+    pub fn is_open(&self, touch: &KeyVersions) -> bool {
         touch.found == self.none && self.unread[touch.left as usize] > 0
     }
 
     pub fn run(&mut self, txn: TxnId) {
         for at in self.touches.range(txn) {
-            let Touch { key, found, left } = self.touches.all()[at];
+            let KeyVersions { key, found, left } = self.touches.all()[at];
             if found != self.none {
                 self.unread[found as usize] -= 1;
             }
@@ -93,7 +93,7 @@ impl Store {
     /// Undoes `txn`, which must be the last transaction that ran.
     pub fn take_back(&mut self, txn: TxnId) {
         for at in self.touches.range(txn) {
-            let Touch { key, found, left } = self.touches.all()[at];
+            let KeyVersions { key, found, left } = self.touches.all()[at];
             if found != self.none {
                 self.unread[found as usize] += 1;
             }
@@ -109,8 +109,8 @@ struct Recorder {
     values: Vec<Code>,
     initial: Code,
     writers: Vec<TxnId>,
-    touches: Rows<Touch>,
-    /// For each key, the last transaction that accessed the key, and the index of its `Touch`.
+    touches: Rows<KeyVersions>,
+    /// For each key, the last transaction that accessed the key, and the index of its versions.
     last: Vec<(TxnId, usize)>,
     /// Intermediate and aborted versions, which other transactions must not read.
     unreadable: Vec<u32>,
@@ -125,7 +125,7 @@ impl Recorder {
         let (toucher, place) = &mut self.last[mop.key as usize];
         if *toucher != mop.txn {
             (*toucher, *place) = (mop.txn, self.touches.open_row().len());
-            self.touches.add(Touch {
+            self.touches.add(KeyVersions {
                 key: mop.key,
                 found: none,
                 left: none,

@@ -149,7 +149,7 @@ impl Outline {
         if !rest.starts_with(b"}\n") {
             return None;
         }
-        fields.claim_again(self.seen);
+        fields.mark_seen(self.seen);
         fields.finish(0, context).ok()?;
         self.missed = 0;
         Some(text.len() - rest.len() + 1)

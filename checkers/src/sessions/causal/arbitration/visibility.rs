@@ -2,8 +2,8 @@
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::sessions::causal::history::{History, UnitId};
-use crate::sessions::causal::known;
 use crate::sessions::causal::order::Clocks;
+use crate::sessions::causal::suspects;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Visibility<'c> {
@@ -25,7 +25,7 @@ pub enum Visibility<'c> {
 #[derive(Debug)]
 pub struct VisibleWrites<'a> {
     history: &'a History,
-    sight: Visibility<'a>,
+    visibility: Visibility<'a>,
     session: u32,
     /// For each session, how many of its units (operations or transactions) are visible.
     past: Vec<u32>,
@@ -33,10 +33,10 @@ pub struct VisibleWrites<'a> {
 }
 
 impl<'a> VisibleWrites<'a> {
-    pub fn new(history: &'a History, sight: Visibility<'a>) -> VisibleWrites<'a> {
+    pub fn new(history: &'a History, visibility: Visibility<'a>) -> VisibleWrites<'a> {
         VisibleWrites {
             history,
-            sight,
+            visibility,
             session: 0,
             past: vec![0; history.sessions()],
             keys: Keys {
@@ -58,10 +58,10 @@ impl<'a> VisibleWrites<'a> {
 
     /// Advances to the session's next unit and adds the writes that become visible.
     pub fn learn(&mut self, unit: UnitId, meter: &mut Meter) -> Result<(), Exhausted> {
-        let (history, sight, session) = (self.history, self.sight, self.session);
+        let (history, visibility, session) = (self.history, self.visibility, self.session);
         if let Some(previous) = history.previous(unit) {
             self.past[session as usize] += 1;
-            self.keys.reveal(history, sight, previous, true);
+            self.keys.reveal(history, visibility, previous, true);
         }
         let mut learned = 0u64;
         let keys = &mut self.keys;
@@ -69,10 +69,10 @@ impl<'a> VisibleWrites<'a> {
             learned += u64::from(places.end - places.start);
             let begin = history.session(other).start;
             for place in places {
-                keys.reveal(history, sight, begin + place, false);
+                keys.reveal(history, visibility, begin + place, false);
             }
         };
-        match sight {
+        match visibility {
             Visibility::OwnWrites | Visibility::OwnReads | Visibility::Own => {}
             Visibility::Sessions => {
                 for (_, source) in history.reads_from(unit) {
@@ -86,7 +86,7 @@ impl<'a> VisibleWrites<'a> {
                 }
             }
             Visibility::ReadBefore(clocks) | Visibility::Past(clocks) => {
-                known::merge_sources(history, clocks, unit, &mut self.past, learn);
+                suspects::merge_sources(history, clocks, unit, &mut self.past, learn);
             }
         }
         for _ in 0..=learned {
@@ -107,7 +107,7 @@ impl<'a> VisibleWrites<'a> {
 
     /// Records that `newer` supersedes the visible writes to `key`. `unit` read or wrote `newer`.
     pub fn settle(&mut self, key: u32, newer: UnitId, unit: UnitId) {
-        if matches!(self.sight, Visibility::OwnWrites) {
+        if matches!(self.visibility, Visibility::OwnWrites) {
             return;
         }
         self.keys.see(self.history, key, newer);
@@ -136,9 +136,15 @@ struct SeenOfKey {
 
 impl Keys {
     /// Makes visible the writes that `unit` made, those that it read, or both, depending on
-    /// `sight`.
-    fn reveal(&mut self, history: &History, sight: Visibility<'_>, unit: UnitId, is_own: bool) {
-        let (shows_writes, shows_reads) = match sight {
+    /// `visibility`.
+    fn reveal(
+        &mut self,
+        history: &History,
+        visibility: Visibility<'_>,
+        unit: UnitId,
+        is_own: bool,
+    ) {
+        let (shows_writes, shows_reads) = match visibility {
             Visibility::OwnWrites | Visibility::Sessions | Visibility::Past(_) => (true, false),
             Visibility::OwnReads => (false, true),
             Visibility::Own => (true, true),
