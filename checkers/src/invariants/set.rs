@@ -90,13 +90,12 @@ impl Set {
     }
 
     fn end(&mut self, call: CallId, op: &Op, now: Moment) -> Result<(), OpError> {
+        let expected = "a set or list of elements";
+        let wrong = || OpError::of_value(op, "a read of the set returned", expected);
         let shown = match &op.value {
             Value::Nil => &[],
             _ if op.f != "read" || op.kind != OpType::Ok => &[],
-            other => other.as_items().ok_or_else(|| {
-                let problem = format!("a read of the set returned {other}");
-                OpError::new(op, problem, "a set or list of elements")
-            })?,
+            other => other.as_items().ok_or_else(wrong)?,
         };
         if !self.open.contains_key(&call.number) {
             self.begins_missing = true;
@@ -182,14 +181,13 @@ impl Checker for Set {
             let found = report.findings.len();
             explainer.explain(&mut report);
             let is_clean = report.findings.len() == found && !self.begins_missing;
-            if self.linearizable && is_clean {
-                report
-                    .findings
-                    .extend(order::contradiction(set).map(|mut found| {
-                        found.summary.insert_str(0, &explainer.subject());
-                        found.add("key", Some(words::json(explainer.key)));
-                        found
-                    }));
+            if self.linearizable
+                && is_clean
+                && let Some(mut found) = order::contradiction(set)
+            {
+                found.summary.insert_str(0, &explainer.subject());
+                found.add("key", Some(words::json(explainer.key)));
+                report.findings.push(found);
             }
             for (name, count) in verdicts.counts() {
                 *counts.entry(name).or_default() += count;

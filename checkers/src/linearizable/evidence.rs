@@ -85,23 +85,21 @@ impl Explainer<'_> {
     /// Describes the operation with its process and completion time. Uses the invocation time if
     /// the operation never completed.
     pub fn described(&self, op: u32) -> String {
+        let (name, process) = (words::abbreviated(&self.name(op)), self.call(op).process);
+        let at = self.last_event(op).map(|m| m.to_string());
+        format!("{name} by process {process} {}", at.unwrap_or_default())
+    }
+
+    /// The operation's completion, or its invocation if it never completed.
+    fn last_event(&self, op: u32) -> Option<words::Moment> {
         let call = self.call(op);
-        let moment = self.history.moment(call.finish);
-        let moment = moment.or_else(|| self.history.moment(call.start));
-        let at = moment.map(|m| m.to_string()).unwrap_or_default();
-        format!(
-            "{} by process {} {at}",
-            words::abbreviated(&self.name(op)),
-            call.process
-        )
+        let finish = self.history.moment(call.finish);
+        finish.or_else(|| self.history.moment(call.start))
     }
 
     /// The index of the operation's completion, or of its invocation if it never completed.
     pub fn index(&self, op: u32) -> u64 {
-        let call = self.call(op);
-        let moment = self.history.moment(call.finish);
-        let moment = moment.or_else(|| self.history.moment(call.start));
-        moment.map_or(0, |m| m.index)
+        self.last_event(op).map_or(0, |m| m.index)
     }
 
     pub fn witness(&self, order: &[u32], states: Vec<String>) -> Witness {

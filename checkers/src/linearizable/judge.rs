@@ -191,19 +191,17 @@ impl<'a> Judge<'a> {
 
     /// Findings for the earliest violations, in history order.
     fn explain_first(&self, outcomes: &[SearchResult]) -> Vec<Finding> {
-        let causes: Vec<(u32, &Cause)> = outcomes
+        let mut wrong: Vec<(u32, &Cause)> = outcomes
             .iter()
             .filter_map(|outcome| match &outcome.verdict {
                 Verdict::Invalid(cause) => Some((outcome.key, cause)),
                 _ => None,
             })
             .collect();
-        let at = |(key, cause): &(u32, &Cause)| self.objects.finish(*key, cause.about());
-        let mut wrong: Vec<(u32, usize)> = causes.iter().map(at).zip(0..).collect();
-        sort_by_number(&mut wrong, |(finish, _)| (*finish).into());
+        let finish = |(key, cause): &(u32, &Cause)| self.objects.finish(*key, cause.about()).into();
+        sort_by_number(&mut wrong, finish);
         wrong.truncate(Report::FINDINGS_MAX);
-        self.on_all_threads(&wrong, |(_, number)| {
-            let (key, cause) = causes[*number];
+        self.on_all_threads(&wrong, |&(key, cause)| {
             let found = self.objects.operations(&[key]);
             explain(&found, cause, wrong.len(), &self.meter())
         })

@@ -77,13 +77,14 @@ pub(crate) fn conclude(
 /// Searches the `doubtful` keys (not known to be linearizable) singly, then all keys together.
 fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report) {
     let mut alone = judge.on_all_threads(doubtful, |key| JointSearch::of(judge, &[*key]).decide());
-    let mut wrong: Vec<(u32, usize)> = Vec::new();
-    for (number, (answer, _)) in alone.iter().enumerate() {
+    let mut wrong: Vec<(u32, &Stuck)> = Vec::new();
+    for (key, (answer, _)) in doubtful.iter().zip(&alone) {
         if let Answer::Invalid(stuck) = answer {
-            wrong.push((judge.objects.finish(doubtful[number], stuck.op), number));
+            wrong.push((*key, stuck));
         }
     }
-    sort_by_number(&mut wrong, |(finish, _)| (*finish).into());
+    let finish = |(key, stuck): &(u32, &Stuck)| judge.objects.finish(*key, stuck.op).into();
+    sort_by_number(&mut wrong, finish);
     let visited: usize = alone.iter().map(|(_, visited)| visited).sum();
     report.figure("configurations", visited);
     if !wrong.is_empty() {
@@ -91,13 +92,8 @@ fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report
         report.validity = Validity::Invalid;
         wrong.truncate(Report::FINDINGS_MAX);
         let share = OPS_TRIED_MAX / wrong.len();
-        let finding = |(_, number): &(u32, usize)| match &alone[*number].0 {
-            Answer::Invalid(stuck) => {
-                Some(JointSearch::of(judge, &[doubtful[*number]]).finding(stuck, share))
-            }
-            _ => None,
-        };
-        report.findings = wrong.iter().filter_map(finding).collect();
+        let finding = |(key, stuck)| JointSearch::of(judge, &[key]).finding(stuck, share);
+        report.findings = wrong.into_iter().map(finding).collect();
         return;
     }
     let together = JointSearch::of(judge, keys);
@@ -203,8 +199,7 @@ impl<'a> JointSearch<'a> {
     }
 
     fn finding(&self, stuck: &Stuck, share: usize) -> Finding {
-        let core = self.core(share);
-        self.explainer.without_order(stuck, core)
+        self.explainer.without_order(stuck, self.core(share))
     }
 
     /// Finds a minimal set of operations that is enough to show the violation.

@@ -353,11 +353,8 @@ fn rows(seen: &Sample<'_>) -> Detected {
 
 /// Picks the first model that has aliases for all of the history's functions.
 fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
-    let models_with_aliases = words::models_with_aliases().filter_map(|model| {
-        let functions = words::in_words_of(model, &seen.functions)?;
-        Some((model, functions))
-    });
-    let (kind, functions) = models_with_aliases.into_iter().next()?;
+    let fitting = |model| Some((model, words::in_words_of(model, &seen.functions)?));
+    let (kind, functions) = words::models_with_aliases().find_map(fitting)?;
     let said = with_renamed_functions(seen, &functions);
     let model = match kind.name {
         "mutex" => which_lock(&Sample::of(&said)).model,

@@ -23,64 +23,58 @@ pub(super) fn numbers(value: Value) -> Value {
 
 /// How many of the numbers that clients wrote as integers are read back as strings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Texts {
+pub(super) enum QuotedNumbers {
     /// No read returns a numeric string, or clients also write numeric strings.
     None,
     Some,
     All,
 }
 
-impl Texts {
+impl QuotedNumbers {
     /// Explains to the user how numeric strings are treated.
     pub fn note(self) -> Option<&'static str> {
         match self {
-            Texts::None => None,
-            Texts::Some => Some(
+            QuotedNumbers::None => None,
+            QuotedNumbers::Some => Some(
                 "mixed strings and numbers, so \"4\" differs from 4; use --numbers-in-text to \
                  treat them as equal",
             ),
-            Texts::All => Some(
+            QuotedNumbers::All => Some(
                 "numeric strings (\"4\" equals 4), because clients write numbers but read \
                  strings; use --numbers-in-text false to distinguish them",
             ),
         }
     }
 
-    pub fn of(ops: &[Op], is_keyed: bool) -> Texts {
+    pub fn of(ops: &[Op], is_keyed: bool) -> QuotedNumbers {
         let proper = |op: &Op| match op.value.as_items() {
             Some([_, value]) if is_keyed => value.clone(),
             _ => op.value.clone().unpacked(),
         };
         let is_in_text = |is_read: &dyn Fn(&Op) -> bool| {
-            let (mut text, mut numbers) = (0, 0);
+            let mut counts = (0, 0);
             for op in ops.iter().filter(|op| is_read(op)) {
-                each_number(&proper(op), &mut |is_text| {
-                    if is_text {
-                        text += 1;
-                    } else {
-                        numbers += 1;
-                    }
-                });
+                count_numbers(&proper(op), &mut counts);
             }
-            (text, numbers)
+            counts
         };
         let written = is_in_text(&|op| op.f != "read" && op.kind == OpType::Invoke);
         let read = is_in_text(&|op| op.f == "read" && op.kind == OpType::Ok);
         match (written, read) {
-            ((0, 1..), (1.., 0)) => Texts::All,
-            ((0, 1..), (1.., _)) => Texts::Some,
-            _ => Texts::None,
+            ((0, 1..), (1.., 0)) => QuotedNumbers::All,
+            ((0, 1..), (1.., _)) => QuotedNumbers::Some,
+            _ => QuotedNumbers::None,
         }
     }
 }
 
-/// Calls `visit(true)` for each numeric string in the value and `visit(false)` for each integer.
-fn each_number(value: &Value, visit: &mut impl FnMut(bool)) {
+/// Counts the quoted and the plain numbers in `value`.
+fn count_numbers(value: &Value, counts: &mut (usize, usize)) {
     match value {
-        Value::Int(_) => visit(false),
-        Value::Str(_) if number_in(value).is_some() => visit(true),
+        Value::Str(_) if number_in(value).is_some() => counts.0 += 1,
+        Value::Int(_) => counts.1 += 1,
         Value::List(items) | Value::Set(items) => {
-            items.iter().for_each(|item| each_number(item, visit));
+            items.iter().for_each(|item| count_numbers(item, counts));
         }
         _ => {}
     }

@@ -8,7 +8,7 @@ use super::counter_transactions;
 use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
-use super::quoted_numbers::Texts;
+use super::quoted_numbers::QuotedNumbers;
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::history::events::says_sessions_only;
@@ -123,10 +123,10 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     });
     let is_noted = hint == Some(true) && model.judged != Judged::Registers;
     notes.extend(is_noted.then(|| TUPLES.to_owned()));
-    let texts = Texts::of(&ours, is_keyed && !is_separated);
+    let texts = QuotedNumbers::of(&ours, is_keyed && !is_separated);
     let is_asked = asked.numbers_in_text.is_some();
     notes.extend(texts.note().filter(|_| !is_asked).map(str::to_owned));
-    words.numbers_in_text = asked.numbers_in_text.unwrap_or(texts == Texts::All);
+    words.numbers_in_text = asked.numbers_in_text.unwrap_or(texts == QuotedNumbers::All);
     let is_alone =
         |is_end| !ours.is_empty() && ours.iter().all(|op| op.kind.is_completion() == is_end);
     notes.extend(is_alone(true).then(|| ENDS_ALONE.to_owned()));
@@ -204,12 +204,8 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
     if model.takes_numbers() || !model.has_keys() {
         return model.takes_numbers() && are_pairs(ops);
     }
-    let values = || {
-        ops.iter()
-            .map(|op| &op.value)
-            .filter(|value| !value.is_nil())
-    };
-    let keys = values().map(|value| match value.as_items() {
+    let values = ops.iter().map(|op| &op.value).filter(|v| !v.is_nil());
+    let keys = values.map(|value| match value.as_items() {
         Some([key, _]) if key.as_items().is_none() => Some(key.to_string()),
         _ => None,
     });

@@ -44,12 +44,7 @@ pub(super) struct Clock {
 impl Words {
     /// Whether no translation is needed.
     pub fn are_ours(&self) -> bool {
-        self.functions.is_empty()
-            && !self.numbers_in_text
-            && self.clock.is_none()
-            && self.locks == Locks::default()
-            && !self.together
-            && !self.named_clients
+        *self == Words::default()
     }
 
     /// Translates an operation.

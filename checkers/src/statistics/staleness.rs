@@ -18,7 +18,7 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::Timeline;
-use super::tally::{Latency, NS_MAX, SIGNIFICANT_DIGITS};
+use super::tally::{Latency, record};
 use crate::history::by_int::ByInt;
 use crate::history::intern::{Interner, ValueId};
 use crate::history::names::{NameId, Names};
@@ -218,6 +218,8 @@ impl Recorder {
         faults.resize_with(timeline.windows().len(), Counts::default);
         let mut untold = 0;
         let mut converged = convergence::Counter::default();
+        let ends = timeline.windows().iter().filter_map(|window| window.end);
+        let healed = ends.max();
         for (writes, reads) in self.by_key() {
             for (read, stale) in reads.iter().zip(overwritten::stale(writes, reads)) {
                 let Some(stale) = stale else {
@@ -232,11 +234,6 @@ impl Recorder {
                     faults[*fault].add(stale);
                 }
             }
-            let healed = timeline
-                .windows()
-                .iter()
-                .filter_map(|window| window.end)
-                .max();
             converged.add(writes, reads, healed);
         }
         let windows = timeline.windows().iter().zip(faults);
@@ -290,12 +287,7 @@ impl Counts {
         self.k_max = self.k_max.max(lag.writes);
         self.k[BUCKETS.partition_point(|from| *from <= lag.writes) - 1] += 1;
         if let Some(Ok(ns)) = lag.ns.map(u64::try_from) {
-            if self.delta.is_none() {
-                self.delta = Histogram::new_with_max(NS_MAX, SIGNIFICANT_DIGITS).ok();
-            }
-            if let Some(delta) = &mut self.delta {
-                delta.saturating_record(ns);
-            }
+            record(&mut self.delta, ns);
         }
     }
 

@@ -4,16 +4,17 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use crate::OpType;
+use crate::history::by_int::slot;
 use crate::history::names::{NameId, Names};
 use crate::history::sorting::sort_few;
 use crate::statistics::Scope;
 use crate::statistics::availability::Availability;
 
 /// Latencies have a precision of 1 %.
-pub(super) const SIGNIFICANT_DIGITS: u8 = 2;
+const SIGNIFICANT_DIGITS: u8 = 2;
 
 /// Latencies are capped at one hour.
-pub(super) const NS_MAX: u64 = 3_600_000_000_000;
+const NS_MAX: u64 = 3_600_000_000_000;
 
 /// Percentiles of a duration, such as operation latency, in nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -107,7 +108,7 @@ impl Tally {
             OpType::Info | OpType::Invoke => return,
         }
         if let (OpType::Ok, Some(Ok(latency))) = (kind, latency.map(u64::try_from)) {
-            counts.record(latency);
+            record(&mut counts.latency, latency);
         }
     }
 
@@ -151,11 +152,17 @@ impl Tally {
     }
 
     fn counts(&mut self, f: NameId) -> &mut Counts {
-        let at = f as usize;
-        if at >= self.functions.len() {
-            self.functions.resize_with(at + 1, Counts::default);
-        }
-        &mut self.functions[at]
+        slot(&mut self.functions, f as usize)
+    }
+}
+
+/// Adds a duration to the histogram, which is created on first use.
+pub(super) fn record(histogram: &mut Option<Histogram<u64>>, ns: u64) {
+    if histogram.is_none() {
+        *histogram = Histogram::new_with_max(NS_MAX, SIGNIFICANT_DIGITS).ok();
+    }
+    if let Some(histogram) = histogram {
+        histogram.saturating_record(ns);
     }
 }
 
@@ -174,15 +181,6 @@ impl Counts {
             }
             (all @ None, more) => all.clone_from(more),
             (Some(_), None) => {}
-        }
-    }
-
-    fn record(&mut self, latency: u64) {
-        if self.latency.is_none() {
-            self.latency = Histogram::new_with_max(NS_MAX, SIGNIFICANT_DIGITS).ok();
-        }
-        if let Some(histogram) = &mut self.latency {
-            histogram.saturating_record(latency);
         }
     }
 

@@ -144,7 +144,7 @@ impl Datatype for Counter {
         let mut committed: Vec<bool> = rows.map(|row| row.outcome == Outcome::Ok).collect();
         for mops in by_key.iter() {
             let key = gather(history, mops);
-            let all = key.totals();
+            let all = totals::sum(&key.incs);
             let rooms = key.seen.iter().map(|seen| seen.room(all));
             let Some([up, down]) = rooms.reduce(|a, b| [a[0].min(b[0]), a[1].min(b[1])]) else {
                 continue;
@@ -251,12 +251,6 @@ fn wrong(
 }
 
 impl Counter {
-    fn totals(&self) -> Sums {
-        self.incs
-            .iter()
-            .fold(Sums::default(), |sum, inc| sum + inc.sums)
-    }
-
     /// Whether some order of the transactions could produce the read. Records an anomaly if no
     /// order could, or if the read contradicts session order or real time.
     fn is_possible(
@@ -268,11 +262,7 @@ impl Counter {
     ) -> bool {
         let history = inference.history;
         let read = inference.mop(seen.mop);
-        let is_multiple = match divisor {
-            0 => true,
-            divisor => seen.others % i128::from(divisor) == 0,
-        };
-        if !is_multiple {
+        if divisor != 0 && seen.others % i128::from(divisor) != 0 {
             let what = format!(", but every increment is a multiple of {divisor}");
             inference.misread(Anomaly::GarbageRead, read, &[], &what);
             return false;

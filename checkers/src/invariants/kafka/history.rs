@@ -111,16 +111,12 @@ impl History {
         for micro_op in micro_ops {
             let items = micro_op.as_items().ok_or_else(|| wrong(micro_op))?;
             match (items.first().and_then(Value::as_name), items) {
-                (Some("send"), [_, key, value]) => {
-                    let message = self.message(key, value, false);
-                    messages.push(message);
-                }
+                (Some("send"), [_, key, value]) => messages.push(self.message(key, value, false)),
                 (Some("poll"), [_]) | (Some("poll"), [_, Value::Nil]) => {}
                 (Some("poll"), [_, Value::Map(shown)]) => {
                     for (key, list) in shown {
                         for pair in list.as_items().ok_or_else(|| wrong(micro_op))? {
-                            let message = self.message(key, pair, true);
-                            messages.push(message);
+                            messages.push(self.message(key, pair, true));
                         }
                     }
                 }
@@ -131,15 +127,15 @@ impl History {
     }
 
     fn message(&mut self, key: &Value, value: &Value, is_polled: bool) -> Message {
-        let placed = match value.as_items() {
-            Some([Value::Int(offset), value]) => Some((*offset, value)),
+        let (offset, value) = match value.as_items() {
+            Some([Value::Int(offset), value]) => (Some(*offset), value),
             Some([Value::Nil, value]) => return self.message(key, value, is_polled),
-            _ => None,
+            _ => (None, value),
         };
         Message {
             key: self.keys.intern(key),
-            value: self.values.intern(placed.map_or(value, |(_, value)| value)),
-            offset: placed.map(|(offset, _)| offset),
+            value: self.values.intern(value),
+            offset,
             is_polled,
         }
     }

@@ -7,6 +7,7 @@ use rustc_hash::FxHashMap;
 
 use crate::Value;
 use crate::check::words::{self, ReportedFailure};
+use crate::history::by_int::slot;
 use crate::history::intern::Interner;
 use crate::history::sorting::{sort_by_number, sort_by_numbers};
 
@@ -164,14 +165,12 @@ impl OneSet {
         for value in elements {
             let id = self.id(value);
             let (word, bit) = (id as usize / 64, 1u64 << (id % 64));
-            if word >= shown.len() {
-                shown.resize(word + 1, 0);
-            }
-            if shown[word] & bit != 0 {
+            let word = slot(&mut shown, word);
+            if *word & bit != 0 {
                 self.duplicated.push((id, of));
                 continue;
             }
-            shown[word] |= bit;
+            *word |= bit;
             let element = &mut self.elements[id as usize];
             element.known.get_or_insert(end);
             element.first_shown.get_or_insert(of);

@@ -85,15 +85,11 @@ impl Lowering {
         shown: &Value,
         done: &mut Done,
     ) -> Result<(), OpError> {
+        let expected = "all elements, or nil";
+        let wrong = || OpError::new(op, format!("a read returned {shown}"), expected);
         let items = match shown {
             Value::Nil => &[],
-            shown => shown.as_items().ok_or_else(|| {
-                OpError::new(
-                    op,
-                    format!("a read returned {shown}"),
-                    "all elements, or nil",
-                )
-            })?,
+            shown => shown.as_items().ok_or_else(wrong)?,
         };
         self.shown(key, items, done);
         Ok(())

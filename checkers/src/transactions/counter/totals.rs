@@ -2,13 +2,17 @@
 
 use super::Counter;
 use crate::check::sums::Sums;
-use crate::transactions::history::{History, NEVER, Outcome, TxnId};
+use crate::transactions::history::{History, NEVER, Outcome, Txn, TxnId};
 
 /// One transaction's increments to a counter.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Inc {
     pub txn: TxnId,
     pub sums: Sums,
+}
+
+pub(super) fn sum(incs: &[Inc]) -> Sums {
+    incs.iter().fold(Sums::default(), |sum, inc| sum + inc.sums)
 }
 
 /// Prefix sums of increments, sorted by `K`.
@@ -69,22 +73,15 @@ impl Totals {
         let rows = || incs.iter().map(|inc| (inc, history.txn(inc.txn)));
         let is_sure = |outcome: Outcome| outcome == Outcome::Ok;
         let ended = rows().filter(|(_, row)| is_sure(row.outcome) && row.end != NEVER);
+        let in_session = |(inc, row): (&Inc, &Txn)| ((row.process, inc.txn), inc.sums);
         let session = rows().filter(|(_, row)| row.invoked);
         let session_ended = session.clone().filter(|(_, row)| is_sure(row.outcome));
         Totals {
-            all: incs.iter().fold(Sums::default(), |sum, inc| sum + inc.sums),
+            all: sum(incs),
             ended: PrefixSums::new(ended.map(|(inc, row)| (row.end, inc.sums)).collect()),
             begun: PrefixSums::new(rows().map(|(inc, row)| (row.begin, inc.sums)).collect()),
-            session_ended: PrefixSums::new(
-                session_ended
-                    .map(|(inc, row)| ((row.process, inc.txn), inc.sums))
-                    .collect(),
-            ),
-            session: PrefixSums::new(
-                session
-                    .map(|(inc, row)| ((row.process, inc.txn), inc.sums))
-                    .collect(),
-            ),
+            session_ended: PrefixSums::new(session_ended.map(in_session).collect()),
+            session: PrefixSums::new(session.map(in_session).collect()),
         }
     }
 

@@ -4,8 +4,8 @@ use rustc_hash::FxHashMap;
 
 use super::Register;
 use crate::check::report::Finding;
+use crate::check::shrink::Shrinkable;
 use crate::consistency::Anomaly;
-use crate::history::Span;
 use crate::sessions::causal::convergence::Violation;
 use crate::sessions::causal::history::{self as causal, Access, Recorder};
 use crate::transactions::axioms::View;
@@ -72,11 +72,6 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
             version: *version,
             is_write: mop.kind == MopKind::Write,
         }));
-        let span = Span {
-            invoked: row.indices[0],
-            completed: row.indices[1],
-            time: row.times[1],
-        };
         let outcome = match row.outcome {
             Outcome::Ok => causal::Outcome::Committed,
             Outcome::Fail => causal::Outcome::Aborted,
@@ -86,7 +81,7 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
         if !row.invoked {
             recorder.end_session(row.process);
         }
-        recorder.unit(row.process, span, outcome, &accesses);
+        recorder.unit(row.process, history.span(txn), outcome, &accesses);
         if !row.invoked {
             recorder.end_session(row.process);
         }
