@@ -88,17 +88,16 @@ impl Grammar for Sessions {
         let Some(byte) = text.bytes().next() else {
             return self.end();
         };
-
         self.place = match (self.place, byte) {
             (Place::Opening, b'{') => {
                 self.described = true;
                 Place::Description { first: true }
             }
+            (Place::Opening, b'[') => Place::Sessions { first: true },
             (Place::Description { first: false }, b',') => Place::Description { first: true },
             (Place::Sessions { first: false }, b',') => Place::Sessions { first: true },
             (Place::Transactions { first: false }, b',') => Place::Transactions { first: true },
             (Place::Tail, b',') => Place::Tail,
-            (Place::Opening, b'[') => Place::Sessions { first: true },
             (Place::Description { first: true }, b'"') => return self.description(text),
             (Place::Sessions { first: true }, b'[') => Place::Transactions { first: true },
             (Place::Transactions { .. }, b']') => {

@@ -21,8 +21,7 @@ enum Call<'a> {
 /// Returns a finding if no order explains the reads.
 pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let mut reads: Vec<&Read> = set.reads.iter().collect();
-    let rank = |read: &&Read| [read.count() as u32, read.of.begin.position];
-    sort_by_numbers(&mut reads, rank);
+    sort_by_numbers(&mut reads, |read| [read.count(), read.of.begin.position]);
     let mut first_shown = vec![None; set.elements()];
     let mut calls: Vec<(Interval<Layers>, Call)> = Vec::new();
     let mut layer = 0;

@@ -90,4 +90,19 @@ mod tests {
         gaps.occupy(u32::MAX, u32::MAX);
         assert_eq!(gaps.first(1), Some(1));
     }
+
+    #[test]
+    fn an_order_against_real_time_names_both_operations() {
+        let mut recording = crate::testing::recording::Recording::default();
+        recording.call(0, "append", 1);
+        recording.call(1, "append", 2);
+        recording.call(2, "read", crate::Value::List(vec![2.into(), 1.into()]));
+        let summary = &recording.check("log").findings[0].summary;
+        assert!(
+            summary.contains("it began after the append of 1 by process 0"),
+            "{summary}"
+        );
+        let end = " had finished, but the log shows the opposite order";
+        assert!(summary.ends_with(end), "{summary}");
+    }
 }
