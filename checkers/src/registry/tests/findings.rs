@@ -138,7 +138,7 @@ const CASES: &[Case] = &[
         claims: &[],
         history: &[(0, "read", "[40,40]"), (1, "read", "[35,40]")],
         title: "Wrong total",
-        summary: "process 1 read all accounts and saw a total of 75 instead of 80: 5 too little",
+        summary: "process 1 read all accounts and saw a total of 75 instead of 80",
         wrong: &[3],
     },
     Case {
