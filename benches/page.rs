@@ -91,7 +91,7 @@ fn request() -> Request {
 
 fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
     let verdict = analysis.verdict();
-    let story = PageContent {
+    let content = PageContent {
         title: "bench",
         sentence: "bench",
         verdict: Some(&verdict),
@@ -102,8 +102,9 @@ fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
         run: None,
         explanations: &[],
     };
-    let details = lookup::details(survey, history, story.report).expect("the history is readable");
-    html::write(page, &story, details).expect("a page is written");
+    let details =
+        lookup::details(survey, history, content.report).expect("the history is readable");
+    html::write(page, &content, details).expect("a page is written");
 }
 
 /// Writes a register history in the native format. Clients take turns, and each client has at most

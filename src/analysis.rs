@@ -291,6 +291,14 @@ pub enum Examples {
 }
 
 impl Limits {
+    /// The default limits with another time limit.
+    pub fn within(wall: Duration) -> Limits {
+        Limits {
+            wall,
+            ..Limits::default()
+        }
+    }
+
     fn time_for_examples(&self) -> Duration {
         const TOLD: Duration = Duration::from_millis(400);
         let share = self.wall / 10;

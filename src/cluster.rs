@@ -98,10 +98,10 @@ impl Cluster {
         let nodes = NodeId::all(fabric.nodes());
         let member = |node: NodeId| Member::new(node, dir.join(node.to_string()), processes);
         let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
-        let network = |seating| -> Arc<dyn Network> {
+        let network = |placement| -> Arc<dyn Network> {
             Arc::new(Clients {
                 fabric: Arc::clone(&fabric),
-                seating,
+                placement,
                 logs: dir.to_owned(),
             })
         };
@@ -124,7 +124,7 @@ impl Cluster {
         NodeId::all(self.members.len())
     }
 
-    fn seat(&self, node: NodeId, network: &Arc<dyn Network>) -> ClientLocation {
+    fn location(&self, node: NodeId, network: &Arc<dyn Network>) -> ClientLocation {
         ClientLocation {
             node,
             addresses: Arc::clone(&self.addresses),
@@ -151,7 +151,7 @@ impl Cluster {
         let mut place = self.target.place(node, &self.addresses, &data);
         place.removed = &removed;
         let kind = &self.target.description.process[process];
-        let command = self.target.start_command(kind, &place, state.manner)?;
+        let command = self.target.start_command(kind, &place, state.mode)?;
         let [stdout, stderr] = self.logs(node, process);
         let started = Spawn {
             program: command.program,
@@ -218,8 +218,8 @@ impl Cluster {
             for (process, ended) in self.members[node.0].lock().ended() {
                 let logs = self.logs(node, process);
                 let name = self.name(node, process);
-                let (log, said) = (log::written(&logs).display(), log::failure_excerpt(&logs));
-                let crash = format!("{name} exited unexpectedly: {ended}; see {log}{said}");
+                let (log, excerpt) = (log::written(&logs).display(), log::failure_excerpt(&logs));
+                let crash = format!("{name} exited unexpectedly: {ended}; see {log}{excerpt}");
                 all.push((node, crash));
             }
         }
@@ -227,8 +227,8 @@ impl Cluster {
     }
 
     pub fn crashes(&self) -> Vec<String> {
-        let crashes = self.members.iter().map(|m| m.lock().crashes.clone());
-        crashes.collect::<Vec<_>>().concat()
+        let members = self.members.iter();
+        members.flat_map(|m| m.lock().crashes.clone()).collect()
     }
 
     pub fn stop(&self) {
@@ -249,7 +249,7 @@ impl System for Cluster {
     }
 
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
-        self.target.connect(self.seat(node, &self.clients))
+        self.target.connect(self.location(node, &self.clients))
     }
 
     fn complaints(&self, node: NodeId) -> Option<String> {
@@ -302,11 +302,11 @@ impl Nodes for Cluster {
     }
 
     fn monitor(&self, node: NodeId) -> ClientLocation {
-        self.seat(node, &self.watch)
+        self.location(node, &self.watch)
     }
 
     fn is_member(&self, node: NodeId) -> bool {
-        self.members[node.0].lock().manner != StartMode::Removed
+        self.members[node.0].lock().mode != StartMode::Removed
     }
 
     async fn output(
@@ -332,6 +332,6 @@ impl Nodes for Cluster {
         for (name, value) in env {
             task.set_env(name, value);
         }
-        task.run_aside().await.map_err(|failed| failed.why)
+        task.run_async().await.map_err(|failed| failed.why)
     }
 }

@@ -10,8 +10,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use futures_util::FutureExt;
 use tokio::runtime::Runtime;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::task::JoinHandle;
 
 use crate::analysis::Limits;
 use crate::cluster::hosts::Hosts;
@@ -28,7 +30,7 @@ use crate::runner::recorder::Recorder;
 use crate::runner::stop::{Stop, Stopper, stop_pair};
 use crate::runner::{self, Progress, RunContext, RunFacts, RunInputs};
 use crate::simulation::judged::Judged;
-use crate::store::RunDir;
+use crate::store::{RunDir, cannot_write};
 use crate::targets;
 use crate::verdict;
 use virtual_time::Kernel;
@@ -68,10 +70,8 @@ pub fn execute(mut plan: Plan, options: &Options) -> Result<Results, String> {
     let dir = outcome::begin(&options.store, &plan, started)?;
     // The lock marks the run as live. Without it, listings show the run as killed until it ends.
     let _held = dir.hold();
-    options
-        .log
-        .switch_to(&dir.log())
-        .map_err(|error| format!("cannot write {}: {error}", dir.log().display()))?;
+    let switched = options.log.switch_to(&dir.log());
+    switched.map_err(|error| cannot_write(&dir.log(), &error))?;
     tracing::info!(seed = setting.seed, dir = %dir.path().display(), "run begins");
 
     let (ran, virtual_run) = match &kernel {
@@ -110,7 +110,7 @@ fn network(setting: &Setting, dir: &RunDir, options: &Options) -> Result<Arc<Fab
     if options.capture {
         let file = dir.packets();
         let begun = fabric.capture(&file);
-        begun.map_err(|error| format!("cannot write {}: {error}", file.display()))?;
+        begun.map_err(|error| cannot_write(&file, &error))?;
     }
     Ok(Arc::new(fabric))
 }
@@ -170,9 +170,8 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
     let progress = (options.progress)();
     let within = plan.setting.recovery_deadline();
     let history = dir.history();
-    let recorder = Recorder::create(&history)
-        .map_err(|error| format!("cannot write {}: {error}", history.display()))?;
-    runtime.spawn(interrupts(stopper));
+    let recorder = Recorder::create(&history).map_err(|error| cannot_write(&history, &error))?;
+    runtime.spawn(interrupts(stopper).boxed());
     // Spawn onto the runtime, because this thread is not in the clients' namespace.
     let aborted = |error| format!("the run ended abnormally: {error}");
     let follow_leader = plan.setting.origin.is_some();
@@ -207,12 +206,8 @@ fn drive(plan: Plan, dir: &RunDir, options: &Options) -> Result<FinishedRun, Str
     };
     let Ending { crashes, damage } = cluster.finish();
     runtime.shutdown_background();
-    let mut harness: Vec<String> = facts
-        .heal_failure
-        .clone()
-        .into_iter()
-        .chain(damage)
-        .collect();
+    let mut harness = Vec::from_iter(facts.heal_failure.clone());
+    harness.extend(damage);
     if let Err(error) = context.recorder.close() {
         harness.push(format!("the history is incomplete: {error}"));
     }
@@ -253,12 +248,13 @@ async fn run_and_watch(context: Arc<RunContext>, cluster: Arc<dyn Deployment>) -
             ..RunFacts::default()
         };
     }
-    let watch = tokio::spawn(async move {
+    let watch = async move {
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
             cluster.poll();
         }
-    });
+    };
+    let watch: JoinHandle<()> = tokio::spawn(watch.boxed());
     let facts = runner::run(&context).await;
     watch.abort();
     facts
@@ -266,23 +262,12 @@ async fn run_and_watch(context: Arc<RunContext>, cluster: Arc<dyn Deployment>) -
 
 /// The first interrupt ends the load early; the second exits immediately.
 async fn interrupts(stopper: Stopper) {
-    let listen = || -> io::Result<_> {
-        Ok((
-            signal(SignalKind::interrupt())?,
-            signal(SignalKind::terminate())?,
-            signal(SignalKind::hangup())?,
-        ))
-    };
-    let (mut int, mut term, mut hup) = match listen() {
+    let mut signals = match Interrupts::listen() {
         Ok(signals) => signals,
         Err(error) => return tracing::warn!("cannot listen for signals: {error}"),
     };
     for again in [false, true] {
-        tokio::select! {
-            _ = int.recv() => {}
-            _ = term.recv() => {}
-            _ = hup.recv() => {}
-        }
+        signals.next().await;
         if again {
             errln!("stopped without checking the history; use `faultbench check` to check it");
             std::process::exit(i32::from(verdict::Exit::Harness.code()));
@@ -295,6 +280,28 @@ async fn interrupts(stopper: Stopper) {
 }
 
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
+
+/// The signals that ask faultbench to stop.
+pub(crate) struct Interrupts([Signal; 3]);
+
+impl Interrupts {
+    pub(crate) fn listen() -> io::Result<Interrupts> {
+        Ok(Interrupts([
+            signal(SignalKind::interrupt())?,
+            signal(SignalKind::terminate())?,
+            signal(SignalKind::hangup())?,
+        ]))
+    }
+
+    pub(crate) async fn next(&mut self) {
+        let [interrupt, terminate, hangup] = &mut self.0;
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+    }
+}
 
 /// Creates a runtime in the clients' network namespace, so that client traffic uses the fabric.
 fn runtime_in_hub(fabric: &Arc<Fabric>) -> Result<Runtime, String> {

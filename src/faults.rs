@@ -39,7 +39,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
 use crate::node::NodeId;
-use evidence::Injected;
+use evidence::{Injected, Injection};
 use link_fault::Effect;
 pub use membership::{GROW, REPLACE, SHRINK};
 use plain::Inject;
@@ -161,11 +161,7 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     }
 
     /// Injects the fault on the selected nodes or links. Can fail, for example if a node is down.
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String>;
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection;
 }
 
 /// The part of a cluster that is unavailable during a fault.
@@ -213,14 +209,14 @@ impl Fault {
         testbed: &Arc<dyn Testbed>,
     ) -> Result<(SelectedNodes, Box<dyn Injected>), String> {
         let selected = self.on.resolve(&**testbed).await?;
-        let injected = aside(|| self.action.inject(testbed, &selected))?;
+        let injected = blocking(|| self.action.inject(testbed, &selected))?;
         Ok((selected, injected))
     }
 }
 
 /// Runs blocking work, such as waiting for a process, without stalling other tasks. A simulation
 /// has one thread and never blocks, so it runs the work directly.
-fn aside<T>(work: impl FnOnce() -> T) -> T {
+fn blocking<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::CurrentThread => work(),
         _ => block_in_place(work),

@@ -5,7 +5,7 @@
 
 mod part;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::io::Cursor;
 use std::time::{Duration, Instant};
 
@@ -47,19 +47,16 @@ pub struct Fixture {
 struct Signature {
     validity: Validity,
     claims: Vec<Claim>,
-    anomalies: BTreeSet<&'static str>,
+    anomalies: HashSet<&'static str>,
 }
 
 impl Signature {
     fn of(report: &Report) -> Signature {
+        let anomalies = report.findings.iter().map(|finding| finding.anomaly);
         Signature {
             validity: report.validity,
             claims: report.claims.clone(),
-            anomalies: report
-                .findings
-                .iter()
-                .map(|finding| finding.anomaly)
-                .collect(),
+            anomalies: anomalies.collect(),
         }
     }
 }
@@ -107,7 +104,7 @@ pub fn make(
             .then(|| check(kept, &tried).is_ok_and(|found| Signature::of(&found.report) == shown))
     };
     // Start from the operations that the findings cite. They almost always show the violation.
-    let mut kept = parts.story(&named(&whole));
+    let mut kept = parts.with_sources(&named(&whole));
     if shows(&kept) != Some(true) {
         kept = all.clone();
     }
@@ -129,7 +126,7 @@ pub fn make(
 
 /// Collects the events cited by the first finding of each anomaly, including its minimal example.
 fn named(report: &Report) -> BTreeSet<u64> {
-    let mut seen = BTreeSet::new();
+    let mut seen = HashSet::new();
     let first = report
         .findings
         .iter()
@@ -175,14 +172,8 @@ fn check_command(path: &str, request: &Request) -> String {
     option("model", model.into_iter().collect());
     let total = params.total.map(|total| total.to_string());
     option("init", total.as_deref().into_iter().collect());
-    option(
-        "consistency",
-        params
-            .consistency
-            .iter()
-            .map(|model| model.name())
-            .collect(),
-    );
+    let models = params.consistency.iter().map(|model| model.name());
+    option("consistency", models.collect());
     option("assume", params.assume.names());
     words.join(" ")
 }

@@ -22,7 +22,7 @@ mod testbed;
 pub mod topology;
 
 use std::fs::{self, File};
-use std::io::BufReader;
+use std::io::{self, BufReader, Read};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -37,11 +37,12 @@ use crate::faults::request::Request;
 use crate::log::RunLog;
 use crate::names;
 use crate::outcome::{self, Recording};
+use crate::plan::file::PLAN_BYTES_MAX;
 use crate::plan::{Plan, PlannedOp, Setting, Timing};
 use crate::report::html::{self, survey::Survey};
 use crate::results::Results;
 use crate::seed::Seed;
-use crate::store::RunDir;
+use crate::store::{RunDir, cannot_write};
 use journal::Entry;
 use options::{Options, Output};
 
@@ -114,7 +115,8 @@ pub fn adopt_names(plan: &Path) -> bool {
     }
     // Inspect only regular files, because a plan in a pipe can be read only once.
     let file = plan.is_file().then(|| File::open(plan).ok()).flatten();
-    let head = file.and_then(|file| serde_json::from_reader(BufReader::new(file)).ok());
+    let text = file.and_then(|file| io::read_to_string(file.take(PLAN_BYTES_MAX)).ok());
+    let head = text.and_then(|text| serde_json::from_str(&text).ok());
     let is_maelstrom = head.is_some_and(|head: Head| head.setting["target"] == TARGET);
     if is_maelstrom {
         crate::node::number_from_zero();
@@ -155,10 +157,8 @@ fn run_with_messages(
         source,
     };
     let mut survey = Survey::default();
-    let mut results =
-        session
-            .run
-            .judge(plan.setting.clone(), started, history, limits, &mut survey);
+    let (ran, setting) = (session.run, plan.setting.clone());
+    let mut results = ran.judge(setting, started, history, limits, &mut survey);
     measures::apply(&mut results, session.messages, &options, kind);
     results.warnings.extend(session.warnings);
     let results = outcome::keep(&dir, results, survey)?;
@@ -183,18 +183,12 @@ pub fn show_smallest(plan: &Plan, run: &Path) -> Result<String, String> {
     if results.verdict.exit() != crate::verdict::Exit::Safety {
         title += ", from a run that did not show the violation";
     }
-    let (page, section) = (
-        RunDir::open(run).page(),
-        diagram::section(&title, &results, &entries, "smallest-"),
-    );
+    let page = RunDir::open(run).page();
+    let section = diagram::section(&title, &results, &entries, "smallest-");
     html::fill_section(&page, "smallest-messages", &section)
         .map_err(|error| cannot_write(&page, &error))?;
     Ok(format!(
         "\n{title}:\n\n{}",
         diagram::text(&results, &entries)
     ))
-}
-
-fn cannot_write(path: &Path, error: &std::io::Error) -> String {
-    format!("cannot write {}: {error}", path.display())
 }

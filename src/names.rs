@@ -1,4 +1,4 @@
-//! Lenient name matching, and suggestions for unknown names.
+//! Lenient name matching, suggestions for unknown names, and lists and counts in messages.
 
 pub use faultbench_workloads::name::{Name, deserialize, intern};
 
@@ -42,6 +42,11 @@ pub fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',')
         .map(str::trim)
         .filter(|entry| !entry.is_empty())
+}
+
+/// Formats a count with its noun, as in `1 fault` or `2 faults`.
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Joins names as in "n1, n2 and n4". Returns `None` if there are none.

@@ -26,6 +26,7 @@ use crate::faults::in_place::Members;
 use crate::faults::request::Request;
 use crate::link::conditions::Conditions;
 use crate::names;
+use crate::names::counted;
 use crate::node::NodeId;
 use crate::seed::Seed;
 use origin::{AssignedClient, Origin};
@@ -234,7 +235,7 @@ pub enum PlanError {
         found: u64,
         expected: String,
     },
-    #[error("an operation is sent to {node}, but the cluster has only {nodes} nodes")]
+    #[error("an operation is sent to {node}, but the cluster has only {}", counted(*.nodes, "node"))]
     NoSuchNode { node: NodeId, nodes: usize },
     #[error("the plan has {ops} operations, but the limit is {max}; lower --rate or --time-limit")]
     TooLong { ops: u64, max: u64 },
@@ -317,8 +318,10 @@ impl Plan {
                 .find(|node| node.0 >= nodes)
             {
                 return Err(PlanError::Nemesis(format!(
-                    "fault {} ({}) names {node}, but the cluster has only {nodes} nodes",
-                    planned.id, planned.fault
+                    "fault {} ({}) names {node}, but the cluster has only {}",
+                    planned.id,
+                    planned.fault,
+                    counted(nodes, "node")
                 )));
             }
         }

@@ -22,6 +22,7 @@ use std::time::Duration;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Process, Value};
 use faultbench_workloads::Workload;
+use futures_util::FutureExt;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -82,6 +83,12 @@ impl RunContext {
     fn heal_all(&self) -> Result<(), String> {
         let testbed = self.testbed.as_ref();
         testbed.map_or(Ok(()), |testbed| testbed.heal_all())
+    }
+
+    /// Records an event of the harness in the history.
+    fn record_event(&self, f: &str, value: Value) {
+        let harness = Process::Named(HARNESS.into());
+        self.recorder.event(harness, f, value);
     }
 
     fn new_process(&self) -> i64 {
@@ -194,11 +201,9 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);
     load(context, facts).await;
-    facts.checks_broken.extend(
-        std::iter::from_fn(|| periodic.try_join_next())
-            .flatten()
-            .flatten(),
-    );
+    while let Some(ended) = periodic.try_join_next() {
+        facts.checks_broken.extend(ended.ok().flatten());
+    }
     drop(periodic);
     enter(context, Phase::Heal);
     facts.heal_failure = context.heal_all().err();
@@ -226,9 +231,7 @@ fn enter(context: &RunContext, phase: Phase) {
     tracing::info!(phase = phase.name(), "phase begins");
     context.progress.phase(phase);
     let value = Value::Map(vec![(Value::keyword("phase"), Value::str(phase.name()))]);
-    context
-        .recorder
-        .event(Process::Named(HARNESS.into()), "phase", value);
+    context.record_event("phase", value);
 }
 
 async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
@@ -291,7 +294,7 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
         tokio::select! {
             biased;
             done = workers.join_next() => match done {
-                Some(Ok(worker)) => drop(holders.spawn(worker.keep_lock())),
+                Some(Ok(worker)) => drop(holders.spawn(worker.keep_lock().boxed())),
                 Some(Err(_)) => {}
                 None => break,
             },

@@ -162,6 +162,11 @@ impl RunDir {
     }
 }
 
+#[cfg(can_run)]
+pub(crate) fn cannot_write(path: &Path, error: &io::Error) -> String {
+    format!("cannot write {}: {error}", path.display())
+}
+
 /// Copies files, directories and symlinks. Skips the sockets and pipes that nodes left behind.
 fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;

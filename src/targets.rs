@@ -4,7 +4,7 @@
 //! [`Driver`] implements the client side of a built-in target.
 
 pub mod access;
-mod borrowed;
+mod built_in_client;
 pub mod description;
 mod drained;
 #[cfg(feature = "run")]
@@ -13,7 +13,8 @@ mod etcd;
 pub mod http;
 mod http_kv;
 mod lease;
-mod manners;
+#[cfg(test)]
+mod mock_server;
 mod nats;
 mod optimistic;
 mod outcomes;
@@ -21,11 +22,10 @@ pub mod place;
 mod programs;
 mod rabbitmq;
 pub mod ready;
-#[cfg(test)]
-mod recorded;
 mod redis;
 pub mod seat;
 pub mod sql;
+mod start_modes;
 mod status;
 mod stdio;
 mod table;
@@ -61,8 +61,8 @@ use template::Template;
 
 /// The client side of a built-in target.
 pub trait Driver: Send + Sync {
-    /// Creates a client for `seat.node`.
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client>;
+    /// Creates a client for `location.node`.
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client>;
 
     /// Returns the status of the given node. Returns `None` if the node does not answer or the
     /// target does not report status.
@@ -143,7 +143,8 @@ pub fn describe(name: &str) -> Result<Description, String> {
     if name.contains('/') || Path::new(name).extension().is_some_and(|e| e == "toml") {
         let path = Path::new(name);
         let mut description = Description::from_file(path)?;
-        borrowed::complete(&mut description).map_err(|problem| format!("{name}: {problem}"))?;
+        built_in_client::complete(&mut description)
+            .map_err(|problem| format!("{name}: {problem}"))?;
         return match description.client {
             ClientKind::Embedded => Err(format!(
                 "{name}: the client `embedded` is for built-in targets; use `resp`, \
@@ -223,10 +224,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     };
     let name = &description.name;
     let workloads = description.workloads.iter().map(String::as_str);
-    if !workloads
-        .clone()
-        .any(|workload| workload == setting.workload)
-    {
+    if !description.workloads.contains(&setting.workload) {
         let missing = names::missing("workload", &setting.workload, workloads);
         return Err(format!("target {name}: {missing}"));
     }
@@ -243,14 +241,14 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     if !(min..=max).contains(&setting.nodes) {
         let nodes = setting.nodes;
         return Err(if min == max {
-            let noun = if min == 1 { "node" } else { "nodes" };
-            format!("target {name} needs {min} {noun}, not {nodes}")
+            let needed = names::counted(min, "node");
+            format!("target {name} needs {needed}, not {nodes}")
         } else {
             format!("target {name} needs {min} to {max} nodes, not {nodes}")
         });
     }
     description.check_setting(setting)?;
-    manners::check(&description, setting)?;
+    start_modes::check(&description, setting)?;
     let options = choose(&description, &setting.options)?;
     let faultbench = std::env::current_exe()
         .map_err(|error| format!("cannot find the faultbench executable: {error}"))?;
@@ -316,51 +314,55 @@ impl Target {
         }
     }
 
-    pub fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
-        let client_error = self.client_error.get().cloned();
-        if let Some(problem) = client_error.or(sql::check_built(&self.description.client).err()) {
-            return Box::new(NoClient(problem));
-        }
-        if let Some(client) = self.sql_client(&seat) {
-            return Box::new(client);
-        }
-        // Clients have no directory of their own.
-        let addresses = Arc::clone(&seat.addresses);
-        let place = self.place(seat.node, &addresses, Path::new("."));
-        match (&self.description.client, &self.driver) {
-            (ClientKind::Command(argv), _) => match self.command(argv, &place) {
-                Ok(command) => Box::new(stdio::Program::new(seat, command)),
-                Err(problem) => Box::new(NoClient(problem)),
-            },
-            (ClientKind::Resp, _) => Box::new(redis::resp::RespClient::new(seat.server(), seat)),
-            (ClientKind::Redis(url), _) => match redis::resp::server(&self.render(url, &place)) {
-                Ok(server) => Box::new(redis::resp::RespClient::new(server, seat)),
-                Err(problem) => Box::new(NoClient(problem)),
-            },
-            (ClientKind::Http(api), _) => {
-                match http_kv::HttpClient::new(seat, api, |text| self.render(text, &place)) {
-                    Ok(client) => Box::new(client),
-                    Err(problem) => Box::new(NoClient(problem)),
-                }
-            }
-            (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => driver.connect(seat),
-            _ => Box::new(NoClient("this target has no embedded client".to_owned())),
-        }
+    pub fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
+        let client = self.client(location);
+        client.unwrap_or_else(|problem| Box::new(NoClient(problem)))
     }
 
-    fn sql_client(&self, seat: &ClientLocation) -> Option<SqlClient> {
+    fn client(&self, location: ClientLocation) -> Result<Box<dyn Client>, String> {
+        self.client_error.get().cloned().map_or(Ok(()), Err)?;
+        sql::check_built(&self.description.client)?;
+        if let Some(client) = self.sql_client(&location) {
+            return Ok(Box::new(client));
+        }
+        // Clients have no directory of their own.
+        let addresses = Arc::clone(&location.addresses);
+        let place = self.place(location.node, &addresses, Path::new("."));
+        Ok(match (&self.description.client, &self.driver) {
+            (ClientKind::Command(argv), _) => {
+                Box::new(stdio::Program::new(location, self.command(argv, &place)?))
+            }
+            (ClientKind::Resp, _) => {
+                Box::new(redis::resp::RespClient::new(location.server(), location))
+            }
+            (ClientKind::Redis(url), _) => {
+                let server = redis::resp::server(&self.render(url, &place))?;
+                Box::new(redis::resp::RespClient::new(server, location))
+            }
+            (ClientKind::Http(api), _) => {
+                let render = |text: &Template| self.render(text, &place);
+                Box::new(http_kv::HttpClient::new(location, api, render)?)
+            }
+            (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => {
+                driver.connect(location)
+            }
+            _ => return Err("this target has no embedded client".to_owned()),
+        })
+    }
+
+    fn sql_client(&self, location: &ClientLocation) -> Option<SqlClient> {
         let (dialect, database) = sql::spoken(&self.description.client)?;
-        let place = self.place(seat.node, &seat.addresses, Path::new("."));
+        let place = self.place(location.node, &location.addresses, Path::new("."));
         let render = |text: &Template| self.render(text, &place);
-        Some(SqlClient::new(seat.clone(), dialect, database, render))
+        Some(SqlClient::new(location.clone(), dialect, database, render))
     }
 
     /// Creates the objects that clients need, such as tables. Fails if these objects are not
-    /// visible on `seat.node` yet.
-    pub async fn prepare(&self, seat: &ClientLocation) -> Result<(), String> {
-        let Some(mut client) = self.sql_client(seat) else {
+    /// visible on `location.node` yet.
+    pub async fn prepare(&self, location: &ClientLocation) -> Result<(), String> {
+        let Some(mut client) = self.sql_client(location) else {
             return match &self.driver {
-                Some(driver) => driver.prepare(seat).await,
+                Some(driver) => driver.prepare(location).await,
                 None => Ok(()),
             };
         };
@@ -375,15 +377,15 @@ impl Target {
     }
 
     /// See [`Driver::status`].
-    pub async fn status(&self, seat: &ClientLocation) -> Option<NodeStatus> {
-        self.driver.as_ref()?.status(seat).await
+    pub async fn status(&self, location: &ClientLocation) -> Option<NodeStatus> {
+        self.driver.as_ref()?.status(location).await
     }
 
     /// See [`Driver::has_caught_up`].
-    pub async fn has_caught_up(&self, seat: &ClientLocation) -> bool {
-        match (&self.driver, self.sql_client(seat)) {
+    pub async fn has_caught_up(&self, location: &ClientLocation) -> bool {
+        match (&self.driver, self.sql_client(location)) {
             (_, Some(mut client)) => client.has_caught_up().await,
-            (Some(driver), None) => driver.has_caught_up(seat).await,
+            (Some(driver), None) => driver.has_caught_up(location).await,
             (None, None) => true,
         }
     }
@@ -391,12 +393,12 @@ impl Target {
     /// See [`Driver::remove`].
     pub async fn remove(
         &self,
-        seat: &ClientLocation,
+        location: &ClientLocation,
         node: NodeId,
         add_back: bool,
     ) -> Result<String, String> {
         match &self.driver {
-            Some(driver) => driver.remove(seat, node, add_back).await,
+            Some(driver) => driver.remove(location, node, add_back).await,
             None => Err("the target file has no `replace` command".to_owned()),
         }
     }
@@ -444,12 +446,8 @@ impl Target {
 
     fn program(&self, program: &str, package: Option<&str>) -> Result<PathBuf, String> {
         let install = self.description.install_command(package);
-        programs::find(
-            program,
-            install.as_deref(),
-            &self.description.dir,
-            &self.binaries,
-        )
+        let dir = &self.description.dir;
+        programs::find(program, install.as_deref(), dir, &self.binaries)
     }
 
     /// Checks that the target's programs are installed and that this build includes its client.

@@ -15,6 +15,7 @@ use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
 use crate::faults::evidence::Evidence;
+use crate::names::counted;
 use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
 
@@ -53,12 +54,8 @@ impl Exit {
             let count = exits.iter().filter(|e| *e == exit).count();
             (count > 0).then(|| format!("{count} {}", exit.word()))
         });
-        let runs = if exits.len() == 1 { "run" } else { "runs" };
-        format!(
-            "{} {runs}: {}",
-            exits.len(),
-            counts.collect::<Vec<_>>().join(", ")
-        )
+        let runs = counted(exits.len(), "run");
+        format!("{runs}: {}", counts.collect::<Vec<_>>().join(", "))
     }
 
     /// Every code with its meaning, for help and documentation.
@@ -152,15 +149,9 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let safety = findings
         .report
         .map_or(Validity::Unknown, |report| safety(report, findings.setting));
-    let liveness = Part {
-        problems: liveness(findings),
-    };
-    let harness = Part {
-        problems: harness(findings),
-    };
-    let coverage = Part {
-        problems: coverage::problems(findings),
-    };
+    let part = |problems| Part { problems };
+    let (liveness, harness) = (part(liveness(findings)), part(harness(findings)));
+    let coverage = part(coverage::problems(findings));
     let parts = [
         match safety {
             Validity::Valid => Exit::Valid,
@@ -260,11 +251,8 @@ fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, Str
 /// The recovery time of the slowest node, or `None` if any node failed to recover.
 pub fn recovery_time(facts: &RunFacts) -> Option<Duration> {
     let times = facts.recovery.iter().map(|(_, took)| took.as_ref().ok());
-    times
-        .collect::<Option<Vec<_>>>()?
-        .into_iter()
-        .max()
-        .copied()
+    let times: Vec<&Duration> = times.collect::<Option<_>>()?;
+    times.into_iter().max().copied()
 }
 
 #[deprecated = "renamed to `VerdictInputs`"]

@@ -86,12 +86,12 @@ impl<'a> Intake<'a> {
     }
 
     fn take(&mut self, op: &Op, line: impl FnOnce() -> Option<u64>) -> Result<(), AnalysisError> {
-        let said;
+        let translated;
         let op = if self.words.are_ours() {
             op
         } else {
-            said = self.words.said(op);
-            &*said
+            translated = self.words.said(op);
+            &*translated
         };
         let paired = match self.checker.push(op) {
             Ok(paired) => paired,

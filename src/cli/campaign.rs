@@ -8,7 +8,6 @@ use std::{fs, io};
 use clap::Args;
 
 use super::run::{OutputOptions, check_installed};
-use super::shrink::ShrinkOptions;
 use super::{CommandResult, Failure, matrix};
 use crate::execute::Options;
 use crate::gate::campaign::{Campaign, Matrix};
@@ -254,16 +253,10 @@ impl CampaignArgs {
             if left.is_zero() {
                 return;
             }
-            let how = ShrinkOptions {
-                within: left / (dirs.len() - done) as u32,
-                fabric: self.output.fabric,
-                json: false,
-                quiet: self.output.quiet,
-            };
-            if let Err(failure) = how.find(Path::new(dir)) {
-                campaign
-                    .notes
-                    .insert(format!("faultbench shrink {dir}: {}", failure.message));
+            let within = left / (dirs.len() - done) as u32;
+            if let Err(failure) = self.output.for_shrinking().find(Path::new(dir), within) {
+                let note = format!("faultbench shrink {dir}: {}", failure.message);
+                campaign.notes.insert(note);
             }
         }
     }

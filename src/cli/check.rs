@@ -308,7 +308,7 @@ fn draw(
     collector: Collector,
 ) -> Result<(), String> {
     let sentence = format!("{source}: {}", sentence::of_history(&analysis.report));
-    let story = PageContent {
+    let content = PageContent {
         title: source,
         sentence: &sentence,
         verdict: Some(&analysis.verdict()),
@@ -319,7 +319,7 @@ fn draw(
         setting: None,
         run: None,
     };
-    html::write(path, &story, collector)
+    html::write(path, &content, collector)
         .map_err(|error| format!("{}: cannot write the page: {error}", path.display()))
 }
 

@@ -55,10 +55,10 @@ pub struct CompareArgs {
 pub fn main(args: &CompareArgs) -> CommandResult {
     let started = Instant::now();
     let seed = args.seed.unwrap_or_else(fresh_seed);
-    let cannot = args.options.cannot(args.output.fabric);
+    let excluded = args.options.excluded_faults(args.output.fabric);
     let plans = args
         .options
-        .plans_to_compare(&args.targets, seed, &cannot)?;
+        .plans_to_compare(&args.targets, seed, &excluded)?;
     check_installed(&plans)?;
     let title = title(&plans[0], seed);
     let options = args.output.enter(&plans, started, progress::for_stderr)?;

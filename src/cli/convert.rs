@@ -14,6 +14,7 @@ use flate2::write::GzEncoder;
 
 use super::input::open;
 use super::{CommandResult, Failure};
+use crate::names::counted;
 use crate::verdict::Exit;
 
 /// Convert a history to another format
@@ -167,21 +168,20 @@ fn copy(
     let mut writer = format.writer().expect("only writable formats are offered");
     let mut op = Op::default();
     let mut text = Vec::new();
+    let mut write = |op: &Op| {
+        text.clear();
+        let written = writer.write(op, &mut text);
+        written.map_err(|error| history(&error))?;
+        out.write_all(&text).map_err(Stopped::Write)
+    };
     let needs_marker = reader.format().sessions_only && !format.sessions_only;
     if needs_marker {
         // Mark the output, so that readers do not treat file order as real-time order.
-        writer
-            .write(&sessions_only(), &mut text)
-            .map_err(|error| history(&error))?;
-        out.write_all(&text).map_err(Stopped::Write)?;
+        write(&sessions_only())?;
     }
     while reader.next_into(&mut op).map_err(|error| history(&error))? {
         op.index += u64::from(needs_marker);
-        text.clear();
-        writer
-            .write(&op, &mut text)
-            .map_err(|error| history(&error))?;
-        out.write_all(&text).map_err(Stopped::Write)?;
+        write(&op)?;
     }
     out.flush().map_err(Stopped::Write)
 }
@@ -195,8 +195,8 @@ fn warn_about_skipped_lines(reader: &OpReader) {
     }
     let skipped = reader.skipped();
     if skipped.count > 0 {
-        let count = skipped.count;
-        errln!("faultbench: skipped {count} lines that could not be parsed");
+        let lines = counted(skipped.count as usize, "line");
+        errln!("faultbench: skipped {lines} that could not be parsed");
         for error in &skipped.first {
             errln!("  {error}");
         }

@@ -17,7 +17,7 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::Model as Consistency;
 use faultbench_checkers::formats::ReadOptions;
 use faultbench_checkers::registry::{Asked, model_named};
-use serde_json::{Map, json};
+use serde_json::json;
 
 use super::input::open;
 use crate::analysis::{AnalysisError, Examples, Limits, Request, analyse};
@@ -225,15 +225,11 @@ impl ElleCli {
             Validity::Unknown => json!("unknown"),
             known => json!(known == Validity::Valid),
         };
-        let mut document = Map::from_iter([("valid?".to_owned(), valid)]);
+        let mut document = json!({ "valid?": valid });
         for finding in &report.findings {
-            let anomalies = document.entry("anomalies").or_insert_with(|| json!({}));
-            let of_kind = anomalies.as_object_mut().map(|kinds| {
-                let kind = kinds.entry(finding.anomaly).or_insert_with(|| json!([]));
-                kind.as_array_mut()
-            });
-            if let Some(Some(known)) = of_kind {
-                known.push(json!(finding.summary));
+            match &mut document["anomalies"][finding.anomaly] {
+                serde_json::Value::Array(known) => known.push(json!(finding.summary)),
+                missing => *missing = json!([finding.summary]),
             }
         }
         for (name, figure) in [
@@ -246,8 +242,8 @@ impl ElleCli {
                 Some(figure) => figure.clone(),
                 None => continue,
             };
-            document.insert(name.to_owned(), figure);
+            document[name] = figure;
         }
-        outln!("{:#}", serde_json::Value::Object(document));
+        outln!("{document:#}");
     }
 }

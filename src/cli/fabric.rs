@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 
 #[cfg(can_run)]
-pub use linux::{cannot, enter_sandbox};
+pub use linux::{enter_sandbox, excluded_faults};
 
 /// A value of `--fabric`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -16,9 +16,18 @@ pub enum FabricArg {
     Loopback,
 }
 
+#[cfg(can_run)]
+impl FabricArg {
+    /// The argument that selects this fabric in a child process.
+    pub fn flag(self) -> String {
+        let value = self.to_possible_value().expect("no fabric is hidden");
+        format!("--fabric={}", value.get_name())
+    }
+}
+
 /// Excludes no faults. This build cannot run plans, so we do not know which host will run them.
 #[cfg(not(can_run))]
-pub fn cannot(_: Option<FabricArg>) -> Vec<&'static str> {
+pub fn excluded_faults(_: Option<FabricArg>) -> Vec<&'static str> {
     Vec::new()
 }
 
@@ -71,7 +80,7 @@ mod linux {
     }
 
     /// Returns the fault families that this host or the chosen fabric does not support.
-    pub fn cannot(wanted: Option<FabricArg>) -> Vec<&'static str> {
+    pub fn excluded_faults(wanted: Option<FabricArg>) -> Vec<&'static str> {
         let found = abilities::probe(Path::new("."));
         let has = |name| found.as_ref().is_ok_and(|found| found.has(name));
         let backend = match wanted {
@@ -82,15 +91,15 @@ mod linux {
                 .as_ref()
                 .map_or(Backend::Loopback, |found| found.fabric.backend),
         };
-        let mut cannot = backend.lacks().conditions.to_vec();
+        let mut excluded = backend.lacks().conditions.to_vec();
         if !has("clock") {
-            cannot.push("clock");
+            excluded.push("clock");
         }
         // Without namespaces a node's disk would be mounted for the whole host.
         if !has("fuse-device") || backend == Backend::Loopback {
-            cannot.push("power");
+            excluded.push("power");
         }
-        cannot
+        excluded
     }
 }
 
@@ -114,9 +123,9 @@ mod tests {
             (FabricArg::Kernel, Backend::Kernel),
             (FabricArg::Loopback, Backend::Loopback),
         ] {
-            let (cannot, mut of_links) = (cannot(Some(wanted)), 0);
+            let (excluded, mut of_links) = (excluded_faults(Some(wanted)), 0);
             for seed in (0..100).map(Seed) {
-                for request in swarm::draw(&[], &cannot, seed) {
+                for request in swarm::draw(&[], &excluded, seed) {
                     let mut faults = request.faults(members, seed.stream("test", 0)).unwrap();
                     let fault = faults(&InPlace::nothing(members.nodes)).unwrap();
                     let text = fault.action.to_string().replace("partition", "cut");

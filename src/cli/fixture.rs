@@ -94,10 +94,7 @@ fn add(args: &AddArgs) -> CommandResult {
         errln!("stopped shrinking after {SHRINK_FOR_MAX:?}; the history may not be minimal");
     }
     let (left, calls) = (made.left, made.calls);
-    let text = format!(
-        "{path}: {left} of {calls} operations\n{}\n",
-        document.display()
-    );
-    super::print(text.as_bytes());
+    outln!("{path}: {left} of {calls} operations");
+    outln!("{}", document.display());
     Ok(Exit::Valid)
 }

@@ -58,12 +58,8 @@ pub fn histories(path: &Path) -> Vec<PathBuf> {
 }
 
 fn gather(dir: &Path, depth: usize, found: &mut Vec<PathBuf>) {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     // Symlinks such as `latest` would produce duplicates.
-    let entries = entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
-    let mut entries: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    entries.sort();
-    for entry in entries {
+    for entry in entries(dir).into_iter().filter(|entry| !entry.is_symlink()) {
         let ends = entry
             .extension()
             .is_some_and(|ending| EXTENSIONS.iter().any(|e| ending == *e));
@@ -74,6 +70,14 @@ fn gather(dir: &Path, depth: usize, found: &mut Vec<PathBuf>) {
             gather(&entry, depth - 1, found);
         }
     }
+}
+
+/// The entries of a directory, sorted by name. Empty if the directory cannot be read.
+fn entries(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut entries: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    entries.sort();
+    entries
 }
 
 fn is_run(dir: &Path) -> bool {
@@ -109,9 +113,7 @@ fn no_history(dir: &Path) -> AnalysisError {
 
 /// Lists the client files of an etcd robustness test. Request files come before watch files.
 fn etcd_clients(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut clients: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    clients.sort();
+    let clients = entries(dir);
     let named = |name| clients.iter().map(move |client| client.join(name));
     let files = named("operations.json").chain(named("watch.json"));
     files.filter(|file| file.is_file()).collect()
@@ -130,17 +132,13 @@ fn concatenate(
 
 /// Cobra's binary logs in a directory, sorted by name. Text logs are ignored.
 fn cobra_logs(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut logs: Vec<PathBuf> = entries
-        .map(|entry| entry.path())
-        .filter(|path| path.extension().is_some_and(|ending| ending == "log"))
-        .filter(|path| {
-            let mut head = [0; 2];
-            let read = File::open(path).and_then(|mut file| file.read_exact(&mut head));
-            read.is_ok() && cobra::begins(head)
-        })
-        .collect();
-    logs.sort();
+    let mut logs = entries(dir);
+    logs.retain(|path| path.extension().is_some_and(|ending| ending == "log"));
+    logs.retain(|path| {
+        let mut head = [0; 2];
+        let read = File::open(path).and_then(|mut file| file.read_exact(&mut head));
+        read.is_ok() && cobra::begins(head)
+    });
     logs
 }
 

@@ -9,7 +9,7 @@ use faultbench_workloads::maelstrom::{Kind, WORKLOADS};
 
 use super::fabric::{FabricArg, enter_sandbox};
 use super::options::fresh_seed;
-use super::run::{OutputOptions, Series};
+use super::run::{OutputOptions, Series, print_results};
 use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure, typed};
@@ -18,8 +18,6 @@ use crate::link::conditions::Conditions;
 use crate::maelstrom::options::{Options, Output};
 use crate::plan::schedule::FaultTiming;
 use crate::plan::{PLAN_VERSION, Plan, Setting, Timing};
-use crate::report::layout::fitted;
-use crate::report::text;
 use crate::verdict::Exit;
 use crate::{duration, log, maelstrom, node};
 
@@ -135,7 +133,7 @@ fn conditions(text: &str) -> Result<Conditions, String> {
 pub fn main(args: &MaelstromArgs) -> CommandResult {
     node::number_from_zero();
     let first = args.seed.unwrap_or_else(fresh_seed);
-    let plans = (0..args.test_count).map(|n| args.plan(first.wrapping_add(n.into())));
+    let mut plans = (0..args.test_count).map(|n| args.plan(first.wrapping_add(n.into())));
     let runs = Runs {
         store: &args.store,
         budget: args.budget,
@@ -146,7 +144,7 @@ pub fn main(args: &MaelstromArgs) -> CommandResult {
         json: args.json,
         verbose: args.verbose,
     };
-    runs.carry_out(plans, &args.series)
+    runs.carry_out(&mut plans, &args.series)
 }
 
 pub fn replay(plan: &Plan, times: usize, output: &OutputOptions) -> CommandResult {
@@ -163,7 +161,10 @@ pub fn replay(plan: &Plan, times: usize, output: &OutputOptions) -> CommandResul
         json: output.json,
         verbose: output.verbose > 0,
     };
-    runs.carry_out((0..times).map(|_| Ok(plan.clone())), &Series::default())
+    runs.carry_out(
+        &mut (0..times).map(|_| Ok(plan.clone())),
+        &Series::default(),
+    )
 }
 
 impl MaelstromArgs {
@@ -247,26 +248,19 @@ struct Runs<'a> {
 impl Runs<'_> {
     fn carry_out(
         &self,
-        plans: impl ExactSizeIterator<Item = Result<Plan, String>>,
+        plans: &mut dyn ExactSizeIterator<Item = Result<Plan, String>>,
         series: &Series,
     ) -> CommandResult {
         // The nodes use no real network, so the sandbox needs no namespaces.
         enter_sandbox(Some(FabricArg::Loopback))?;
         let (log, is_series) = (log::init(0), plans.len() > 1);
-        let limits = Limits {
-            wall: self.budget,
-            ..Limits::default()
-        };
+        let limits = Limits::within(self.budget);
         let (mut tally, mut broken) = (Vec::new(), None);
         for plan in plans {
             let plan = plan.map_err(Failure::usage)?;
             let results = maelstrom::run(&plan, self.store, limits, &log, self.output)
                 .map_err(Failure::harness)?;
-            super::print_either(&results, self.json, |results| match self.verbose {
-                _ if is_series => text::line(results),
-                true => fitted(&text::summary_in_full(results)),
-                false => fitted(&text::summary(results)),
-            });
+            print_results(&results, self.json, is_series, self.verbose);
             let exit = results.verdict.exit();
             tally.push(exit);
             broken = (exit == Exit::Safety && !results.interrupted).then_some(results.dir);
@@ -277,12 +271,12 @@ impl Runs<'_> {
         if is_series && !self.json {
             outln!("{}", Exit::tally(&tally));
         }
-        series.shrink(broken.as_deref(), |within| ShrinkOptions {
-            within,
+        let how = ShrinkOptions {
             fabric: None,
             json: self.json,
             quiet: false,
-        });
+        };
+        series.shrink(broken.as_deref(), how);
         Ok(tally.into_iter().fold(Exit::Valid, Exit::worse))
     }
 }

@@ -8,7 +8,6 @@ use clap::Args;
 
 use super::options::PlanSource;
 use super::run::{OutputOptions, check_installed};
-use super::shrink::ShrinkOptions;
 use super::{CommandResult, Failure, fabric};
 use crate::execute::{Options, execute};
 use crate::gate::conduct::{self, GateRun, Ran};
@@ -91,14 +90,14 @@ pub fn check(case: &Case) -> Result<Plan, Failure> {
     PlanSource::parse(&case.args)?.outline(case.seeds.first())
 }
 
-/// Generates a case's plan. `cannot` lists the fault families to exclude from random mixes.
-pub fn plan(case: &Case, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
-    PlanSource::parse(&case.args)?.plan(seed, cannot)
+/// Generates a case's plan. `excluded` lists the fault families to exclude from random mixes.
+pub fn plan(case: &Case, seed: u64, excluded: &[&str]) -> Result<Plan, Failure> {
+    PlanSource::parse(&case.args)?.plan(seed, excluded)
 }
 
-pub fn run(case: &Case, seed: u64, cannot: &[&str], options: &Options) -> Ran {
+pub fn run(case: &Case, seed: u64, excluded: &[&str], options: &Options) -> Ran {
     let start = Instant::now();
-    let results = plan(case, seed, cannot)
+    let results = plan(case, seed, excluded)
         .map_err(|failure| failure.message)
         .and_then(|plan| execute(plan, options));
     let took = start.elapsed();
@@ -117,8 +116,7 @@ pub fn run(case: &Case, seed: u64, cannot: &[&str], options: &Options) -> Ran {
 pub fn list(cases: &[Case]) {
     for case in cases {
         let expected = case.expectation.text();
-        let text = format!("{}: {expected}, seeds {}\n", case.name, case.seeds);
-        super::print(text.as_bytes());
+        outln!("{}: {expected}, seeds {}", case.name, case.seeds);
     }
 }
 
@@ -155,21 +153,20 @@ impl MatrixOptions {
         }
         let outlines = mine.iter().map(check).collect::<Result<Vec<_>, _>>()?;
         check_installed(&outlines)?;
-        let cannot = fabric::cannot(self.output.fabric);
+        let excluded = fabric::excluded_faults(self.output.fabric);
         let options = self
             .output
             .enter(&outlines, started, progress::bar_on_terminal)?;
         let folder = Folder::of(&self.output.store, name);
-        let _held = folder
-            .hold(self.shard.is_some())
-            .map_err(|error| broken(&folder, error))?;
-        let journal = folder.prepare(cases, self.shard, self.resume);
-        let journal =
-            journal.and_then(|()| Ok((folder.journal(self.shard)?, Reader::all(&folder)?)));
-        let (journal, records) = journal.map_err(|error| broken(&folder, error))?;
+        let broken = |error| broken(&folder, error);
+        let _held = folder.hold(self.shard.is_some()).map_err(broken)?;
+        let prepared = folder.prepare(cases, self.shard, self.resume);
+        prepared.map_err(broken)?;
+        let journal = folder.journal(self.shard).map_err(broken)?;
+        let records = Reader::all(&folder).map_err(broken)?;
         let mut printer = ProgressPrinter::new(words, &mine, self.output.quiet);
         let conduct = GateRun {
-            run: &mut |case, seed| run(case, seed, &cannot, &options),
+            run: &mut |case, seed| run(case, seed, &excluded, &options),
             shrink: &mut |run, within| self.shrink(run, within),
             watch: &mut |ended| printer.print(&ended),
             journal,
@@ -184,14 +181,8 @@ impl MatrixOptions {
     }
 
     fn shrink(&self, run: &Path, within: Duration) {
-        let how = ShrinkOptions {
-            within,
-            fabric: self.output.fabric,
-            json: false,
-            quiet: self.output.quiet,
-        };
         // A failure to shrink does not change the run's result.
-        if let Err(failure) = how.find(run) {
+        if let Err(failure) = self.output.for_shrinking().find(run, within) {
             errln!("faultbench: {}", failure.message);
         }
     }
@@ -201,11 +192,9 @@ impl MatrixOptions {
         let limit = self.time_limit.map(humantime::format_duration);
         let limit = limit.map(|limit| format!("--time-limit={limit}"));
         let keep = self.keep.then(|| "--keep".to_owned());
-        let args = ["--unjudged".to_owned()]
-            .into_iter()
-            .chain(limit)
-            .chain(keep);
-        args.chain(self.output.args()).collect()
+        let flags = [Some("--unjudged".to_owned()), limit, keep];
+        let flags = flags.into_iter().flatten();
+        flags.chain(self.output.args()).collect()
     }
 
     /// Writes the report files and prints the summary.

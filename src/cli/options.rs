@@ -132,9 +132,9 @@ impl PlanSource {
         })
     }
 
-    /// The plan for one seed. `cannot` lists the fault families to exclude from random mixes.
-    pub fn plan(&self, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
-        self.drawn(seed, cannot, Plan::draw)
+    /// The plan for one seed. `excluded` lists the fault families to exclude from random mixes.
+    pub fn plan(&self, seed: u64, excluded: &[&str]) -> Result<Plan, Failure> {
+        self.drawn(seed, excluded, Plan::draw)
     }
 
     /// Like `plan`, but skips generating the operations.
@@ -142,9 +142,9 @@ impl PlanSource {
         self.drawn(seed, &[], Plan::outline)
     }
 
-    fn drawn(&self, seed: u64, cannot: &[&str], draw: Draw) -> Result<Plan, Failure> {
+    fn drawn(&self, seed: u64, excluded: &[&str], draw: Draw) -> Result<Plan, Failure> {
         let Some(file) = &self.file else {
-            return self.options.drawn(seed, cannot, draw);
+            return self.options.drawn(seed, excluded, draw);
         };
         let mut given = self.options.asked.0.iter();
         if let Some(other) = given.find(|argument| !VirtualOptions::includes(argument)) {
@@ -311,11 +311,11 @@ impl PlanOptions {
     }
 
     /// The fault families that a random mix must exclude, given the host and the fabric.
-    pub fn cannot(&self, on: Option<FabricArg>) -> Vec<&'static str> {
+    pub fn excluded_faults(&self, on: Option<FabricArg>) -> Vec<&'static str> {
         if self.virtual_time.are_given() {
             return UNSUPPORTED.to_vec();
         }
-        if self.is_swarm() { fabric::cannot(on) } else { Vec::new() }
+        if self.is_swarm() { fabric::excluded_faults(on) } else { Vec::new() }
     }
 
     /// Parses `--nemesis` or `--schedule`, which may name the target's own faults.
@@ -323,7 +323,7 @@ impl PlanOptions {
         &self,
         target: &Description,
         seed: Seed,
-        cannot: &[&str],
+        excluded: &[&str],
     ) -> Result<(Vec<Request>, Option<Script>), String> {
         let mut custom = target.custom_faults()?;
         if let Some(schedule) = &self.schedule {
@@ -336,18 +336,16 @@ impl PlanOptions {
                 .iter_mut()
                 .for_each(|request| request.duration = None);
         }
-        let cannot = if target.has_hosts() { &target.forbidden() } else { cannot };
+        let excluded = if target.has_hosts() { &target.forbidden() } else { excluded };
         let mut in_all = custom.clone();
         in_all.retain(|request| target.fault[request.family()].in_all);
         let mut requests = Vec::new();
         for entry in &self.nemesis {
             if same(entry, ALL) {
-                requests.extend(swarm::draw(&in_all, cannot, seed));
+                requests.extend(swarm::draw(&in_all, excluded, seed));
             } else {
-                requests.push(
-                    Request::parse(entry, &custom)
-                        .map_err(|problem| format!("--nemesis: {problem}"))?,
-                );
+                let request = Request::parse(entry, &custom);
+                requests.push(request.map_err(|problem| format!("--nemesis: {problem}"))?);
             }
         }
         Ok((requests, None))
@@ -369,13 +367,13 @@ impl PlanOptions {
         }
     }
 
-    /// Generates the plan for one seed. `cannot` lists the fault families to exclude from random
+    /// Generates the plan for one seed. `excluded` lists the fault families to exclude from random
     /// mixes.
-    pub fn plan(&self, seed: u64, cannot: &[&str]) -> Result<Plan, Failure> {
-        self.drawn(seed, cannot, Plan::draw)
+    pub fn plan(&self, seed: u64, excluded: &[&str]) -> Result<Plan, Failure> {
+        self.drawn(seed, excluded, Plan::draw)
     }
 
-    fn drawn(&self, seed: u64, cannot: &[&str], draw: Draw) -> Result<Plan, Failure> {
+    fn drawn(&self, seed: u64, excluded: &[&str], draw: Draw) -> Result<Plan, Failure> {
         let alone = self.run.setting(&self.target, self.workload(), seed)?;
         let description = targets::describe(&self.target).map_err(Failure::usage)?;
         let mut suitable = alone.workload().map_err(Failure::usage)?.rate_per_s();
@@ -388,7 +386,7 @@ impl PlanOptions {
             self.consistency.clone()
         };
         let (nemesis, script) = self
-            .faults(&description, Seed(seed), cannot)
+            .faults(&description, Seed(seed), excluded)
             .map_err(Failure::usage)?;
         let overlap = self.overlap || self.is_swarm();
         let in_turn = if overlap { 1 } else { nemesis.len() };

@@ -27,7 +27,9 @@ pub struct PlanArgs {
 
 pub fn main(args: &PlanArgs) -> CommandResult {
     let seed = args.seed.unwrap_or_else(fresh_seed);
-    let plan = args.options.plan(seed, &args.options.cannot(None))?;
+    let plan = args
+        .options
+        .plan(seed, &args.options.excluded_faults(None))?;
     match plan.write(BufWriter::new(io::stdout().lock())) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Failure::harness(format!("cannot write the plan: {error}")))

@@ -57,13 +57,8 @@ pub fn main(args: ReplayArgs) -> CommandResult {
         plan = args.virtual_time.apply(plan)?;
     }
     if plan.setting.simulated {
-        return sim::replay(
-            &plan,
-            &args.output.store,
-            args.output.json,
-            args.output.verbose > 0,
-        );
+        return sim::replay(&plan, &args.output);
     }
-    let plans = std::iter::repeat_n(plan, args.times).map(Ok);
-    Series::default().carry_out(plans, &args.output, started)
+    let mut plans = std::iter::repeat_n(plan, args.times).map(Ok);
+    Series::default().carry_out(&mut plans, &args.output, started)
 }

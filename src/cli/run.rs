@@ -1,10 +1,10 @@
 //! `faultbench run`: tests a real cluster under faults.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use super::fabric::{FabricArg, enter_sandbox};
 use super::options::{PlanSource, fresh_seed};
@@ -19,6 +19,7 @@ use crate::log;
 use crate::plan::Plan;
 use crate::report::layout::fitted;
 use crate::report::{progress, text};
+use crate::results::Results;
 use crate::targets;
 use crate::verdict::Exit;
 
@@ -123,17 +124,16 @@ pub fn main(args: &RunArgs) -> CommandResult {
             (0..args.runs).map(|n| first.wrapping_add(n)).collect()
         }
     };
-    let cannot = args.source.options.cannot(args.output.fabric);
+    let excluded = args.source.options.excluded_faults(args.output.fabric);
     // Generate plans lazily: a thousand at once would exhaust memory.
-    let plans = seeds.iter().map(|seed| args.source.plan(*seed, &cannot));
-    args.series.carry_out(plans, &args.output, started)
+    let mut plans = seeds.iter().map(|seed| args.source.plan(*seed, &excluded));
+    args.series.carry_out(&mut plans, &args.output, started)
 }
 
 impl OutputOptions {
     /// Formats these options as arguments for a worker process. `--store` is not included.
     pub fn args(&self) -> Vec<String> {
-        let fabric = self.fabric.and_then(|fabric| fabric.to_possible_value());
-        let fabric = fabric.map(|value| format!("--fabric={}", value.get_name()));
+        let fabric = self.fabric.map(FabricArg::flag);
         let switches = [
             (self.keep_data, "--keep-data"),
             (self.pcap, "--pcap"),
@@ -144,6 +144,14 @@ impl OutputOptions {
         let budget = format!("--budget={}", humantime::format_duration(self.budget));
         let args = switches.map(|(_, switch)| switch.to_owned());
         args.chain([budget]).chain(fabric).collect()
+    }
+
+    pub fn for_shrinking(&self) -> ShrinkOptions {
+        ShrinkOptions {
+            fabric: self.fabric,
+            json: self.json,
+            quiet: self.quiet,
+        }
     }
 
     /// Prepares this process to execute the plans. For local clusters, calls [`enter_sandbox`].
@@ -180,11 +188,8 @@ impl OutputOptions {
             ));
         }
         if !is_virtual {
-            return self.enter(
-                plan.map_or(&[], std::slice::from_ref),
-                started,
-                progress::for_stderr,
-            );
+            let plans = plan.map_or(&[][..], std::slice::from_ref);
+            return self.enter(plans, started, progress::for_stderr);
         }
         if self.fabric.is_some_and(|fabric| fabric != FabricArg::User) {
             return Err(Failure::usage("--virtual supports only --fabric user"));
@@ -200,10 +205,7 @@ impl OutputOptions {
     ) -> Options {
         Options {
             store: self.store.to_path_buf(),
-            limits: Limits {
-                wall: self.budget,
-                ..Limits::default()
-            },
+            limits: Limits::within(self.budget),
             keep_data: self.keep_data,
             capture: self.pcap,
             fabric,
@@ -215,15 +217,21 @@ impl OutputOptions {
     }
 }
 
+/// Prints a run's results: one line in a series, and otherwise a summary.
+pub fn print_results(results: &Results, json: bool, is_series: bool, verbose: bool) {
+    let summary = if verbose { text::summary_in_full } else { text::summary };
+    super::print_either(results, json, |results| {
+        if is_series { text::line(results) } else { fitted(&summary(results)) }
+    });
+}
+
 /// Checks that the programs needed by the plans are installed, and that their faults are allowed.
 pub fn check_installed(plans: &[Plan]) -> Result<(), Failure> {
     for plan in plans {
         let target = targets::build(&plan.setting).map_err(Failure::usage)?;
-        target
-            .description
-            .check_plan(plan)
-            .map_err(Failure::usage)?;
-        target.check_installed().map_err(Failure::usage)?;
+        let checked = target.description.check_plan(plan);
+        let checked = checked.and_then(|()| target.check_installed());
+        checked.map_err(Failure::usage)?;
         if plan.setting.virtual_time.is_some() {
             virtual_time::kernel().map_err(Failure::usage)?;
         }
@@ -242,12 +250,12 @@ impl Series {
     }
 
     /// If `--shrink` was given, minimizes the failing run's plan. `broken` is that run's directory.
-    pub fn shrink(&self, broken: Option<&str>, how: impl FnOnce(Duration) -> ShrinkOptions) {
+    pub fn shrink(&self, broken: Option<&str>, how: ShrinkOptions) {
         let Some((within, run)) = self.shrink.zip(broken) else {
             return;
         };
         // A failure to shrink does not change the verdict.
-        if let Err(failure) = how(within).shrink(Path::new(run)) {
+        if let Err(failure) = how.shrink(Path::new(run), within) {
             errln!("faultbench: {}", failure.message);
         }
     }
@@ -255,7 +263,7 @@ impl Series {
     /// Enters the sandbox and runs the plans in order.
     pub fn carry_out(
         &self,
-        mut plans: impl ExactSizeIterator<Item = Result<Plan, Failure>>,
+        plans: &mut dyn ExactSizeIterator<Item = Result<Plan, Failure>>,
         output: &OutputOptions,
         started: Instant,
     ) -> CommandResult {
@@ -264,18 +272,14 @@ impl Series {
         check_installed(first.as_slice())?;
         let options = output.enter_for(first.as_ref(), started)?;
         let (mut tally, mut broken) = (Vec::new(), None);
-        let (mut seeds, mut histories) = (BTreeSet::new(), BTreeSet::new());
+        let (mut seeds, mut histories) = (HashSet::new(), HashSet::new());
         for plan in first.into_iter().map(Ok).chain(plans) {
             let plan = plan?;
             if !output.quiet {
                 errln!("seed {}", plan.setting.seed);
             }
             let results = execute(plan, &options).map_err(Failure::harness)?;
-            super::print_either(&results, output.json, |results| match output.verbose {
-                _ if runs > 1 => text::line(results),
-                0 => fitted(&text::summary(results)),
-                _ => fitted(&text::summary_in_full(results)),
-            });
+            print_results(&results, output.json, runs > 1, output.verbose > 0);
             let exit = results.verdict.exit();
             tally.push(exit);
             seeds.insert(results.setting.seed);
@@ -296,12 +300,7 @@ impl Series {
                 _ => {}
             }
         }
-        self.shrink(broken.as_deref(), |within| ShrinkOptions {
-            within,
-            fabric: output.fabric,
-            json: output.json,
-            quiet: output.quiet,
-        });
+        self.shrink(broken.as_deref(), output.for_shrinking());
         Ok(tally.into_iter().fold(Exit::Valid, Exit::worse))
     }
 }

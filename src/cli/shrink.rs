@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use super::fabric::{FabricArg, enter_sandbox};
 use super::store_dir::StoreDir;
@@ -81,16 +81,14 @@ pub fn main(args: &ShrinkArgs) -> CommandResult {
         log::init(0);
     }
     let how = ShrinkOptions {
-        within: args.within,
         fabric: args.fabric,
         json: args.json,
         quiet: args.quiet,
     };
-    how.shrink(run.path())
+    how.shrink(run.path(), args.within)
 }
 
 pub struct ShrinkOptions {
-    pub within: Duration,
     pub fabric: Option<FabricArg>,
     pub json: bool,
     pub quiet: bool,
@@ -99,8 +97,8 @@ pub struct ShrinkOptions {
 impl ShrinkOptions {
     /// Shrinks a run's plan and prints the result. For a run in real time, the caller must already
     /// have entered the sandbox.
-    pub fn shrink(&self, run: &Path) -> CommandResult {
-        let shrunk = self.find(run)?;
+    pub fn shrink(&self, run: &Path, within: Duration) -> CommandResult {
+        let shrunk = self.find(run, within)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&report::text(shrunk)));
         if shrunk.plan.setting.target == maelstrom::TARGET {
             let messages = maelstrom::show_smallest(&shrunk.plan, Path::new(&shrunk.run));
@@ -113,7 +111,7 @@ impl ShrinkOptions {
     }
 
     /// Shrinks a run's plan, then updates the run's report page. Does not print the result.
-    pub fn find(&self, run: &Path) -> Result<Shrunk, Failure> {
+    pub fn find(&self, run: &Path, within: Duration) -> Result<Shrunk, Failure> {
         let missing = |error| {
             let run = run.display();
             Failure::usage(format!(
@@ -128,15 +126,13 @@ impl ShrinkOptions {
                  once; use `faultbench fixture` to minimize the history",
             ));
         }
-        let fabric = self.fabric.and_then(|fabric| fabric.to_possible_value());
-        let fabric = fabric.map(|value| format!("--fabric={}", value.get_name()));
         let settings = Settings {
             at_once: RUNS_PER_CORE * available_parallelism().map_or(1, usize::from),
-            args: fabric.into_iter().collect(),
+            args: Vec::from_iter(self.fabric.map(FabricArg::flag)),
             scratch: run.path().join("shrinking"),
         };
         let searching = Searching::begin(self.quiet);
-        let shrunk = of_run::shrink(&run, self.within, settings, &searching);
+        let shrunk = of_run::shrink(&run, within, settings, &searching);
         drop(searching);
         let shrunk = shrunk.map_err(|error| Failure {
             exit: match error {

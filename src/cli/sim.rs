@@ -1,22 +1,20 @@
 //! `faultbench sim`: runs the embedded stores in simulated time.
 
 use std::ops::ControlFlow;
-use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
 use indicatif::ProgressBar;
 
 use super::options::{PlanSource, fresh_seed};
-use super::run::Series;
+use super::run::{OutputOptions, Series, print_results};
 use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
 use crate::analysis::Limits;
 use crate::gate::seeds::SeedList;
 use crate::plan::Plan;
-use crate::report::layout::fitted;
-use crate::report::{progress, text};
+use crate::report::progress;
 use crate::simulation::judged::Judged;
 use crate::simulation::{self, pool};
 use crate::verdict::Exit;
@@ -77,10 +75,7 @@ pub fn main(args: &SimArgs) -> CommandResult {
         Some(SeedList(seeds)) => seeds.clone(),
         None => vec![args.seed.unwrap_or_else(fresh_seed)],
     };
-    let limits = Limits {
-        wall: args.budget,
-        ..Limits::default()
-    };
+    let limits = Limits::within(args.budget);
     // Report invalid options before anything starts.
     simulation::check(&args.plan(*seeds.first().unwrap_or(&0))?).map_err(Failure::usage)?;
     let mut seen = SeriesResults {
@@ -89,30 +84,29 @@ pub fn main(args: &SimArgs) -> CommandResult {
         bar: progress::of_seeds(seeds.len()),
         kept: 0,
         broken: None,
-        ended: Ok(Vec::new()),
+        tally: Vec::new(),
+        failure: None,
     };
     let simulated = |seed| simulate_checked(&args.plan(seed)?, limits, args.twice);
     pool::in_order(&seeds, simulated, |judged| seen.take(judged));
     seen.bar.finish_and_clear();
-    let tally = seen.ended?;
+    let tally = seen.failure.map_or(Ok(seen.tally), Err)?;
     if seeds.len() > 1 && !args.json {
         outln!("{}", Exit::tally(&tally));
     }
-    args.until
-        .shrink(seen.broken.as_deref(), |within| ShrinkOptions {
-            within,
-            fabric: None,
-            json: args.json,
-            quiet: false,
-        });
+    let how = ShrinkOptions {
+        fabric: None,
+        json: args.json,
+        quiet: false,
+    };
+    args.until.shrink(seen.broken.as_deref(), how);
     Ok(tally.into_iter().fold(Exit::Valid, Exit::worse))
 }
 
-pub fn replay(plan: &Plan, store: &Path, json: bool, verbose: bool) -> CommandResult {
-    let summary = if verbose { text::summary_in_full } else { text::summary };
+pub fn replay(plan: &Plan, output: &OutputOptions) -> CommandResult {
     let judged = simulate_checked(plan, Limits::default(), true)?;
-    let results = judged.keep(store).map_err(Failure::harness)?;
-    super::print_either(&results, json, |results| fitted(&summary(results)));
+    let results = judged.keep(&output.store).map_err(Failure::harness)?;
+    print_results(&results, output.json, false, output.verbose > 0);
     Ok(results.verdict.exit())
 }
 
@@ -149,31 +143,24 @@ struct SeriesResults<'a> {
     kept: usize,
     /// The directory of the first run with a safety violation.
     broken: Option<String>,
-    ended: Result<Vec<Exit>, Failure>,
+    tally: Vec<Exit>,
+    failure: Option<Failure>,
 }
 
 impl SeriesResults<'_> {
     /// Records the result of a run and decides whether the series continues.
     fn take(&mut self, judged: Result<Judged, Failure>) -> ControlFlow<()> {
         self.bar.inc(1);
-        match (
-            judged.and_then(|judged| self.print(judged)),
-            &mut self.ended,
-        ) {
-            (Ok(exit), Ok(tally)) => {
-                tally.push(exit);
-                if self.args.until.ends_with(exit) {
-                    ControlFlow::Break(())
-                } else {
-                    ControlFlow::Continue(())
+        match judged.and_then(|judged| self.print(judged)) {
+            Ok(exit) => {
+                self.tally.push(exit);
+                if !self.args.until.ends_with(exit) {
+                    return ControlFlow::Continue(());
                 }
             }
-            (Err(failure), ended) => {
-                *ended = Err(failure);
-                ControlFlow::Break(())
-            }
-            (Ok(_), Err(_)) => ControlFlow::Break(()),
+            Err(failure) => self.failure = Some(failure),
         }
+        ControlFlow::Break(())
     }
 
     fn print(&mut self, judged: Judged) -> Result<Exit, Failure> {
@@ -189,11 +176,7 @@ impl SeriesResults<'_> {
         }
         self.bar.suspend(|| {
             if self.is_one || self.args.json || exit != Exit::Valid {
-                super::print_either(&results, self.args.json, |results| match self.is_one {
-                    true if self.args.verbose => fitted(&text::summary_in_full(results)),
-                    true => fitted(&text::summary(results)),
-                    false => text::line(results),
-                });
+                print_results(&results, self.args.json, !self.is_one, self.args.verbose);
             }
         });
         Ok(exit)
@@ -203,6 +186,7 @@ impl SeriesResults<'_> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::path::Path;
 
     use super::*;
     use crate::cli::matrix;
@@ -256,12 +240,12 @@ mod tests {
             let case = selftest::bug("raft", bug).unwrap();
             let run = simulated(&case, 1).keep(store.path()).unwrap();
             let how = ShrinkOptions {
-                within: Duration::from_secs(60),
                 fabric: None,
                 json: false,
                 quiet: true,
             };
-            how.find(Path::new(&run.dir)).unwrap();
+            how.find(Path::new(&run.dir), Duration::from_secs(60))
+                .unwrap();
             let smallest = Plan::load(&Path::new(&run.dir).join("smallest.json")).unwrap();
             assert!(smallest.ops.len() <= 5, "{smallest:?}");
             let results = simulate_checked(&smallest, Limits::default(), true)

@@ -88,8 +88,8 @@ impl Cluster {
         loop {
             let mut missing = None;
             for node in self.all() {
-                let seat = self.seat(node, &self.clients);
-                let prepared = timeout(PREPARED_WITHIN, self.target.prepare(&seat)).await;
+                let location = self.location(node, &self.clients);
+                let prepared = timeout(PREPARED_WITHIN, self.target.prepare(&location)).await;
                 let silent = |_| Err(format!("no response within {PREPARED_WITHIN:?}"));
                 let prepared = prepared.unwrap_or_else(silent);
                 missing = missing.or(prepared.err().map(|why| format!("via {node}: {why}")));
@@ -137,7 +137,7 @@ impl Cluster {
     async fn set_up_after(&self, process: usize, deadline: Deadline) -> Result<(), String> {
         for step in &self.target.description.process[process].setup {
             for node in self.all().filter(|node| step.on.includes(node.0)) {
-                while let Err(not_yet) = self.task(node, &step.command)?.run_aside().await {
+                while let Err(not_yet) = self.task(node, &step.command)?.run_async().await {
                     self.check_no_exits()?;
                     deadline.wait("the setup did not succeed", not_yet).await?;
                 }

@@ -167,7 +167,7 @@ impl NodeTask {
     }
 
     /// Calls [`Self::run`] on a blocking thread.
-    pub async fn run_aside(self) -> Result<(), NotReady> {
+    pub async fn run_async(self) -> Result<(), NotReady> {
         let ended = tokio::task::spawn_blocking(move || self.run()).await;
         ended.unwrap_or_else(|error| Err(error.to_string().into()))
     }

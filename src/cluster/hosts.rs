@@ -78,13 +78,8 @@ impl Hosts {
         let description = &target.description;
         description.check_plan(plan)?;
         let host = |(node, name): (NodeId, &String)| {
-            Ok(Host::new(
-                node,
-                name,
-                target.shell(node)?,
-                &target.run,
-                description.port,
-            ))
+            let shell = target.shell(node)?;
+            Ok(Host::new(node, name, shell, &target.run, description.port))
         };
         let named = NodeId::all(plan.setting.nodes).zip(&description.nodes.hosts);
         let hosts = named.map(host).collect::<Result<Vec<_>, String>>()?;
@@ -215,12 +210,10 @@ impl Deployment for Hosts {
             tracing::warn!("the stop command failed: {error}");
         }
         self.hosts.iter().for_each(Host::disconnect);
+        let stores = self.stores.iter();
+        let crashes = stores.flat_map(|store| lock(store).crashes.clone());
         Ending {
-            crashes: self
-                .stores
-                .iter()
-                .flat_map(|store| lock(store).crashes.clone())
-                .collect(),
+            crashes: crashes.collect(),
             damage: restored.err(),
         }
     }

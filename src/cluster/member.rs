@@ -1,6 +1,6 @@
 //! A node's processes and what state they are in.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
@@ -29,8 +29,8 @@ pub struct State {
     /// A memory fault is active.
     pub starved: bool,
     /// Processes whose `init` has run on the current disk.
-    pub initialised: BTreeSet<usize>,
-    pub manner: StartMode,
+    pub initialised: HashSet<usize>,
+    pub mode: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
     pub crashes: Vec<String>,

@@ -22,7 +22,7 @@ pub const CLIENT_LOG: &str = "client.log";
 /// Connects a cluster's clients through its fabric.
 pub struct Clients {
     pub fabric: Arc<Fabric>,
-    pub seating: ClientPlacement,
+    pub placement: ClientPlacement,
     /// Parent of the per-node log directories.
     pub logs: PathBuf,
 }
@@ -30,7 +30,7 @@ pub struct Clients {
 impl Network for Clients {
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>> {
         Box::pin(async move {
-            match self.seating {
+            match self.placement {
                 // Connect directly: the runtime's threads are already in the clients' namespace.
                 ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
                 ClientPlacement::Beside => {
@@ -43,23 +43,19 @@ impl Network for Clients {
     }
 
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String> {
-        let (namespace, diversion) = match self.seating {
+        let (namespace, diversion) = match self.placement {
             ClientPlacement::Outside | ClientPlacement::Moving => {
                 (self.fabric.hub_namespace(), None)
             }
             ClientPlacement::Beside => (self.fabric.namespace(node), self.fabric.diversion(node)),
         };
         let spawn = Spawn {
-            program: command.program,
             args: command.args,
             env: command.env,
-            cwd: None,
             namespace,
             diversion,
-            stdout: None,
             stderr: Some(self.logs.join(node.to_string()).join(CLIENT_LOG)),
-            clock: None,
-            user: None,
+            ..Spawn::new(command.program)
         };
         // Loading a program may block on the disk, which must not stall other clients.
         let started = tokio::task::block_in_place(|| spawn.start_piped());

@@ -60,12 +60,8 @@ pub(super) trait Nodes: System {
         step: FaultStep,
         node: NodeId,
     ) -> Result<String, String> {
-        let fault = self
-            .target()
-            .description
-            .fault
-            .get(name)
-            .ok_or("is not in the target file")?;
+        let faults = &self.target().description.fault;
+        let fault = faults.get(name).ok_or("is not in the target file")?;
         let within = fault.timeout.unwrap_or(COMMAND_TIMEOUT);
         match fault.command(step).as_slice() {
             [] => Ok(String::new()),
@@ -78,12 +74,8 @@ pub(super) trait Nodes: System {
         let check = checks
             .find(|check| check.name == name)
             .ok_or("is not in the target file")?;
-        self.output(
-            node,
-            &check.command,
-            check.timeout.unwrap_or(COMMAND_TIMEOUT),
-        )
-        .await
+        let within = check.timeout.unwrap_or(COMMAND_TIMEOUT);
+        self.output(node, &check.command, within).await
     }
 
     /// Runs the target's `leader` command, if any. Otherwise returns the leader of the newest term.
@@ -123,8 +115,8 @@ pub(super) trait Nodes: System {
     }
 
     async fn status(&self, node: NodeId) -> Option<NodeStatus> {
-        let seat = self.monitor(node);
-        let status = self.target().status(&seat);
+        let location = self.monitor(node);
+        let status = self.target().status(&location);
         let answer = timeout(Self::STATUS_WITHIN, status).await;
         answer.ok().flatten()
     }
@@ -158,9 +150,9 @@ pub(super) trait Nodes: System {
     async fn until_caught_up(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
         for node in NodeId::all(self.nodes()) {
-            let seat = self.monitor(node);
-            let limit = seat.with_handshake(Self::STATUS_WITHIN);
-            let caught_up = || timeout(limit, self.target().has_caught_up(&seat));
+            let location = self.monitor(node);
+            let limit = location.with_handshake(Self::STATUS_WITHIN);
+            let caught_up = || timeout(limit, self.target().has_caught_up(&location));
             while caught_up().await != Ok(true) {
                 if Instant::now() >= deadline {
                     return Err(format!("{node} had not caught up after {within:.1?}"));
@@ -184,12 +176,8 @@ pub(super) trait Nodes: System {
                 continue;
             }
             for node in NodeId::all(self.nodes()).filter(|node| hook.on.includes(node.0)) {
-                self.run_command(
-                    node,
-                    &hook.command,
-                    &[(FAULT, family), (TARGETED, &names(selected))],
-                )
-                .await?;
+                let env = [(FAULT, family), (TARGETED, &names(selected))];
+                self.run_command(node, &hook.command, &env).await?;
             }
         }
         Ok(())

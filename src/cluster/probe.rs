@@ -43,7 +43,7 @@ impl Cluster {
                 let answer = self.get(node, &url).await;
                 answer.map_err(|error| format!("{url}: {error}").into())
             }
-            Probe::Command(argv) => self.task(node, argv)?.run_aside().await,
+            Probe::Command(argv) => self.task(node, argv)?.run_async().await,
             Probe::Log(text) => {
                 let text = self.target.render(text, &place);
                 let logs = self.logs(node, process);
@@ -63,12 +63,12 @@ impl Cluster {
         let server = authority.as_str().parse();
         let server = server.map_err(|_| "the URL's host must be {ip}:port".to_owned())?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        let mut seat = self.seat(node, &self.watch);
+        let mut location = self.location(node, &self.watch);
         // A store that uses TLS may report its health on a port without TLS.
-        if seat.access.tls.is_some() && uri.scheme_str() != Some("https") {
-            seat.access = Default::default();
+        if location.access.tls.is_some() && uri.scheme_str() != Some("https") {
+            location.access = Default::default();
         }
-        let mut http = Http::new(seat, server);
+        let mut http = Http::new(location, server);
         let answer = http.ask(Method::GET, path, Vec::new()).await;
         let status = answer.map_err(|error| error.to_string())?.status;
         status

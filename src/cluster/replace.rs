@@ -27,16 +27,18 @@ impl Cluster {
         for other in self.all().filter(|other| *other != node) {
             let replaced = match command.as_slice() {
                 [] => {
-                    let seat = self.seat(other, &self.watch);
-                    let replaced =
-                        timeout(REPLACE_TIMEOUT, self.target.remove(&seat, node, add_back));
+                    let location = self.location(other, &self.watch);
+                    let replaced = timeout(
+                        REPLACE_TIMEOUT,
+                        self.target.remove(&location, node, add_back),
+                    );
                     let late = |_| Err(format!("no answer within {REPLACE_TIMEOUT:?}"));
                     replaced.await.unwrap_or_else(late)
                 }
                 command => {
                     let mut task = self.task(other, command)?;
                     task.set_env(TARGETED, &node.to_string());
-                    let ran = task.run_aside().await.map_err(|failed| failed.why);
+                    let ran = task.run_async().await.map_err(|failed| failed.why);
                     ran.map(|()| format!("{verb}d by {other}"))
                 }
             };

@@ -99,8 +99,8 @@ impl Testbed for Cluster {
             .try_for_each(|process| self.start_process(node, process))
     }
 
-    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String> {
-        self.members[node.0].lock().manner = manner;
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        self.members[node.0].lock().mode = mode;
         self.start(node)
     }
 
@@ -110,7 +110,7 @@ impl Testbed for Cluster {
 
     fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
         self.watch();
-        self.members[node.0].lock().manner = StartMode::Removed;
+        self.members[node.0].lock().mode = StartMode::Removed;
         Box::pin(self.remove_by_others(node, false))
     }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{env, mem};
 
 use faultbench_checkers::history::events::Phase;
+use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
 
 use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP};
@@ -182,7 +183,7 @@ async fn follow(
     progress: &dyn Progress,
 ) -> Fallible<Option<FinishedRun>> {
     let (stopper, stop) = stop_pair();
-    tokio::spawn(interrupts(stopper));
+    tokio::spawn(interrupts(stopper).boxed());
     let exchange = exchange::dir(run);
     let mut events = BufReader::new(File::open(exchange.join(EVENTS))?);
     // Events contain guest paths. Replace those with host paths, escaped for JSON.

@@ -7,17 +7,17 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::task::FaultTask;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength};
 use crate::duration;
+use crate::names::counted;
 use crate::node::NodeId;
 use crate::skew::{RATE_MAX, Skew};
 
@@ -144,34 +144,27 @@ impl Action for ClockFault {
         }))
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         for &node in &selected.nodes {
             testbed.set_clock(node, self.skew())?;
         }
         let strobe = matches!(self, ClockFault::Strobe(_))
             .then(|| strobe(testbed, &selected.nodes, self.skew()));
-        Ok(Box::new(ActiveFault {
-            what: format!("{self} on {}", selected.nodes_in_words),
-            clocks: SkewedClocks {
-                testbed: Arc::clone(testbed),
-                nodes: selected.nodes.clone(),
-                wrong: *self,
-                begun: Instant::now(),
-            },
-            strobe,
+        let clocks = SkewedClocks {
+            testbed: Arc::clone(testbed),
+            nodes: selected.nodes.clone(),
+            wrong: *self,
+            begun: Instant::now(),
+        };
+        let what = format!("{self} on {}", selected.nodes_in_words);
+        Ok(active(what, async {
+            let changes = match strobe {
+                Some(strobe) => strobe.end().await,
+                None => None,
+            };
+            clocks.reset(changes)
         }))
     }
-}
-
-struct ActiveFault {
-    what: String,
-    clocks: SkewedClocks,
-    /// The strobe task, which returns the number of clock changes.
-    strobe: Option<FaultTask<u64>>,
 }
 
 struct SkewedClocks {
@@ -179,22 +172,6 @@ struct SkewedClocks {
     nodes: Vec<NodeId>,
     wrong: ClockFault,
     begun: Instant,
-}
-
-impl Injected for ActiveFault {
-    fn what(&self) -> String {
-        self.what.clone()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            let changes = match self.strobe {
-                Some(strobe) => strobe.end().await,
-                None => None,
-            };
-            self.clocks.reset(changes)
-        })
-    }
 }
 
 impl SkewedClocks {
@@ -215,7 +192,6 @@ impl SkewedClocks {
                         read.push(offset)
                     } else {
                         // Healing an overlapping clock fault may have reset this clock.
-
                         unseen.push(format!("{offset} (less than half of the injected skew)"))
                     }
                     processes += seen.processes;
@@ -233,7 +209,9 @@ impl SkewedClocks {
             return Evidence::Indeterminate { reason };
         }
         read.extend(unseen);
-        let changed = changes.map_or(String::new(), |times| format!(", changed {times} times"));
+        let changed = changes.map_or(String::new(), |times| {
+            format!(", changed {}", counted(times as usize, "time"))
+        });
         Evidence::installed(format!(
             "measured clock offsets: {}{changed} (processes affected: {processes})",
             read.join(", ")
@@ -246,7 +224,8 @@ fn is_skewed(read_ns: i64, injected_ns: i64) -> bool {
     read_ns.abs_diff(injected_ns) < read_ns.unsigned_abs()
 }
 
-/// Toggles the clocks between skewed and correct. Leaves them skewed when the fault ends.
+/// Toggles the clocks between skewed and correct. Leaves them skewed when the fault ends. The task
+/// returns the number of changes.
 fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> FaultTask<u64> {
     let (testbed, nodes) = (Arc::clone(testbed), nodes.to_vec());
     let set_all = move |skew| {

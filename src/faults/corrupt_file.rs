@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injected, Injection};
 use super::kill::Down;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
@@ -54,11 +54,7 @@ impl Action for CorruptFile {
         Outage::Nodes
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let kill = |node| testbed.kill(node);
         let mut down = Down::bring(&self.to_string(), testbed, selected, kill)?;
         let mut rng = ChaCha8Rng::seed_from_u64(self.0);

@@ -7,15 +7,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use rand::Rng;
 use tokio::time::Instant;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::task::{FaultEnd, FaultTask};
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
-use super::{Action, Family, Mode, Scope, Strength, aside};
+use super::{Action, Family, Mode, Scope, Strength, blocking};
 use crate::link::units::Share;
 use crate::node::NodeId;
 
@@ -54,11 +53,7 @@ impl Action for Quota {
         &FAMILY
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let quota = PERIOD.mul_f64(self.0.fraction());
         let hold = |&node: &NodeId| {
             // Fail early if the node's CPU usage cannot be read.
@@ -67,44 +62,26 @@ impl Action for Quota {
             let held = FaultTask::begin(|fault| Throttled::hold(testbed, node, quota, fault));
             Ok((node, held))
         };
-        Ok(Box::new(ActiveFault {
-            what: format!("{self} {}", selected.nodes_in_words),
-            nodes: selected
-                .nodes
-                .iter()
-                .map(hold)
-                .collect::<Result<_, String>>()?,
-        }))
+        let nodes: Result<_, String> = selected.nodes.iter().map(hold).collect();
+        let what = format!("{self} {}", selected.nodes_in_words);
+        Ok(active(what, heal(nodes?)))
     }
 }
 
-struct ActiveFault {
-    what: String,
-    nodes: Vec<(NodeId, FaultTask<Result<Throttled, String>>)>,
-}
-
-impl Injected for ActiveFault {
-    fn what(&self) -> String {
-        self.what.clone()
+async fn heal(nodes: Vec<(NodeId, FaultTask<Result<Throttled, String>>)>) -> Evidence {
+    let (mut held_back, mut not) = (Vec::new(), Vec::new());
+    for (node, held) in nodes {
+        match held.end().await {
+            Some(Ok(held)) if held.times > 0 => held_back.push(format!("{node} {held}")),
+            Some(Ok(held)) => not.push(format!("{node} stayed within its quota: {held}")),
+            Some(Err(error)) => not.push(error),
+            None => not.push(format!("the task throttling {node} panicked")),
+        }
     }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            let (mut held_back, mut not) = (Vec::new(), Vec::new());
-            for (node, held) in self.nodes {
-                match held.end().await {
-                    Some(Ok(held)) if held.times > 0 => held_back.push(format!("{node} {held}")),
-                    Some(Ok(held)) => not.push(format!("{node} stayed within its quota: {held}")),
-                    Some(Err(error)) => not.push(error),
-                    None => not.push(format!("the task throttling {node} panicked")),
-                }
-            }
-            if held_back.is_empty() {
-                Evidence::indeterminate(not.join("; "))
-            } else {
-                Evidence::installed([held_back, not].concat().join("; "))
-            }
-        })
+    if held_back.is_empty() {
+        Evidence::indeterminate(not.join("; "))
+    } else {
+        Evidence::installed([held_back, not].concat().join("; "))
     }
 }
 
@@ -142,9 +119,9 @@ impl Throttled {
             held.used += used;
             if lasts && used >= quota {
                 held.times += 1;
-                aside(|| testbed.hold_back(node, true))?;
+                blocking(|| testbed.hold_back(node, true))?;
                 lasts = fault.sleep(end - Instant::now()).await;
-                aside(|| testbed.hold_back(node, false))?;
+                blocking(|| testbed.hold_back(node, false))?;
             }
         }
         held.lasted = begun.elapsed();

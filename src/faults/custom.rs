@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::evidence::{Evidence, Injected};
-use super::task::{FaultEnd, FaultTask, TaskFault};
+use super::evidence::{Evidence, Injection};
+use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{FaultStep, Testbed};
 use super::whom::SelectedNodes;
 use super::{Family, Mode, Scope, Strength};
@@ -52,18 +52,12 @@ impl super::Action for Commands {
         self.0
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let start = |&node: &NodeId| {
             FaultTask::begin(|end| run(Arc::clone(testbed), self.0.name, node, end))
         };
-        Ok(Box::new(TaskFault {
-            what: format!("{self} {}", selected.nodes_in_words),
-            tasks: selected.nodes.iter().map(start).collect(),
-        }))
+        let what = format!("{self} {}", selected.nodes_in_words);
+        Ok(of_tasks(what, selected.nodes.iter().map(start).collect()))
     }
 }
 

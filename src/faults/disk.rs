@@ -7,15 +7,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use rand::Rng;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength};
 use crate::duration;
 use crate::link::units::Share;
+use crate::names::counted;
 use crate::node::NodeId;
 use crate::trouble::DiskFault;
 
@@ -93,52 +93,31 @@ impl Action for DiskAction {
         &FAMILY
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let mut before = Vec::new();
         for &node in &selected.nodes {
             before.push((node, testbed.trouble_disk(node, Some(self.0))?));
         }
-        Ok(Box::new(ActiveFault {
-            testbed: Arc::clone(testbed),
-            what: format!("{self} {}", selected.nodes_in_words),
-            before,
-        }))
+        let what = format!("{self} {}", selected.nodes_in_words);
+        Ok(active(what, heal(Arc::clone(testbed), before)))
     }
 }
 
-struct ActiveFault {
-    testbed: Arc<dyn Testbed>,
-    what: String,
-    /// For each node, the number of file operations that earlier faults had already hit.
-    before: Vec<(NodeId, u64)>,
-}
-
-impl Injected for ActiveFault {
-    fn what(&self) -> String {
-        self.what.clone()
+/// `before` holds, for each node, the number of file operations that earlier faults had hit.
+async fn heal(testbed: Arc<dyn Testbed>, before: Vec<(NodeId, u64)>) -> Evidence {
+    let mut hit = 0;
+    for (node, before) in before {
+        match testbed.trouble_disk(node, None) {
+            Ok(after) => hit += after - before,
+            Err(reason) => return Evidence::Indeterminate { reason },
+        }
+        if let Err(error) = testbed.start(node) {
+            tracing::warn!("{error}");
+        }
     }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            let mut hit = 0;
-            for (node, before) in &self.before {
-                match self.testbed.trouble_disk(*node, None) {
-                    Ok(after) => hit += after - before,
-                    Err(reason) => return Evidence::Indeterminate { reason },
-                }
-                if let Err(error) = self.testbed.start(*node) {
-                    tracing::warn!("{error}");
-                }
-            }
-            match hit {
-                0 => Evidence::indeterminate("no file operation hit the fault"),
-                1 => Evidence::installed("1 file operation hit the fault".to_owned()),
-                hit => Evidence::installed(format!("{hit} file operations hit the fault")),
-            }
-        })
+    if hit == 0 {
+        return Evidence::indeterminate("no file operation hit the fault");
     }
+    let hit = counted(hit as usize, "file operation");
+    Evidence::installed(format!("{hit} hit the fault"))
 }

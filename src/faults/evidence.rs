@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::node::NodeId;
 
+/// An active fault, or the reason why the fault could not be injected.
+pub type Injection = Result<Box<dyn Injected>, String>;
+
 pub trait Injected: Send {
     /// Describes the fault, with roles such as "leader" resolved to nodes.
     fn what(&self) -> String;
@@ -16,6 +19,30 @@ pub trait Injected: Send {
 
     /// Heals the fault and reports its observed effect.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence>;
+}
+
+/// An active fault that stops no node. `heal` does not start until the fault ends.
+pub(super) fn active(
+    what: String,
+    heal: impl Future<Output = Evidence> + Send + 'static,
+) -> Box<dyn Injected> {
+    let heal = Box::pin(heal);
+    Box::new(Active { what, heal })
+}
+
+struct Active {
+    what: String,
+    heal: BoxFuture<'static, Evidence>,
+}
+
+impl Injected for Active {
+    fn what(&self) -> String {
+        self.what.clone()
+    }
+
+    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
+        self.heal
+    }
 }
 
 /// Whether a fault took effect.

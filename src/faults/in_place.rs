@@ -1,8 +1,6 @@
 //! Tracks the faults that are active at a point in a plan, so that the planner schedules only
 //! faults that can be injected.
 
-use std::collections::BTreeSet;
-
 use super::whom::NodeSelector;
 use super::{Fault, Outage};
 use crate::link::{Link, largest_side};
@@ -54,7 +52,7 @@ impl InPlace {
 
     /// The nodes that are still running. Ignores faults that select their nodes by role.
     pub fn running(&self) -> Vec<NodeId> {
-        let stopped: BTreeSet<NodeId> = self
+        let stopped: Vec<NodeId> = self
             .selected(Outage::Nodes)
             .flat_map(NodeSelector::named)
             .collect();
@@ -90,7 +88,7 @@ impl InPlace {
         let links = self
             .selected(Outage::Links)
             .map(|selector| selector.links(self.nodes));
-        let cut: BTreeSet<Link> = links.flatten().collect();
+        let cut: Vec<Link> = links.flatten().collect();
         let whole = move |from, to| !cut.contains(&Link { from, to });
         move |a, b| whole(a, b) && whole(b, a)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injected, Injection};
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
@@ -20,10 +20,7 @@ pub const FAMILY: Family = Family {
 };
 
 /// Fails if all selected nodes are already down.
-fn inject(
-    testbed: &Arc<dyn Testbed>,
-    selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
+fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     let kill = |node| testbed.kill(node);
     Ok(Box::new(Down::bring(FAMILY.name, testbed, selected, kill)?))
 }

@@ -5,10 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Outage};
@@ -16,6 +15,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 use crate::link::impositions::Imposed;
+use crate::names::counted;
 
 /// Conditions imposed on links.
 #[derive(Debug)]
@@ -101,11 +101,7 @@ impl Action for LinkFault {
         })
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let mut links = selected.links.clone();
         links.sort();
         links.dedup();
@@ -117,74 +113,25 @@ impl Action for LinkFault {
         }
         let before = links.iter().map(|link| testbed.counters(*link)).collect();
         let imposed = testbed.impose(&links, &self.conditions)?;
-        Ok(Box::new(ActiveFault {
+        let fault = ActiveFault {
             testbed: Arc::clone(testbed),
             imposed,
-            what: format!("{self} {}", selected.links_in_words),
             effect: self.effect,
             links,
             before,
-        }))
+        };
+        let what = format!("{self} {}", selected.links_in_words);
+        Ok(active(what, fault.heal()))
     }
 }
 
 struct ActiveFault {
     testbed: Arc<dyn Testbed>,
     imposed: Imposed,
-    what: String,
     effect: &'static Effect,
     links: Vec<Link>,
     /// Each link's counters when the fault started.
     before: Vec<LinkCounters>,
-}
-
-impl Injected for ActiveFault {
-    fn what(&self) -> String {
-        self.what.clone()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            let Effect {
-                affected,
-                describe,
-                spares_none,
-            } = self.effect;
-            let node_traffic: LinkCounters = self.counted().into_iter().sum();
-            // Send probes if the nodes sent nothing over these links. For example, in a bridge
-            // partition, the cut links stay idle if the bridge node is the leader.
-            let probed = if affected(&node_traffic) == 0 && *spares_none {
-                self.probe().await
-            } else {
-                Ok(())
-            };
-            let counted = self.counted();
-            self.testbed.lift(self.imposed);
-            let all = self.links.len();
-            let links = counted.iter().filter(|link| affected(link) > 0).count();
-            let sum: LinkCounters = counted.into_iter().sum();
-            let (packets, how) = (affected(&sum), describe(&sum));
-            if affected(&node_traffic) > 0 {
-                let of_all =
-                    if *spares_none { String::new() } else { format!("of {} ", sum.packets) };
-                let observed =
-                    format!("{packets} {of_all}packets {how}, on {links} of {all} links");
-                return Evidence::Installed { observed };
-            }
-            match probed {
-                Ok(()) if links == all => Evidence::installed(format!(
-                    "probes {how} on all {all} links (the nodes sent no traffic on them)"
-                )),
-                Ok(()) => Evidence::indeterminate(format!(
-                    "{packets} of {} packets on {all} links were {how}",
-                    sum.packets
-                )),
-                Err(error) => Evidence::indeterminate(format!(
-                    "the nodes used none of the {all} links, and {error}"
-                )),
-            }
-        })
-    }
 }
 
 /// How long to wait for probes to be counted. This normally takes microseconds.
@@ -192,8 +139,40 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 const PROBE_POLL: Duration = Duration::from_millis(2);
 
 impl ActiveFault {
+    async fn heal(self) -> Evidence {
+        let (affected, spares_none) = (self.effect.affected, self.effect.spares_none);
+        let node_traffic: LinkCounters = self.counters().into_iter().sum();
+        // Send probes if the nodes sent nothing over these links. For example, in a bridge
+        // partition, the cut links stay idle if the bridge node is the leader.
+        let needs_probes = affected(&node_traffic) == 0 && spares_none;
+        let probed = if needs_probes { self.probe().await } else { Ok(()) };
+        let counters = self.counters();
+        self.testbed.lift(self.imposed);
+        let all = counted(self.links.len(), "link");
+        let links = counters.iter().filter(|link| affected(link) > 0).count();
+        let sum: LinkCounters = counters.into_iter().sum();
+        let (packets, how) = (affected(&sum), (self.effect.describe)(&sum));
+        let share = format!("{packets} of {}", counted(sum.packets as usize, "packet"));
+        if affected(&node_traffic) > 0 {
+            let packets = if spares_none { counted(packets as usize, "packet") } else { share };
+            return Evidence::installed(format!("{packets} {how}, on {links} of {all}"));
+        }
+        match probed {
+            Ok(()) if links == 1 && self.links.len() == 1 => Evidence::installed(format!(
+                "probe {how} on the only link (the nodes sent no traffic on it)"
+            )),
+            Ok(()) if links == self.links.len() => Evidence::installed(format!(
+                "probes {how} on all {all} (the nodes sent no traffic on them)"
+            )),
+            Ok(()) => Evidence::indeterminate(format!("{share} on {all} were {how}")),
+            Err(error) => {
+                Evidence::indeterminate(format!("the nodes used none of the {all}, and {error}"))
+            }
+        }
+    }
+
     /// Each link's counters since the fault started.
-    fn counted(&self) -> Vec<LinkCounters> {
+    fn counters(&self) -> Vec<LinkCounters> {
         let links = self.links.iter().zip(&self.before);
         let since = links.map(|(link, before)| self.testbed.counters(*link).since(before));
         since.collect()
@@ -204,8 +183,8 @@ impl ActiveFault {
         let sent = self.testbed.probe(&self.links);
         sent.map_err(|error| format!("probes could not be sent: {error}"))?;
         let start = Instant::now();
-        let met = |link: &LinkCounters| (self.effect.affected)(link) > 0;
-        while !self.counted().iter().all(met) && start.elapsed() < PROBE_TIMEOUT {
+        let is_hit = |link: &LinkCounters| (self.effect.affected)(link) > 0;
+        while !self.counters().iter().all(is_hit) && start.elapsed() < PROBE_TIMEOUT {
             sleep(PROBE_POLL).await;
         }
         Ok(())

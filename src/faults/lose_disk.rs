@@ -6,13 +6,11 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
-
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::testbed::{Contents, Testbed};
 use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
-use crate::node::{NodeId, names};
+use crate::node::names;
 
 pub const FAMILY: Family = Family {
     name: "lose-disk",
@@ -24,45 +22,23 @@ pub const FAMILY: Family = Family {
 };
 
 /// Wipes the selected nodes that are up. Fails if all are down.
-fn inject(
-    testbed: &Arc<dyn Testbed>,
-    selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
-    let mut lost = Lost {
-        nodes: Vec::new(),
-        contents: Contents::default(),
-    };
+fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
+    let (mut nodes, mut lost) = (Vec::new(), Contents::default());
     for &node in &selected.nodes {
         if testbed.kill(node)?.is_none() {
             continue;
         }
-        lost.contents += testbed.empty_disk(node)?;
+        lost += testbed.empty_disk(node)?;
         testbed.start(node)?;
-        lost.nodes.push(node);
+        nodes.push(node);
     }
-    if lost.nodes.is_empty() {
-        Err(format!("{} already down", selected.nodes_in_words))
-    } else {
-        Ok(Box::new(lost))
+    if nodes.is_empty() {
+        return Err(format!("{} already down", selected.nodes_in_words));
     }
-}
-
-struct Lost {
-    nodes: Vec<NodeId>,
-    contents: Contents,
-}
-
-impl Injected for Lost {
-    fn what(&self) -> String {
-        format!("{} {}", FAMILY.name, names(&self.nodes))
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            match self.contents {
-                Contents { bytes: 0, .. } => Evidence::indeterminate("the disk was already empty"),
-                contents => Evidence::installed(format!("{contents} lost")),
-            }
-        })
-    }
+    let evidence = match lost.bytes {
+        0 => Evidence::indeterminate("the disk was already empty"),
+        _ => Evidence::installed(format!("{lost} lost")),
+    };
+    let what = format!("{} {}", FAMILY.name, names(&nodes));
+    Ok(active(what, async { evidence }))
 }

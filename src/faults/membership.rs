@@ -4,18 +4,17 @@
 //! [`lose_disk`](super::lose_disk) differs in that it wipes a member without notifying the other
 //! nodes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::evidence::{Evidence, Injected};
-use super::task::{FaultEnd, FaultTask, TaskFault};
+use super::evidence::{Evidence, Injection};
+use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{StartMode, Testbed};
 use super::whom::SelectedNodes;
-use super::{Family, Fault, Mode, Outage, Scope, aside};
+use super::{Family, Fault, Mode, Outage, Scope, blocking};
 use crate::node::NodeId;
 
 pub const REPLACE: Family = Family {
@@ -57,7 +56,7 @@ fn inject<F: Future<Output = Changes> + Send + 'static>(
     testbed: &Arc<dyn Testbed>,
     selected: &SelectedNodes,
     change: fn(Arc<dyn Testbed>, Vec<NodeId>, FaultEnd) -> F,
-) -> Result<Box<dyn Injected>, String> {
+) -> Injection {
     let (testbed, nodes) = (Arc::clone(testbed), selected.nodes.clone());
     let task = FaultTask::begin(|end| async move {
         let _turn = match testbed.membership_lock() {
@@ -73,16 +72,13 @@ fn inject<F: Future<Output = Changes> + Send + 'static>(
         }
     });
     let what = format!("{name} {}", selected.nodes_in_words);
-    Ok(Box::new(TaskFault {
-        what,
-        tasks: vec![task],
-    }))
+    Ok(of_tasks(what, vec![task]))
 }
 
 async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, _: FaultEnd) -> Changes {
     let mut changes = Vec::new();
     for node in nodes {
-        if let Some(killed) = aside(|| testbed.kill(node))? {
+        if let Some(killed) = blocking(|| testbed.kill(node))? {
             changes.push(format!("{killed} {}", join_one(&*testbed, node).await?));
         }
     }
@@ -115,7 +111,10 @@ async fn grow(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, end: FaultEnd) -> C
 /// the final reads.
 pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
     let growing = faults.filter(|fault| fault.family() == GROW.name);
-    Vec::from_iter(growing.flat_map(Fault::nodes).collect::<BTreeSet<_>>())
+    let mut nodes: Vec<NodeId> = growing.flat_map(Fault::nodes).collect();
+    nodes.sort();
+    nodes.dedup();
+    nodes
 }
 
 /// Removes running members, then kills them.
@@ -123,7 +122,7 @@ pub async fn leave(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
     let mut changes = Vec::new();
     for &node in nodes {
         let removed = retry(testbed, || testbed.remove_member(node)).await;
-        aside(|| testbed.kill(node))?;
+        blocking(|| testbed.kill(node))?;
         changes.push(removed?);
     }
     Ok(changes)
@@ -133,7 +132,7 @@ pub async fn leave(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
 pub async fn join(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
     let mut changes = Vec::new();
     for &node in nodes {
-        aside(|| testbed.kill(node))?;
+        blocking(|| testbed.kill(node))?;
         changes.push(
             join_one(testbed, node)
                 .await

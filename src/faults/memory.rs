@@ -5,9 +5,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
-
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
@@ -24,10 +22,7 @@ pub const FAMILY: Family = Family {
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-fn inject(
-    testbed: &Arc<dyn Testbed>,
-    selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
+fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     let mut limits = Vec::new();
     for &node in &selected.nodes {
         limits.push((node, testbed.refuse_memory(node, true)?));
@@ -35,48 +30,26 @@ fn inject(
     if limits.iter().all(|(_, bytes)| *bytes == 0) {
         return Err(format!("{} already down", selected.nodes_in_words));
     }
-    Ok(Box::new(MemoryLimited {
-        testbed: Arc::clone(testbed),
-        what: format!("{} {}", FAMILY.name, selected.nodes_in_words),
-        limits,
-    }))
+    let what = format!("{} {}", FAMILY.name, selected.nodes_in_words);
+    Ok(active(what, heal(Arc::clone(testbed), limits)))
 }
 
-struct MemoryLimited {
-    testbed: Arc<dyn Testbed>,
-    what: String,
-    /// Each node's memory limit in bytes.
-    limits: Vec<(NodeId, u64)>,
-}
-
-impl Injected for MemoryLimited {
-    fn what(&self) -> String {
-        self.what.clone()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move { self.allow() })
-    }
-}
-
-impl MemoryLimited {
-    /// Removes the limits and restarts nodes that exited.
-    fn allow(self) -> Evidence {
-        let mut observed = Vec::new();
-        for (node, limit) in self.limits {
-            let result = match self.testbed.refuse_memory(node, false) {
-                Ok(0) => "exited".to_owned(),
-                Ok(used) => format!("used {:.1} MiB at the end", used as f64 / MIB),
-                Err(reason) => return Evidence::Indeterminate { reason },
-            };
-            observed.push(format!(
-                "{node} was limited to {:.1} MiB and {result}",
-                limit as f64 / MIB
-            ));
-            if let Err(error) = self.testbed.start(node) {
-                tracing::warn!("{error}");
-            }
+/// Removes each node's limit, given in bytes, and restarts nodes that exited.
+async fn heal(testbed: Arc<dyn Testbed>, limits: Vec<(NodeId, u64)>) -> Evidence {
+    let mut observed = Vec::new();
+    for (node, limit) in limits {
+        let result = match testbed.refuse_memory(node, false) {
+            Ok(0) => "exited".to_owned(),
+            Ok(used) => format!("used {:.1} MiB at the end", used as f64 / MIB),
+            Err(reason) => return Evidence::Indeterminate { reason },
+        };
+        observed.push(format!(
+            "{node} was limited to {:.1} MiB and {result}",
+            limit as f64 / MIB
+        ));
+        if let Err(error) = testbed.start(node) {
+            tracing::warn!("{error}");
         }
-        Evidence::installed(observed.join("; "))
     }
+    Evidence::installed(observed.join("; "))
 }

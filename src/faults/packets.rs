@@ -11,13 +11,20 @@ use super::{Family, Mode, Scope, Strength};
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 
-/// The default link choices. None of them requires an active partition.
-const USUAL: &[&str] = &["all", "one", "halves", "leader", "one-way"];
+/// What the families in this module have in common.
+const LINK_FAULT: Family = Family {
+    name: "",
+    about: "",
+    strikes: Scope::Links,
+    modes: &[],
+    bearable: true,
+    // None of these choices requires an active partition.
+    usual: &["all", "one", "halves", "leader", "one-way"],
+};
 
 pub const DELAY: Family = Family {
     name: "delay",
     about: "delay packets, with optional jitter",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| {
             let ms = log_uniform(rng, 2..500);
@@ -32,14 +39,12 @@ pub const DELAY: Family = Family {
             spares_none: true,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const LOSS: Family = Family {
     name: "loss",
     about: "drop random packets, singly or in bursts",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| match rng.random_range(1..=5) {
             1 => percent(rng, 5..30),
@@ -51,14 +56,12 @@ pub const LOSS: Family = Family {
             spares_none: false,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const DUPLICATE: Family = Family {
     name: "duplicate",
     about: "deliver some packets twice",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
@@ -67,14 +70,12 @@ pub const DUPLICATE: Family = Family {
             spares_none: false,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const REORDER: Family = Family {
     name: "reorder",
     about: "swap some packets with the next packet",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..50),
         effect: Effect {
@@ -83,14 +84,12 @@ pub const REORDER: Family = Family {
             spares_none: false,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const CORRUPT: Family = Family {
     name: "corrupt",
     about: "flip a bit in some packets; the receiver's checksum detects it",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 5..20),
         effect: Effect {
@@ -99,14 +98,12 @@ pub const CORRUPT: Family = Family {
             spares_none: false,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const TAMPER: Family = Family {
     name: "tamper",
     about: "flip a bit in some packets and fix the checksum, so the target gets bad data",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
         effect: Effect {
@@ -116,13 +113,12 @@ pub const TAMPER: Family = Family {
         },
     })],
     bearable: false,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const RATE: Family = Family {
     name: "rate",
     about: "limit bandwidth and queue the excess packets",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| format!("{}kbit", log_uniform(rng, 64..10_000)),
         effect: Effect {
@@ -134,14 +130,12 @@ pub const RATE: Family = Family {
             spares_none: true,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const MTU: Family = Family {
     name: "mtu",
     about: "silently drop packets above a given size",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| rng.random_range(200..1400).to_string(),
         effect: Effect {
@@ -150,14 +144,12 @@ pub const MTU: Family = Family {
             spares_none: false,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const RESET: Family = Family {
     name: "reset",
     about: "replace some packets with TCP resets",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::OfPackets {
         draw: |rng| percent(rng, 3..10),
         effect: Effect {
@@ -166,14 +158,12 @@ pub const RESET: Family = Family {
             spares_none: false,
         },
     })],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 pub const HOLD: Family = Family {
     name: "hold",
     about: "hold all packets, then deliver them when the fault ends",
-    strikes: Scope::Links,
     modes: &[Mode::unnamed(Strength::Only(|| {
         let conditions = Conditions {
             hold: true,
@@ -181,8 +171,7 @@ pub const HOLD: Family = Family {
         };
         Arc::new(LinkFault::new(&HOLD, "", conditions, &HELD))
     }))],
-    bearable: true,
-    usual: USUAL,
+    ..LINK_FAULT
 };
 
 const HELD: Effect = Effect {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injected, Injection};
 use super::testbed::{Pause as Stopped, Testbed};
 use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
@@ -20,10 +20,7 @@ pub const FAMILY: Family = Family {
 };
 
 /// Pauses the selected nodes. Fails if none is running.
-fn inject(
-    testbed: &Arc<dyn Testbed>,
-    selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
+fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     let mut paused = Paused {
         testbed: Arc::clone(testbed),
         nodes: Vec::new(),

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::evidence::Injected;
+use super::evidence::Injection;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
 use super::{Action, Family, Outage};
 
 /// The signature of [`Action::inject`].
-pub type Inject = fn(&Arc<dyn Testbed>, &SelectedNodes) -> Result<Box<dyn Injected>, String>;
+pub type Inject = fn(&Arc<dyn Testbed>, &SelectedNodes) -> Injection;
 
 /// An action without parameters. Displays as its family's name.
 #[derive(Debug)]
@@ -44,11 +44,7 @@ impl Action for Plain {
         self.outage
     }
 
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         (self.inject)(testbed, selected)
     }
 }

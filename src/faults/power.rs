@@ -1,13 +1,13 @@
 //! Power cuts: kills a node and discards its unsynced writes. After a plain kill, those writes
 //! would survive in the kernel's page cache.
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use rand::Rng;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection};
 use super::kill::Down;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
@@ -86,16 +86,12 @@ impl Action for Cut {
     }
 
     /// Cuts power to the selected nodes. Fails if all are already down.
-    fn inject(
-        &self,
-        testbed: &Arc<dyn Testbed>,
-        selected: &SelectedNodes,
-    ) -> Result<Box<dyn Injected>, String> {
-        let forgot = AtomicBool::new(false);
+    fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
+        let forgot = Cell::new(false);
         let cut = |node| {
             let cut = testbed.cut_power(node, self.tear)?;
             Ok(cut.map(|cut| {
-                forgot.fetch_or(cut.forgot, Ordering::Relaxed);
+                forgot.set(forgot.get() || cut.forgot);
                 cut.observed
             }))
         };

@@ -158,9 +158,8 @@ impl Request {
         let Members { nodes, leaderless } = members;
         let mut choices: Vec<&'static NodeChoice> = match &self.on {
             None if self.is_of(&GROW) && nodes > 1 => {
-                return Ok(vec![Asked::Named(NodeSelector::Nodes(vec![NodeId(
-                    nodes - 1,
-                )]))]);
+                let last = NodeSelector::Nodes(vec![NodeId(nodes - 1)]);
+                return Ok(vec![Asked::Named(last)]);
             }
             None | Some(Asked::Choice(_)) if self.is_of(&GROW) => {
                 return Err(
@@ -305,11 +304,9 @@ impl Request {
             strength = strength.or(given);
         }
         let mut request = Request {
-            family,
             mode: mode.map(|(mode, _)| mode),
-            action: None,
-            on: None,
             duration: default.duration,
+            ..Request::of(family)
         };
         if let Some(strength) = strength {
             request.action = Some(request.read(strength)?);
@@ -333,15 +330,11 @@ fn with_strength(word: &str) -> (&str, Option<&str>) {
 }
 
 fn named_request(name: &str, custom: &[Request]) -> Result<Request, String> {
-    let known = || {
-        FAMILIES
-            .iter()
-            .copied()
-            .map(Request::of)
-            .chain(custom.iter().cloned())
-    };
-    let found = known().find(|request| same(name, request.family()));
-    found.ok_or_else(|| names::missing("nemesis", name, known().map(|request| request.family())))
+    let built_in = FAMILIES.iter().copied().map(Request::of);
+    let known: Vec<Request> = built_in.chain(custom.iter().cloned()).collect();
+    let found = known.iter().find(|request| same(name, request.family()));
+    let missing = || names::missing("nemesis", name, known.iter().map(Request::family));
+    found.cloned().ok_or_else(missing)
 }
 
 impl Request {
@@ -367,24 +360,20 @@ impl Request {
             let links = links.collect::<Result<_, _>>()?;
             return Ok(Asked::Named(NodeSelector::Links(links)));
         }
-        let nodes: Result<Vec<_>, _> = selector
-            .split('+')
-            .map(|node| node.trim().parse())
-            .collect();
-        nodes
-            .map(|nodes| Asked::Named(NodeSelector::Nodes(nodes)))
-            .map_err(|_| {
-                let family = self.family.name;
-                let modes = self.family.modes.iter().map(|mode| mode.name);
-                let choices = CHOICES.iter().filter(|choice| choice.suits(scope));
-                let known = modes.chain(choices.map(|choice| choice.name));
-                let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
-                let known = known.join(", ");
-                format!(
-                    "{family} has no mode or selector named {selector:?}; use one of {known}, \
-                     or nodes such as n1+n3"
-                )
-            })
+        let nodes = selector.split('+').map(|node| node.trim().parse());
+        if let Ok(nodes) = nodes.collect() {
+            return Ok(Asked::Named(NodeSelector::Nodes(nodes)));
+        }
+        let family = self.family.name;
+        let modes = self.family.modes.iter().map(|mode| mode.name);
+        let choices = CHOICES.iter().filter(|choice| choice.suits(scope));
+        let known = modes.chain(choices.map(|choice| choice.name));
+        let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
+        let known = known.join(", ");
+        Err(format!(
+            "{family} has no mode or selector named {selector:?}; use one of {known}, \
+             or nodes such as n1+n3"
+        ))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::evidence::Injected;
+use super::evidence::Injection;
 use super::kill::Down;
 use super::testbed::Testbed;
 use super::whom::SelectedNodes;
@@ -18,10 +18,7 @@ pub const FAMILY: Family = Family {
 };
 
 /// Fails if all selected nodes are already down.
-fn inject(
-    testbed: &Arc<dyn Testbed>,
-    selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
+fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     let stop = |node| testbed.stop(node);
     Ok(Box::new(Down::bring(FAMILY.name, testbed, selected, stop)?))
 }

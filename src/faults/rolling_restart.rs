@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
 use tokio::task::JoinHandle;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::testbed::{StartMode, Testbed};
 use super::whom::SelectedNodes;
-use super::{Family, Mode, Outage, Scope, aside};
+use super::{Family, Mode, Outage, Scope, blocking};
 use crate::node::NodeId;
 
 pub const FAMILY: Family = Family {
@@ -20,42 +19,21 @@ pub const FAMILY: Family = Family {
     usual: &["all"],
 };
 
-fn inject(
-    testbed: &Arc<dyn Testbed>,
-    selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
-    Ok(Box::new(Restarting {
-        what: format!("{} {}", FAMILY.name, selected.nodes_in_words),
-        rolling: Rolling::begin(testbed, &selected.nodes, StartMode::Usual),
+fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
+    let what = format!("{} {}", FAMILY.name, selected.nodes_in_words);
+    let rolling = Rolling::begin(testbed, &selected.nodes, StartMode::Usual);
+    Ok(active(what, async {
+        let observed = rolling.end().await;
+        observed.map_or_else(Evidence::indeterminate, Evidence::installed)
     }))
-}
-
-struct Restarting {
-    what: String,
-    rolling: Rolling,
-}
-
-impl Injected for Restarting {
-    fn what(&self) -> String {
-        self.what.clone()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            match self.rolling.end().await {
-                Ok(observed) => Evidence::Installed { observed },
-                Err(reason) => Evidence::Indeterminate { reason },
-            }
-        })
-    }
 }
 
 /// A rolling restart in progress.
 pub struct Rolling(JoinHandle<Result<String, String>>);
 
 impl Rolling {
-    pub fn begin(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], manner: StartMode) -> Rolling {
-        let rolling = roll(Arc::clone(testbed), nodes.to_vec(), manner);
+    pub fn begin(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], mode: StartMode) -> Rolling {
+        let rolling = roll(Arc::clone(testbed), nodes.to_vec(), mode);
         Rolling(tokio::spawn(rolling))
     }
 
@@ -71,18 +49,18 @@ impl Rolling {
 async fn roll(
     testbed: Arc<dyn Testbed>,
     nodes: Vec<NodeId>,
-    manner: StartMode,
+    mode: StartMode,
 ) -> Result<String, String> {
     let mut observed = Vec::new();
     for node in nodes {
         let before = testbed.commands(node)?;
-        let Some(ended) = aside(|| testbed.stop(node))? else {
+        let Some(ended) = blocking(|| testbed.stop(node))? else {
             continue;
         };
-        testbed.start_as(node, manner)?;
+        testbed.start_as(node, mode)?;
         testbed.until_serves(node).await?;
         let now = testbed.commands(node)?;
-        observed.push(match (changed(&before, &now), manner) {
+        observed.push(match (changed(&before, &now), mode) {
             ([], StartMode::Usual) => ended,
             ([], _) => return Err(format!("the command line of {node} did not change")),
             (new, _) => format!("{ended}, then restarted with {}", new.join(" ")),

@@ -2,14 +2,11 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
-
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injection, active};
 use super::rolling_restart::Rolling;
 use super::testbed::{StartMode, Testbed};
 use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
-use crate::node::NodeId;
 
 pub const UPGRADE: Family = Family {
     name: "upgrade",
@@ -33,44 +30,22 @@ pub const CONFIG_DRIFT: Family = Family {
     usual: &["one", "leader"],
 };
 
+/// Healing restores the nodes and reports how the fault changed their command lines. The evidence
+/// is indeterminate if the nodes cannot be restored.
 fn inject(
     family: &Family,
-    manner: StartMode,
+    mode: StartMode,
     testbed: &Arc<dyn Testbed>,
     selected: &SelectedNodes,
-) -> Result<Box<dyn Injected>, String> {
-    Ok(Box::new(RestartedWith {
-        testbed: Arc::clone(testbed),
-        nodes: selected.nodes.clone(),
-        what: format!("{} {}", family.name, selected.nodes_in_words),
-        rollout: Rolling::begin(testbed, &selected.nodes, manner),
+) -> Injection {
+    let what = format!("{} {}", family.name, selected.nodes_in_words);
+    let (testbed, nodes) = (Arc::clone(testbed), selected.nodes.clone());
+    let rollout = Rolling::begin(&testbed, &nodes, mode);
+    Ok(active(what, async move {
+        let rollout = rollout.end().await;
+        let rollback = Rolling::begin(&testbed, &nodes, StartMode::Usual);
+        let rollback = rollback.end().await;
+        let observed = rollout.and_then(|observed| rollback.map(|_| observed));
+        observed.map_or_else(Evidence::indeterminate, Evidence::installed)
     }))
-}
-
-struct RestartedWith {
-    testbed: Arc<dyn Testbed>,
-    nodes: Vec<NodeId>,
-    what: String,
-    rollout: Rolling,
-}
-
-impl Injected for RestartedWith {
-    fn what(&self) -> String {
-        self.what.clone()
-    }
-
-    /// Restores the nodes and reports how the fault changed their command lines. The evidence is
-    /// indeterminate if the nodes cannot be restored.
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            let rollout = self.rollout.end().await;
-            let back = Rolling::begin(&self.testbed, &self.nodes, StartMode::Usual)
-                .end()
-                .await;
-            match rollout.and_then(|observed| back.map(|_| observed)) {
-                Ok(observed) => Evidence::Installed { observed },
-                Err(reason) => Evidence::Indeterminate { reason },
-            }
-        })
-    }
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{FutureExt, join_all};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::evidence::{Evidence, Injected};
+use super::evidence::{Evidence, Injected, active};
 
 pub struct FaultTask<T> {
     /// Dropping this sender tells the task that the fault has ended.
@@ -21,7 +21,7 @@ impl<T: Send + 'static> FaultTask<T> {
         F: Future<Output = T> + Send + 'static,
     {
         let (lasts, ended) = oneshot::channel();
-        let task = tokio::spawn(work(FaultEnd(ended)));
+        let task = tokio::spawn(work(FaultEnd(ended)).boxed());
         FaultTask { lasts, task }
     }
 
@@ -48,38 +48,19 @@ impl FaultEnd {
 }
 
 /// A fault that runs as background tasks. Each task undoes its own changes when the fault ends.
-pub(super) struct TaskFault {
-    pub what: String,
-    pub tasks: Vec<FaultTask<Evidence>>,
-}
-
-impl Injected for TaskFault {
-    fn what(&self) -> String {
-        self.what.clone()
-    }
-
-    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
-        Box::pin(async move {
-            let all = join_all(self.tasks.into_iter().map(FaultTask::end)).await;
-            let all: Vec<Evidence> = all.into_iter().flatten().collect();
-            let reason = all
-                .iter()
-                .map(Evidence::reason)
-                .collect::<Vec<_>>()
-                .join("; ");
-            if all
-                .iter()
-                .any(|one| matches!(one, Evidence::Unhealed { .. }))
-            {
-                Evidence::Unhealed { reason }
-            } else if all
-                .iter()
-                .any(|one| matches!(one, Evidence::Installed { .. }))
-            {
-                Evidence::installed(reason)
-            } else {
-                Evidence::indeterminate(reason)
-            }
-        })
-    }
+pub(super) fn of_tasks(what: String, tasks: Vec<FaultTask<Evidence>>) -> Box<dyn Injected> {
+    active(what, async {
+        let all = join_all(tasks.into_iter().map(FaultTask::end)).await;
+        let all: Vec<Evidence> = all.into_iter().flatten().collect();
+        let reason = Vec::from_iter(all.iter().map(Evidence::reason)).join("; ");
+        let is_unhealed = |one: &Evidence| matches!(one, Evidence::Unhealed { .. });
+        let is_installed = |one: &Evidence| matches!(one, Evidence::Installed { .. });
+        if all.iter().any(is_unhealed) {
+            Evidence::Unhealed { reason }
+        } else if all.iter().any(is_installed) {
+            Evidence::installed(reason)
+        } else {
+            Evidence::indeterminate(reason)
+        }
+    })
 }

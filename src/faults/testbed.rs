@@ -14,13 +14,20 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 use crate::link::impositions::Imposed;
+use crate::names::counted;
 use crate::node::NodeId;
 use crate::skew::Skew;
 use crate::trouble::DiskFault;
 
-/// A real or simulated cluster that faults can be injected into.
+/// A real or simulated cluster that faults can be injected into. By default, optional actions fail
+/// with [`Self::unsupported`].
 pub trait Testbed: Send + Sync {
     fn nodes(&self) -> usize;
+
+    /// The error for a kind of fault that this cluster does not support.
+    fn unsupported(&self, faults: &str) -> String {
+        format!("this cluster does not support {faults}")
+    }
 
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>>;
 
@@ -33,10 +40,12 @@ pub trait Testbed: Send + Sync {
     /// Runs the target's hooks, which model how operators react when a fault starts or ends.
     fn hooks<'a>(
         &'a self,
-        moment: Moment,
-        family: &'a str,
-        selected: &'a [NodeId],
-    ) -> BoxFuture<'a, Result<(), String>>;
+        _moment: Moment,
+        _family: &'a str,
+        _selected: &'a [NodeId],
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Whether each client talks only to its own node. If so, stopping a node blocks its clients.
     fn clients_keep_to_their_node(&self) -> bool;
@@ -55,28 +64,38 @@ pub trait Testbed: Send + Sync {
     fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
 
     /// The node's data directory. Fails if the node has no real files.
-    fn data(&self, node: NodeId) -> Result<PathBuf, String>;
+    fn data(&self, _node: NodeId) -> Result<PathBuf, String> {
+        Err(self.unsupported("disk faults"))
+    }
 
     /// Wipes the disk of a node that is down. Returns how much was deleted.
-    fn empty_disk(&self, node: NodeId) -> Result<Contents, String>;
+    fn empty_disk(&self, _node: NodeId) -> Result<Contents, String> {
+        Err(self.unsupported("disk faults"))
+    }
 
     /// Kills the node and discards its unsynced writes. If a `tear` seed is given, a random subset
     /// of the writes survives. Returns `None` if the node was down. Requires a virtual disk.
-    fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String>;
+    fn cut_power(&self, _node: NodeId, _tear: Option<u64>) -> Result<Option<PowerCut>, String> {
+        Err(self.unsupported("power cuts"))
+    }
 
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Requires a virtual disk.
-    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;
+    fn trouble_disk(&self, _node: NodeId, _trouble: Option<DiskFault>) -> Result<u64, String> {
+        Err(self.unsupported("disk faults"))
+    }
 
     /// Starts the node's stopped processes. The node keeps its existing disk.
     fn start(&self, node: NodeId) -> Result<(), String>;
 
     /// Like [`Self::start`], but first sets the start mode. Later restarts use the same mode.
-    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String>;
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String>;
 
     /// Asks the other nodes to remove a stopped node and re-add it as an empty member. Returns
     /// their response. Fails if they refuse or the target does not support replacement.
-    fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>>;
+    fn replace_member(&self, _node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        Box::pin(async { Err(self.unsupported("replacing members")) })
+    }
 
     /// Asks the other nodes to remove a node from the cluster, and returns their response. The node
     /// may then exit. It is not started again until [`Self::start_as`] is called.
@@ -112,14 +131,20 @@ pub trait Testbed: Send + Sync {
     fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String>;
 
     /// Total CPU time of the node's running processes; zero if the node is down.
-    fn cpu_time(&self, node: NodeId) -> Result<Duration, String>;
+    fn cpu_time(&self, _node: NodeId) -> Result<Duration, String> {
+        Err(self.unsupported("CPU faults"))
+    }
 
     /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
     /// if the node is paused or down.
-    fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String>;
+    fn hold_back(&self, _node: NodeId, _back: bool) -> Result<(), String> {
+        Err(self.unsupported("CPU faults"))
+    }
 
     /// Limits memory to the node's current usage, or removes the limit. Returns the usage in bytes.
-    fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String>;
+    fn refuse_memory(&self, _node: NodeId, _refuse: bool) -> Result<u64, String> {
+        Err(self.unsupported("memory faults"))
+    }
 
     /// Adds conditions to the links. Fails if the network does not support a condition.
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String>;
@@ -132,13 +157,19 @@ pub trait Testbed: Send + Sync {
     fn counters(&self, link: Link) -> LinkCounters;
 
     /// Sets the node's wall clock to the host's time plus `skew`. Requires a fake clock.
-    fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String>;
+    fn set_clock(&self, _node: NodeId, _skew: Skew) -> Result<(), String> {
+        Err(self.unsupported("clock faults"))
+    }
 
     /// Each node's offset from the host's clock, in nanoseconds. Empty if clocks are not faked.
-    fn clocks_ahead(&self) -> Vec<i64>;
+    fn clocks_ahead(&self) -> Vec<i64> {
+        Vec::new()
+    }
 
     /// Reads the wall clock from a process on the node.
-    fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String>;
+    fn read_clock(&self, _node: NodeId) -> Result<ClockSeen, String> {
+        Err(self.unsupported("clock faults"))
+    }
 
     /// Heals every fault, including unplanned crashes. Afterwards, all links work and all nodes are
     /// running. Safe to call at any time.
@@ -194,8 +225,8 @@ impl AddAssign for Contents {
 
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let noun = if self.files == 1 { "file" } else { "files" };
-        write!(f, "{} {noun} ({} bytes)", self.files, self.bytes)
+        let files = counted(self.files as usize, "file");
+        write!(f, "{files} ({})", counted(self.bytes as usize, "byte"))
     }
 }
 

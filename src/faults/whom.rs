@@ -166,14 +166,10 @@ impl NodeSelector {
     }
 
     pub fn as_links(&self) -> String {
-        match self {
-            NodeSelector::Nodes(_)
-            | NodeSelector::Leader
-            | NodeSelector::Followers
-            | NodeSelector::MajoritySide => {
-                format!("between {self} and the other nodes")
-            }
-            _ => self.to_string(),
+        if self.is_role() || matches!(self, NodeSelector::Nodes(_)) {
+            format!("between {self} and the other nodes")
+        } else {
+            self.to_string()
         }
     }
 }

@@ -64,20 +64,24 @@ impl GateRun<'_> {
     /// shrink one run for each new kind of violation. Finally, open-ended cases take turns, running
     /// one seed at a time.
     pub fn carry_out(mut self, cases: &[Case]) -> Result<Summary, String> {
-        let mut met = UnexpectedResults::default();
-        if self.limited(cases, &mut met)? {
-            self.shrink_new(&mut met);
-            self.endless(cases, &mut met)?;
+        let mut unexpected = UnexpectedResults::default();
+        if self.limited(cases, &mut unexpected)? {
+            self.shrink_new(&mut unexpected);
+            self.endless(cases, &mut unexpected)?;
         }
         Ok(Summary::of(cases, &self.records))
     }
 
     /// Runs the cases with a finite seed list. Returns whether to continue.
-    fn limited(&mut self, cases: &[Case], met: &mut UnexpectedResults) -> Result<bool, String> {
+    fn limited(
+        &mut self,
+        cases: &[Case],
+        unexpected: &mut UnexpectedResults,
+    ) -> Result<bool, String> {
         for case in cases.iter().filter(|case| case.seeds.count().is_some()) {
             let mut goes_on = true;
             for seed in case.seeds.iter() {
-                goes_on = self.run(case, seed, met)?.is_some();
+                goes_on = self.run(case, seed, unexpected)?.is_some();
                 if !goes_on {
                     break;
                 }
@@ -94,7 +98,11 @@ impl GateRun<'_> {
         Ok(true)
     }
 
-    fn endless(&mut self, cases: &[Case], met: &mut UnexpectedResults) -> Result<(), String> {
+    fn endless(
+        &mut self,
+        cases: &[Case],
+        unexpected: &mut UnexpectedResults,
+    ) -> Result<(), String> {
         let endless = cases.iter().filter(|case| case.seeds.count().is_none());
         let mut endless: Vec<_> = endless.map(|case| (case, case.seeds.iter())).collect();
         while !endless.is_empty() {
@@ -102,14 +110,15 @@ impl GateRun<'_> {
                 let Some(seed) = seeds.next() else {
                     return Ok(());
                 };
-                let Some(run) = self.run(case, seed, met)? else {
+                let Some(run) = self.run(case, seed, unexpected)? else {
                     return Ok(());
                 };
-                let count = class::kind(&run).map(|kind| met.kinds[&(case.name.clone(), kind)]);
+                let count =
+                    class::kind(&run).map(|kind| unexpected.kinds[&(case.name.clone(), kind)]);
                 if !self.keep && count.is_none_or(|count| count > KEPT_OF_A_KIND_MAX) {
                     self.remove(&run)?;
                 }
-                self.shrink_new(met);
+                self.shrink_new(unexpected);
             }
         }
         Ok(())
@@ -121,7 +130,7 @@ impl GateRun<'_> {
         &mut self,
         case: &Case,
         seed: u64,
-        met: &mut UnexpectedResults,
+        unexpected: &mut UnexpectedResults,
     ) -> Result<Option<RunOutcome>, String> {
         let earlier = self.records.get(case, seed);
         let earlier = earlier.filter(|record| record.harness.is_empty());
@@ -146,10 +155,14 @@ impl GateRun<'_> {
             }
         };
         if let Some(kind) = class::kind(&run) {
-            let count = met.kinds.entry((case.name.clone(), kind)).or_default();
+            let count = unexpected
+                .kinds
+                .entry((case.name.clone(), kind))
+                .or_default();
             *count += 1;
             let broke = run.record.is_finding();
-            met.new
+            unexpected
+                .new
                 .extend(run.record.dir.clone().filter(|_| *count == 1 && broke));
         }
         (self.watch)(GateEvent::Run { run: &run, again });
@@ -160,9 +173,9 @@ impl GateRun<'_> {
         self.until.is_some_and(|until| Instant::now() >= until)
     }
 
-    fn shrink_new(&mut self, met: &mut UnexpectedResults) {
+    fn shrink_new(&mut self, unexpected: &mut UnexpectedResults) {
         let Some(until) = self.until else { return };
-        for dir in met.new.drain(..) {
+        for dir in unexpected.new.drain(..) {
             let left = until.saturating_duration_since(Instant::now());
             if !left.is_zero() {
                 (self.shrink)(Path::new(&dir), left.min(SHRINKING_MAX));

@@ -75,8 +75,8 @@ fn ask(program: &str, args: &[&str], input: &str) -> Result<String, String> {
         _ => format!("{program}: {error}"),
     })?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("{program} {}: {}", args.join(" "), said.trim()));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(format!("{program} {}: {}", args.join(" "), stderr.trim()));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

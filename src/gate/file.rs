@@ -15,7 +15,7 @@
 //! expect = "wrong-total"
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -157,8 +157,8 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
         });
         cases.extend(points);
     }
-    let mut names = BTreeSet::new();
-    match cases.iter().find(|case| !names.insert(&case.name)) {
+    let mut names = HashSet::new();
+    match cases.iter().find(|case| !names.insert(case.name.as_str())) {
         None => Ok(Gate { cases, on: file.on }),
         Some(twin) => Err(GateFileError::Case {
             case: twin.name.clone(),

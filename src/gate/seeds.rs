@@ -1,6 +1,6 @@
 //! The seeds of a case: a finite list or an open-ended range.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -108,7 +108,7 @@ fn range(text: &str, all: &str) -> Result<Seeds, String> {
 
 impl Seeds {
     fn these(list: Vec<u64>) -> Result<Seeds, String> {
-        let unique: BTreeSet<&u64> = list.iter().collect();
+        let unique: HashSet<u64> = list.iter().copied().collect();
         match list.len() {
             0 => Err("there are no seeds; give at least one".to_owned()),
             count if count > unique.len() => Err("a seed is given twice".to_owned()),

@@ -8,6 +8,7 @@ use super::expect::Surprise;
 use super::file::Case;
 use super::record::Record;
 use super::records::Records;
+use crate::names::counted;
 use crate::shell::quote;
 use crate::store::RunDir;
 use crate::verdict::Exit;
@@ -114,15 +115,11 @@ impl Summary {
     }
 
     pub fn headline(&self) -> String {
-        let runs = match self.ended() {
-            1 => "1 run".to_owned(),
-            runs => format!("{runs} runs"),
-        };
+        let runs = counted(self.ended(), "run");
         let surprises = match self.surprises().count() {
             0 if self.complete() => "all as expected".to_owned(),
             0 => "nothing unexpected so far".to_owned(),
-            1 => "1 unexpected result".to_owned(),
-            more => format!("{more} unexpected results"),
+            count => counted(count, "unexpected result"),
         };
         let left = self.planned - self.ended();
         let stopped = match left {

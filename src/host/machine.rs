@@ -2,6 +2,8 @@
 
 use nix::sys::utsname::uname;
 
+use crate::names::counted;
+
 /// For example `Linux 6.1.0 x86_64, 4 cores, 15.6 GiB`. Omits values that cannot be read.
 pub fn describe() -> String {
     let kernel = uname().ok().map(|name| {
@@ -10,7 +12,7 @@ pub fn describe() -> String {
         parts.map(part).join(" ")
     });
     let cores = std::thread::available_parallelism().ok();
-    let cores = cores.map(|n| format!("{n} core{}", if n.get() == 1 { "" } else { "s" }));
+    let cores = cores.map(|n| counted(n.get(), "core"));
     let memory = std::fs::read_to_string("/proc/meminfo").ok();
     let memory = memory.as_deref().and_then(memory_kib);
     let memory = memory.map(|kib| format!("{:.1} GiB", kib as f64 / f64::from(1 << 20)));

@@ -81,11 +81,7 @@ impl Mark {
     fn kill_once(&self) -> bool {
         let mut any = false;
         for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-            let Some(pid) = entry
-                .file_name()
-                .to_str()
-                .and_then(|name| name.parse().ok())
-            else {
+            let Ok(pid) = entry.file_name().to_string_lossy().parse() else {
                 continue;
             };
             if self.is_on(&entry.path()) || is_living_child(&entry.path()) {

@@ -36,7 +36,7 @@ impl ActiveConditions {
     /// Panics if a link names a node outside the cluster.
     pub fn impose(&mut self, links: &[Link], conditions: &Conditions) -> Imposed {
         let mut links = links.to_vec();
-        links.sort_unstable();
+        links.sort();
         links.dedup();
         let imposed = Imposed(self.next);
         self.next += 1;

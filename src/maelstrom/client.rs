@@ -8,7 +8,7 @@ use std::time::Duration;
 use faultbench_checkers::Value;
 use faultbench_workloads::call::micro_op;
 use faultbench_workloads::maelstrom::Kind;
-use faultbench_workloads::{Call, Failure, Outcome};
+use faultbench_workloads::{Call, Failure, Outcome, ints};
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
@@ -102,10 +102,8 @@ impl Connection {
                 return self.send(key.to_string(), message).await.map(Some);
             }
             Call::Poll { key } => {
-                return self
-                    .poll([key, key.wrapping_add(1)].map(|key| key.to_string()))
-                    .await
-                    .map(Some);
+                let keys = [key, key.wrapping_add(1)].map(|key| key.to_string());
+                return self.poll(keys).await.map(Some);
             }
             _ => {
                 return Err(Outcome::ClientBroken(format!(
@@ -131,13 +129,8 @@ impl Connection {
             .ask("send", json!({"key": key, "msg": message}))
             .await?;
         let offset: i64 = self.field(&reply, "offset", "a whole number")?;
-        Ok(micro_op(
-            "send",
-            &[
-                Value::str(&key),
-                faultbench_workloads::ints(&[offset, message]),
-            ],
-        ))
+        let record = ints(&[offset, message]);
+        Ok(micro_op("send", &[Value::str(&key), record]))
     }
 
     /// Polls from this client's offsets, then commits the highest offsets received. As in
@@ -161,15 +154,10 @@ impl Connection {
         let (mut last, mut polled) = (BTreeMap::new(), Vec::new());
         for (key, pairs) in logs {
             let pairs = pairs.unwrap_or_default();
-            let values = pairs.iter().map(|pair| faultbench_workloads::ints(pair));
+            let values = pairs.iter().map(|pair| ints(pair));
             polled.push((Value::str(&key), Value::List(values.collect())));
-            last.extend(
-                pairs
-                    .iter()
-                    .map(|[offset, _]| *offset)
-                    .max()
-                    .map(|offset| (key, offset)),
-            );
+            let highest = pairs.iter().map(|[offset, _]| *offset).max();
+            last.extend(highest.map(|offset| (key, offset)));
         }
         if !last.is_empty() {
             self.ask("commit_offsets", json!({"offsets": last})).await?;

@@ -137,23 +137,15 @@ fn lane(address: Address) -> Address {
 }
 
 fn svg(entries: &[&Entry]) -> String {
-    let lanes: BTreeSet<Address> = entries
-        .iter()
-        .flat_map(|entry| [entry.from, entry.to])
-        .map(lane)
-        .collect();
+    let ends = entries.iter().flat_map(|entry| [entry.from, entry.to]);
+    let mut lanes = BTreeSet::new();
+    lanes.extend(ends.map(lane));
     let x = |address| TIME_COLUMN + COLUMN * lanes.range(..lane(address)).count() as f64;
     // Collect each event's height, then turn the heights into y positions with a running sum.
-    let mut y: BTreeMap<u64, f64> = entries
-        .iter()
-        .map(|entry| (entry.sent.order, LINE))
-        .collect();
-    y.extend(
-        entries
-            .iter()
-            .flat_map(|entry| &entry.arrivals)
-            .map(|(moment, _)| (moment.order, LINE / 3.0)),
-    );
+    let mut y = BTreeMap::new();
+    y.extend(entries.iter().map(|entry| (entry.sent.order, LINE)));
+    let arrivals = entries.iter().flat_map(|entry| &entry.arrivals);
+    y.extend(arrivals.map(|(moment, _)| (moment.order, LINE / 3.0)));
     let mut bottom = 1.5 * LINE;
     for position in y.values_mut() {
         bottom += *position;

@@ -76,13 +76,8 @@ async fn attempt(
 ) -> Result<(Session, Option<Abort>), String> {
     let (begun, exercise) = (Instant::now(), options.exercise(&plan.setting)?);
     let (kind, unwritable) = (exercise.kind, |error| cannot_write(&dir.history(), &error));
-    let cluster = Arc::new(Cluster::new(Router::new(
-        &plan.setting,
-        kind,
-        options,
-        dir,
-        output,
-    )));
+    let router = Router::new(&plan.setting, kind, options, dir, output);
+    let cluster = Arc::new(Cluster::new(router));
     let inputs = RunInputs {
         system: Arc::new(Clients {
             cluster: Arc::clone(&cluster),
@@ -132,12 +127,8 @@ fn finish(
     let mut router = cluster.router();
     let mut warnings: Vec<String> = router.warnings.values().cloned().collect();
     warnings.extend(forgive_outage(&mut facts, kind));
-    let harness = facts
-        .heal_failure
-        .clone()
-        .into_iter()
-        .chain(router.journal.flush().err())
-        .collect();
+    let mut harness = Vec::from_iter(facts.heal_failure.clone());
+    harness.extend(router.journal.flush().err());
     let network = "simulated".to_owned();
     let run = FinishedRun {
         times,

@@ -1,27 +1,24 @@
 //! Injects faults into Maelstrom nodes and their network.
 
 use std::io;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
 use super::cluster::Cluster;
-use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
+use crate::faults::testbed::{Pause, StartMode, Testbed};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 use crate::link::impositions::Imposed;
 use crate::node::NodeId;
-use crate::skew::Skew;
-use crate::trouble::DiskFault;
-
-/// The error for any fault outside [`super::FAMILIES`].
-fn unsupported<T>() -> Result<T, String> {
-    Err("Maelstrom nodes do not support this fault".to_owned())
-}
 
 impl Testbed for Cluster {
+    /// The error for any fault outside [`super::FAMILIES`].
+    fn unsupported(&self, _faults: &str) -> String {
+        "Maelstrom nodes do not support this fault".to_owned()
+    }
+
     fn nodes(&self) -> usize {
         self.router().nodes.len()
     }
@@ -100,76 +97,23 @@ impl Testbed for Cluster {
         Box::pin(async { false })
     }
 
-    fn hooks<'a>(
-        &'a self,
-        _: Moment,
-        _: &'a str,
-        _: &'a [NodeId],
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    fn clocks_ahead(&self) -> Vec<i64> {
-        Vec::new()
-    }
-
     fn recovery_deadline(&self) -> Duration {
         super::RECOVERY
     }
 
     fn until_serves(&self, _: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { unsupported() })
-    }
-
-    fn replace_member(&self, _: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(async { unsupported() })
+        Box::pin(async { Err(self.unsupported("restarts")) })
     }
 
     fn stop(&self, _: NodeId) -> Result<Option<String>, String> {
-        unsupported()
-    }
-
-    fn data(&self, _: NodeId) -> Result<PathBuf, String> {
-        unsupported()
-    }
-
-    fn empty_disk(&self, _: NodeId) -> Result<Contents, String> {
-        unsupported()
-    }
-
-    fn cut_power(&self, _: NodeId, _: Option<u64>) -> Result<Option<PowerCut>, String> {
-        unsupported()
-    }
-
-    fn trouble_disk(&self, _: NodeId, _: Option<DiskFault>) -> Result<u64, String> {
-        unsupported()
+        Err(self.unsupported("restarts"))
     }
 
     fn start_as(&self, _: NodeId, _: StartMode) -> Result<(), String> {
-        unsupported()
+        Err(self.unsupported("restarts"))
     }
 
     fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
-        unsupported()
-    }
-
-    fn cpu_time(&self, _: NodeId) -> Result<Duration, String> {
-        unsupported()
-    }
-
-    fn hold_back(&self, _: NodeId, _: bool) -> Result<(), String> {
-        unsupported()
-    }
-
-    fn refuse_memory(&self, _: NodeId, _: bool) -> Result<u64, String> {
-        unsupported()
-    }
-
-    fn set_clock(&self, _: NodeId, _: Skew) -> Result<(), String> {
-        unsupported()
-    }
-
-    fn read_clock(&self, _: NodeId) -> Result<ClockSeen, String> {
-        unsupported()
+        Err(self.unsupported("restarts"))
     }
 }

@@ -14,7 +14,7 @@ use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
 
-const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
+pub(crate) const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
 
 /// A serialized plan. The fault type depends on the format version.
 #[derive(Deserialize)]

@@ -11,13 +11,13 @@ use crate::seed::Seed;
 /// The maximum number of fault families per run, so that each family gets enough time.
 const FAMILIES_MAX: usize = 5;
 
-/// Picks from the built-in families and the `custom` faults. Skips the families in `cannot`.
-pub fn draw(custom: &[Request], cannot: &[&str], seed: Seed) -> Vec<Request> {
+/// Picks from the built-in families and the `custom` faults. Skips the families in `excluded`.
+pub fn draw(custom: &[Request], excluded: &[&str], seed: Seed) -> Vec<Request> {
     let mut rng = seed.stream("swarm", 0);
     let bearable = FAMILIES.iter().filter(|family| family.bearable);
     let built_in = bearable.map(|family| family.name.parse().expect("families are requests"));
     let mut able: Vec<Request> = built_in.chain(custom.iter().cloned()).collect();
-    able.retain(|request| !cannot.contains(&request.family()));
+    able.retain(|request| !excluded.contains(&request.family()));
     able.shuffle(&mut rng);
     able.truncate(rng.random_range(1..=FAMILIES_MAX));
     able

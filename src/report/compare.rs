@@ -2,12 +2,11 @@
 
 pub mod page;
 
-use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use faultbench_checkers::statistics::FunctionStatistics;
 
-use super::layout::field;
+use super::layout::{counted, field};
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use crate::compare::{Row, Situation};
 
@@ -19,7 +18,9 @@ pub fn table(rows: &[Row]) -> String {
     let mut out = String::new();
     let calls = rows.iter().flat_map(|row| &row.calls);
     let all = calls.flat_map(|calls| &calls.functions);
-    let functions: BTreeSet<&str> = all.map(|function| function.f.as_str()).collect();
+    let mut functions: Vec<&str> = all.map(|function| function.f.as_str()).collect();
+    functions.sort_unstable();
+    functions.dedup();
     for row in rows {
         let (style, kept) = match row.kept.as_slice() {
             [] if !row.is_covered => (DOUBT, "unknown: too little coverage".to_owned()),
@@ -29,16 +30,13 @@ pub fn table(rows: &[Row]) -> String {
         };
         let _ = writeln!(
             out,
-            "{}  {DIM}{} nodes{DIM:#}  {style}{kept}{style:#} in this run",
-            row.target, row.nodes
+            "{}  {DIM}{}{DIM:#}  {style}{kept}{style:#} in this run",
+            row.target,
+            counted(row.nodes, "node")
         );
         if !row.undecided.is_empty() {
-            let models = row.undecided.join(", ");
-            field(
-                &mut out,
-                "undecided",
-                &format!("{models}; increase --budget"),
-            );
+            let advice = format!("{}; increase --budget", row.undecided.join(", "));
+            field(&mut out, "undecided", &advice);
         }
         if let Some(stale) = &row.stale {
             field(&mut out, "staleness", &stale.text());

@@ -7,12 +7,12 @@
 pub mod collect;
 mod data;
 pub mod failures;
+mod harness_events;
 mod lanes;
 mod linearizations;
 pub mod lookup;
 pub mod picture;
 pub mod setup;
-mod sightings;
 pub mod survey;
 pub mod texts;
 mod tracks;

@@ -6,6 +6,7 @@ use std::fmt::Write;
 
 use super::html::{STYLE, class, texts::clipped};
 use super::markup::{escape, fill, inert};
+use crate::names::counted;
 use crate::store::listing::{Entry, State};
 use crate::verdict::Exit;
 
@@ -44,16 +45,13 @@ pub fn page(runs: &[Entry], place: &Place<'_>) -> String {
 
 /// Formats the number of runs, as in `1 run` or `500 runs`.
 pub fn title(runs: &[Entry]) -> String {
-    match runs.len() {
-        1 => "1 run".to_owned(),
-        all => format!("{all} runs"),
-    }
+    counted(runs.len(), "run")
 }
 
 fn left_out(runs: usize) -> String {
     match runs.saturating_sub(RUNS_MAX) {
         0 => String::new(),
-        more => format!("<p>… and {more} older runs</p>\n"),
+        more => format!("<p>… and {}</p>\n", counted(more, "older run")),
     }
 }
 

@@ -6,6 +6,7 @@ use std::io;
 use terminal_size::{Width, terminal_size_of};
 
 use super::style::DIM;
+pub use crate::names::counted;
 
 /// Aligns continuation lines with a field's text.
 const INDENT: usize = 16;
@@ -24,11 +25,6 @@ pub fn fields(out: &mut String, mut name: &str, lines: impl IntoIterator<Item = 
     for line in lines {
         field(out, std::mem::take(&mut name), line.as_ref());
     }
-}
-
-/// Formats a count with its noun, as in `1 fault` or `2 faults`.
-pub fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Wraps text to the terminal's width, if standard output is a terminal.

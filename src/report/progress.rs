@@ -13,20 +13,19 @@ use crate::runner::{LoadSoFar, Progress};
 const PLAIN_EVERY: Duration = Duration::from_secs(5);
 
 pub fn for_stderr() -> Box<dyn Progress> {
-    if std::io::stderr().is_terminal() {
-        Box::new(Bar::new())
-    } else {
-        Box::new(Plain::default())
-    }
+    bar_or(Box::new(Plain::default()))
 }
 
 /// Progress for one run of a series. Silent unless standard error is a terminal.
 pub fn bar_on_terminal() -> Box<dyn Progress> {
-    if std::io::stderr().is_terminal() {
-        Box::new(Bar::new())
-    } else {
-        Box::new(Silent)
+    bar_or(Box::new(Silent))
+}
+
+fn bar_or(without_terminal: Box<dyn Progress>) -> Box<dyn Progress> {
+    if !std::io::stderr().is_terminal() {
+        return without_terminal;
     }
+    Box::new(Bar(bar(None, "{prefix:>11} [{bar:30}] {msg}")))
 }
 
 /// A progress bar that counts simulated seeds, on a terminal only.
@@ -34,13 +33,14 @@ pub fn of_seeds(count: usize) -> ProgressBar {
     if count == 1 || !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
-    let bar = ProgressBar::with_draw_target(Some(count as u64), ProgressDrawTarget::stderr());
-    let style =
-        ProgressStyle::with_template("[{bar:30}] {pos} of {len} seeds, {per_sec}, {eta} left")
-            .expect("the template is valid")
-            .progress_chars("=> ");
-    bar.set_style(style);
-    bar
+    let template = "[{bar:30}] {pos} of {len} seeds, {per_sec}, {eta} left";
+    bar(Some(count as u64), template)
+}
+
+fn bar(length: Option<u64>, template: &str) -> ProgressBar {
+    let style = ProgressStyle::with_template(template).expect("the template is valid");
+    let bar = ProgressBar::with_draw_target(length, ProgressDrawTarget::stderr());
+    bar.with_style(style.progress_chars("=> "))
 }
 
 pub struct Silent;
@@ -52,17 +52,6 @@ impl Progress for Silent {
 }
 
 struct Bar(ProgressBar);
-
-impl Bar {
-    fn new() -> Bar {
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-        let style = ProgressStyle::with_template("{prefix:>11} [{bar:30}] {msg}")
-            .expect("the template is valid")
-            .progress_chars("=> ");
-        bar.set_style(style);
-        Bar(bar)
-    }
-}
 
 impl Progress for Bar {
     fn phase(&self, phase: Phase) {

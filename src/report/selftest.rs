@@ -8,6 +8,7 @@ use super::text::word;
 use crate::gate::conduct::GateEvent;
 use crate::gate::expect::VALID;
 use crate::gate::summary::{CaseOutcome, Summary};
+use crate::names::counted;
 use crate::verdict::Exit;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,8 +104,8 @@ pub fn summary(summary: &Summary) -> String {
     );
     let _ = writeln!(out, "; {seconds:.0} s");
     if !summary.complete() {
-        let left = summary.planned - summary.ended();
-        let _ = writeln!(out, "stopped with {left} runs left; continue with --resume");
+        let left = counted(summary.planned - summary.ended(), "run");
+        let _ = writeln!(out, "stopped with {left} left; continue with --resume");
     }
     let wrong = summary.cases.iter();
     for case in wrong.filter(|case| case.surprises().next().is_some()) {

@@ -5,9 +5,7 @@ mod rules;
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_checkers::Process;
 use faultbench_checkers::check::commands::{CommandCheck, CommandResult, EVENT};
-use faultbench_checkers::history::events::HARNESS;
 use faultbench_checkers::history::json;
 use futures_util::future::{join_all, try_join_all};
 use tokio::task::JoinSet;
@@ -66,15 +64,9 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
 pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let within = context.plan.setting.recovery_deadline();
     let checks = context.system.checks();
-    let last = checks.iter().map(|check| {
-        until(
-            context,
-            check,
-            within,
-            &[CommandResult::Passed, CommandResult::Violated],
-        )
-    });
-    let results = join_all(last).await.into_iter();
+    let wanted = &[CommandResult::Passed, CommandResult::Violated];
+    let last = |check| until(context, check, within, wanted);
+    let results = join_all(checks.iter().map(last)).await.into_iter();
     results
         .filter_map(|result| result.map(|result| record(context, &result)).err())
         .collect()
@@ -109,11 +101,8 @@ async fn outputs(
     check: &CheckRules,
 ) -> Result<Vec<(NodeId, Output)>, String> {
     let on = |node| async move {
-        context
-            .system
-            .run_check(&check.name, node)
-            .await
-            .map(|output| (node, output))
+        let output = context.system.run_check(&check.name, node).await;
+        output.map(|output| (node, output))
     };
     let all = NodeId::all(context.system.nodes());
     match (check.on, &context.testbed) {
@@ -135,7 +124,5 @@ async fn outputs(
 
 fn record(context: &RunContext, result: &CommandCheck) {
     let value = json::value(&serde_json::json!(result)).unwrap_or_default();
-    context
-        .recorder
-        .event(Process::Named(HARNESS.into()), EVENT, value);
+    context.record_event(EVENT, value);
 }

@@ -30,12 +30,12 @@ pub struct Recorder {
 }
 
 struct Shared {
-    pending: Mutex<Lines>,
+    pending: Mutex<PendingLines>,
     closed: Condvar,
 }
 
 #[derive(Default)]
-struct Lines {
+struct PendingLines {
     bytes: Vec<u8>,
     next_index: u64,
     closing: bool,
@@ -171,7 +171,7 @@ impl Drop for Recorder {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Lines> {
+    fn lock(&self) -> MutexGuard<'_, PendingLines> {
         self.pending.lock().expect("no holder of this lock panics")
     }
 

@@ -1,6 +1,6 @@
 //! Tracks failures caused by clients rather than by the target. Clients may be user programs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub struct ClientTrouble {
     /// Whether any client has responded before its stdin was closed, and so flushes its output.
     answered: AtomicBool,
     /// Per node, the last time that a failing client was compared with a new client.
-    compared: Mutex<BTreeMap<NodeId, Instant>>,
+    compared: Mutex<HashMap<NodeId, Instant>>,
     /// Per node, the number of clients that kept failing although a new client succeeded.
     stuck: Mutex<BTreeMap<NodeId, u64>>,
 }

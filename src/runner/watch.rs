@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_checkers::history::events::{CLOCK, HARNESS, LEADER};
-use faultbench_checkers::{Process, Value};
+use faultbench_checkers::Value;
+use faultbench_checkers::history::events::{CLOCK, LEADER};
+use futures_util::FutureExt;
 use tokio::task::JoinSet;
 
 use super::RunContext;
@@ -24,12 +25,14 @@ pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
     if let Some(every) = testbed.tells_leaders_every() {
         for node in NodeId::all(testbed.nodes()) {
             let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
-            watches.spawn(async move { leadership(&context, &*testbed, node, every).await });
+            let watch = async move { leadership(&context, &*testbed, node, every).await };
+            watches.spawn(watch.boxed());
         }
     }
     if !testbed.clocks_ahead().is_empty() {
         let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
-        watches.spawn(async move { clocks(&context, &*testbed).await });
+        let watch = async move { clocks(&context, &*testbed).await };
+        watches.spawn(watch.boxed());
     }
     watches
 }
@@ -43,7 +46,7 @@ async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, e
                 (Value::keyword("node"), Value::str(&node.to_string())),
                 (Value::keyword("leads"), Value::Bool(leads)),
             ]);
-            note(context, LEADER, value);
+            context.record_event(LEADER, value);
             led = leads;
         }
         tokio::time::sleep(every).await;
@@ -58,14 +61,9 @@ async fn clocks(context: &RunContext, testbed: &dyn Testbed) {
         if ahead.iter().zip(&noted).any(moved) {
             let nodes = NodeId::all(ahead.len()).zip(&ahead);
             let entry = |(node, ns): (NodeId, &i64)| (Value::str(&node.to_string()), (*ns).into());
-            note(context, CLOCK, Value::Map(nodes.map(entry).collect()));
+            context.record_event(CLOCK, Value::Map(nodes.map(entry).collect()));
             noted = ahead;
         }
         tokio::time::sleep(CLOCKS_EVERY).await;
     }
-}
-
-fn note(context: &RunContext, f: &str, value: Value) {
-    let harness = Process::Named(HARNESS.into());
-    context.recorder.event(harness, f, value);
 }

@@ -3,7 +3,7 @@
 //! A process in a history makes one call at a time. A call with an unknown outcome may still take
 //! effect later, so the worker continues with a new process id and connection, as in Jepsen.
 
-mod doubt;
+mod stuck_client;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use super::client::{Client, Silence};
 use super::queue::OpQueue;
 use super::recorder::Caller;
 use crate::node::NodeId;
-use doubt::Failing;
+use stuck_client::Failing;
 
 /// A logical process on one node.
 pub struct Worker {
@@ -214,15 +214,15 @@ impl Worker {
 
     /// Aborts the run and reports the client as broken.
     fn blame_client(&self, how: &str) {
-        let (node, said) = (self.caller.node, self.complaints());
+        let (node, errors) = (self.caller.node, self.client_errors());
         self.context
             .trouble
-            .broken(format!("at {node} {how}{said}"));
+            .broken(format!("at {node} {how}{errors}"));
     }
 
-    fn complaints(&self) -> String {
-        let said = self.context.system.complaints(self.caller.node);
-        said.unwrap_or_default()
+    fn client_errors(&self) -> String {
+        let errors = self.context.system.complaints(self.caller.node);
+        errors.unwrap_or_default()
     }
 
     /// Retries a call until it succeeds. Returns the last failure if `deadline` passes.
@@ -255,7 +255,9 @@ impl Worker {
             }
             if Instant::now() + RETRY_PAUSE >= deadline || self.context.recorder.has_failed() {
                 return Err(match unserved {
-                    Unserved::ClientEnded(how) => Unserved::ClientEnded(how + &self.complaints()),
+                    Unserved::ClientEnded(how) => {
+                        Unserved::ClientEnded(how + &self.client_errors())
+                    }
                     other => other,
                 });
             }

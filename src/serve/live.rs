@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use faultbench_checkers::formats::{Format, ReadOptions};
 use faultbench_checkers::history::Pairing;
 
+use crate::names::counted;
 use crate::report::html::survey::Survey;
 use crate::report::html::{self, PageContent, lookup};
 use crate::store::RunDir;
@@ -43,7 +44,7 @@ impl Live {
         };
         let setting = listing::setting(&dir).ok_or(io::ErrorKind::InvalidData)?;
         let title = format!("{} {}", setting.target_name(), setting.workload);
-        let sentence = format!("{title}, {} calls so far", survey.calls.len());
+        let sentence = format!("{title}, {} so far", counted(survey.calls.len(), "call"));
         let details = lookup::details(survey, &dir.history(), None)?;
         Ok(html::page(
             &PageContent::going_on(&title, &sentence, &setting),

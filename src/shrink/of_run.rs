@@ -14,6 +14,7 @@ use super::violation::Violation;
 use super::{Smallest, smallest};
 use crate::analysis::{Examples, Limits, Request, analyse};
 use crate::explanation::Explanation;
+use crate::names::counted;
 use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
 use crate::store::RunDir;
@@ -57,10 +58,11 @@ pub enum ShrinkError {
     /// The run does not exist or has no violation.
     #[error("{0}")]
     Unfit(String),
-    #[error("could not reproduce {violation} reliably in {runs} runs")]
+    #[error("could not reproduce {violation} reliably in {}", counted(*.runs, "run"))]
     Rare { violation: Violation, runs: usize },
     #[error(
-        "the search stopped after {runs} runs, before it reproduced {violation}; allow more time with --within"
+        "the search stopped after {}, before it reproduced {violation}; allow more time with --within",
+        counted(*.runs, "run")
     )]
     TooSoon { violation: Violation, runs: usize },
     /// Runs failed for reasons unrelated to the violation.
@@ -102,20 +104,10 @@ pub fn shrink(
         by_simulation(&starts, &violation, until, watch)
     } else {
         by_running(&starts, &violation, until, settings, watch)
-    };
-    let Found {
-        plan,
-        example,
-        reproduction,
-        is_least,
-        runs,
-    } = found?;
+    }?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
-    let plan = if plan.setting.virtual_time.is_some() {
-        plan
-    } else {
-        with_clients_from_one(plan)
-    };
+    let is_virtual = found.plan.setting.virtual_time.is_some();
+    let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
     let file = run.smallest();
     plan.save(&file).map_err(ShrinkError::Broken)?;
     Ok(Shrunk {
@@ -126,10 +118,10 @@ pub fn shrink(
         calls: plan.ops.len(),
         faults: plan.faults.len(),
         plan,
-        example,
-        reproduction,
-        is_least,
-        runs,
+        example: found.example,
+        reproduction: found.reproduction,
+        is_least: found.is_least,
+        runs: found.runs,
         seconds: started.elapsed().as_secs_f64(),
         violation,
     })

@@ -4,7 +4,7 @@
 //! each call to its actual client and drops unsent calls, so a replay closely matches the run.
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use faultbench_checkers::check::report::Finding;
@@ -49,7 +49,7 @@ struct Events {
 }
 
 /// The calls involved in a finding. `begin..end` runs from the first of them to the violation.
-struct Story {
+struct Excerpt {
     calls: Vec<usize>,
     begin: i64,
     end: i64,
@@ -107,12 +107,8 @@ impl Recorded {
     /// Replaces the planned calls with the calls recorded in the load phase.
     fn take_calls(&mut self, history: &[Op]) -> Result<(), String> {
         // Accept probes too: workers send these unplanned calls after repeated failures.
-        let probe = self
-            .plan
-            .setting
-            .workload()
-            .ok()
-            .map(|workload| workload.probe());
+        let workload = self.plan.setting.workload().ok();
+        let probe = workload.map(|workload| workload.probe());
         let planned = self.plan.ops.iter().map(|op| &op.call);
         let known = probe.iter().chain(planned).map(|call| {
             let signature = signature(call.f().into(), call.key(), call.value());
@@ -169,10 +165,10 @@ impl Recorded {
     pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
         let mut starts = Vec::new();
         for finding in findings.iter().take(FINDINGS_TRIED_MAX) {
-            let story = self.story(&[finding]);
-            starts.extend([self.after_faults(&story), self.only(&self.plan, &story)]);
+            let excerpt = self.excerpt(finding);
+            starts.extend([self.after_faults(&excerpt), self.only(&self.plan, &excerpt)]);
         }
-        let first = findings.first().map(|first| self.story(&[first]));
+        let first = findings.first().map(|first| self.excerpt(first));
         starts.extend(first.map(|first| self.after_faults(&self.on_its_keys(&first))));
         let faults = self.plan.faults.iter().take(FAULTS_TRIED_MAX);
         starts.extend(faults.map(|fault| self.after_faults(&self.sample_around(fault))));
@@ -182,49 +178,51 @@ impl Recorded {
         starts
     }
 
-    fn story(&self, findings: &[&Finding]) -> Story {
-        let events = findings.iter().flat_map(|finding| finding.events());
-        let named: BTreeSet<u64> = events.collect();
+    fn excerpt(&self, finding: &Finding) -> Excerpt {
+        let named: HashSet<u64> = finding.events().collect();
         let is_named = |n: &usize| self.calls[*n].indices.iter().any(|at| named.contains(at));
         let calls: Vec<usize> = (0..self.calls.len()).filter(is_named).collect();
         let ends = calls.iter().map(|n| self.calls[*n].end);
-        let shown = findings.iter().filter_map(|finding| finding.time);
-        Story {
+        Excerpt {
             begin: calls.first().map_or(i64::MAX, |n| self.calls[*n].begin),
-            end: ends.chain(shown).max().unwrap_or(i64::MIN),
+            end: ends.chain(finding.time).max().unwrap_or(i64::MIN),
             calls,
         }
     }
 
     /// Selects all calls on the finding's keys, since the finding may need writes that it does not
     /// cite. The selection starts shortly before the finding and any faults that overlap it.
-    fn on_its_keys(&self, story: &Story) -> Story {
+    fn on_its_keys(&self, excerpt: &Excerpt) -> Excerpt {
         let key = |n: &usize| self.plan.ops[*n].call.key();
-        let keys: Vec<_> = story.calls.iter().map(key).collect();
-        let met = self.in_place.iter();
-        let met = met.filter(|fault| fault.start < story.end && fault.end > story.begin);
-        let begin = met.map(|fault| fault.start).min().unwrap_or(story.begin);
-        let begin = begin.min(story.begin).saturating_sub(FAULT_MARGIN_NS);
+        let keys: Vec<_> = excerpt.calls.iter().map(key).collect();
+        let overlapping = self.in_place.iter();
+        let overlapping =
+            overlapping.filter(|fault| fault.start < excerpt.end && fault.end > excerpt.begin);
+        let begin = overlapping
+            .map(|fault| fault.start)
+            .min()
+            .unwrap_or(excerpt.begin);
+        let begin = begin.min(excerpt.begin).saturating_sub(FAULT_MARGIN_NS);
         let is_part = |n: &usize| {
-            (begin..story.end).contains(&self.calls[*n].begin) && keys.contains(&key(n))
+            (begin..excerpt.end).contains(&self.calls[*n].begin) && keys.contains(&key(n))
         };
-        Story {
+        Excerpt {
             calls: (0..self.calls.len()).filter(is_part).collect(),
             begin,
-            end: story.end,
+            end: excerpt.end,
         }
     }
 
     /// Samples the calls around a fault. A few calls are enough to show the fault's direct effect.
     /// Failures that need many concurrent calls are usually races and rarely reproduce.
-    fn sample_around(&self, fault: &PlannedFault) -> Story {
+    fn sample_around(&self, fault: &PlannedFault) -> Excerpt {
         let begin = self.time(fault.start_ms) - FAULT_MARGIN_NS;
         let end = self.time(fault.end_ms) + FAULT_MARGIN_NS;
         let calls = 0..self.calls.len();
         let calls = calls.filter(|n| (begin..end).contains(&self.calls[*n].begin));
         let all: Vec<usize> = calls.collect();
         let some = 0..all.len().min(SAMPLED_CALLS);
-        Story {
+        Excerpt {
             calls: some
                 .map(|n| all[n * all.len() / all.len().min(SAMPLED_CALLS)])
                 .collect(),
@@ -233,27 +231,27 @@ impl Recorded {
         }
     }
 
-    /// Keeps only the calls in `story` and the faults that overlap them.
-    fn only(&self, plan: &Plan, story: &Story) -> Plan {
+    /// Keeps only the calls in `excerpt` and the faults that overlap them.
+    fn only(&self, plan: &Plan, excerpt: &Excerpt) -> Plan {
         let faults = plan.faults.iter().zip(&self.in_place);
         let faults = faults.filter(|(fault, in_place)| {
-            self.time(fault.start_ms) < story.end && in_place.end > story.begin
+            self.time(fault.start_ms) < excerpt.end && in_place.end > excerpt.begin
         });
         let faults: Vec<_> = faults.map(|(fault, _)| fault.clone()).collect();
-        let mut ops: Vec<_> = story.calls.iter().map(|n| plan.ops[*n].clone()).collect();
+        let mut ops: Vec<_> = excerpt.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
         let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
         // The removed faults may have changed the leader, so record who led at this point.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
-            origin.leader = self.leader_at(starts.min().unwrap_or(story.begin));
+            origin.leader = self.leader_at(starts.min().unwrap_or(excerpt.begin));
         }
         smaller::without_idling(&small, u64::MAX)
     }
 
     /// Like `only`, but removes races between calls and faults. If a call overlapped the start or
     /// end of a fault, the call is moved to just after that event.
-    fn after_faults(&self, story: &Story) -> Plan {
+    fn after_faults(&self, excerpt: &Excerpt) -> Plan {
         let faults = self.plan.faults.iter().zip(&self.in_place);
         let changes = faults.flat_map(|(fault, in_place)| {
             [
@@ -263,15 +261,15 @@ impl Recorded {
         });
         let changes: Vec<(u64, i64)> = changes.collect();
         let mut plan = self.plan.clone();
-        for n in &story.calls {
+        for n in &excerpt.calls {
             let Events { begin, end, .. } = self.calls[*n];
-            let is_met =
+            let overlaps =
                 |(from_ms, until): &&(u64, i64)| begin < *until && end > self.time(*from_ms);
-            if let Some((from_ms, _)) = changes.iter().find(is_met) {
+            if let Some((from_ms, _)) = changes.iter().find(overlaps) {
                 plan.ops[*n].at_us = plan.ops[*n].at_us.max(from_ms * 1000 + 1);
             }
         }
-        smaller::with_room(&self.only(&plan, story))
+        smaller::with_room(&self.only(&plan, excerpt))
     }
 
     /// Converts plan time to history time.
@@ -289,16 +287,12 @@ impl Recorded {
 /// The serialized invocation, used to match recorded calls to planned calls.
 fn signature(f: Cow<'static, str>, key: Option<Value>, value: Value) -> Vec<u8> {
     let op = Op {
-        index: 0,
-        time: None,
         kind: OpType::Invoke,
         process: Process::Client(0),
         f,
         value,
         key,
-        node: None,
-        error: None,
-        is_final: false,
+        ..Op::default()
     };
     let mut line = Vec::new();
     json_lines::write(&op, &mut line);

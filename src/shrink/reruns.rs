@@ -12,13 +12,13 @@ use faultbench_checkers::check::report::Validity;
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use tokio::runtime::Runtime;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::Trial;
 use super::example;
 use super::odds::Odds;
 use super::violation::{Violation, liveness_failure};
+use crate::execute::Interrupts;
 use crate::explanation::Explanation;
 use crate::plan::Plan;
 use crate::store::RunDir;
@@ -74,7 +74,7 @@ pub struct Reruns<'a> {
     settings: Settings,
     watch: &'a dyn Watch,
     runtime: Runtime,
-    signals: [Signal; 3],
+    signals: Interrupts,
     pub until: Instant,
     pub runs: usize,
     /// The failing plans from largest to smallest, each with an example run.
@@ -102,12 +102,7 @@ impl<'a> Reruns<'a> {
             .build()
             .map_err(cannot_listen)?;
         let entered = runtime.enter();
-        let listen = |kind| signal(kind).map_err(cannot_listen);
-        let signals = [
-            listen(SignalKind::interrupt())?,
-            listen(SignalKind::terminate())?,
-            listen(SignalKind::hangup())?,
-        ];
+        let signals = Interrupts::listen().map_err(cannot_listen)?;
         drop(entered);
         Ok(Reruns {
             violation,
@@ -132,7 +127,7 @@ impl<'a> Reruns<'a> {
         let mut seen = Reproduction::default();
         let (violation, watch) = (self.violation, self.watch);
         watch.measuring(&seen);
-        self.run(plan, runs, |results| {
+        self.run(plan, runs, &mut |results| {
             seen.runs += 1;
             seen.shown += usize::from(results.shows(violation));
             seen.anomalies.extend(results.anomalies());
@@ -148,7 +143,7 @@ impl<'a> Reruns<'a> {
         &mut self,
         plan: &Plan,
         mut wanted: usize,
-        mut note: impl FnMut(&Results) -> usize,
+        note: &mut dyn FnMut(&Results) -> usize,
     ) -> Option<()> {
         let file = self.settings.scratch.join("plan.json");
         if let Err(problem) = plan.save(&file) {
@@ -165,7 +160,7 @@ impl<'a> Reruns<'a> {
                 }
                 let ran = tokio::select! {
                     biased;
-                    () = asked_to_end(&mut self.signals) => return Some(StopReason::Interrupted),
+                    () = self.signals.next() => return Some(StopReason::Interrupted),
                     () = tokio::time::sleep_until(until) => return Some(StopReason::TimeIsUp),
                     Some(ran) = running.join_next() => ran,
                 };
@@ -196,20 +191,14 @@ impl Trial for Reruns<'_> {
         // A run in virtual time is deterministic, so one run is enough.
         let is_virtual = plan.setting.virtual_time.is_some();
         let mut answer = None;
-        self.run(
-            plan,
-            if is_virtual { 1 } else { odds.runs_left() },
-            |results| {
-                example = example.take().or_else(|| results.example(violation));
-                let is_shown = results.shows(violation);
-                odds.note(is_shown);
-                answer = if is_virtual { Some(is_shown) } else { odds.answer() };
-                match answer {
-                    Some(_) => 0,
-                    None => odds.runs_left(),
-                }
-            },
-        )?;
+        let wanted = if is_virtual { 1 } else { odds.runs_left() };
+        self.run(plan, wanted, &mut |results| {
+            example = example.take().or_else(|| results.example(violation));
+            let is_shown = results.shows(violation);
+            odds.note(is_shown);
+            answer = if is_virtual { Some(is_shown) } else { odds.answer() };
+            if answer.is_some() { 0 } else { odds.runs_left() }
+        })?;
         let fails = answer?;
         if fails {
             self.watch.smaller(plan, self.runs);
@@ -233,14 +222,6 @@ impl Drop for Reruns<'_> {
         }
         let left = self.settings.scratch.display();
         tracing::warn!("{left} could not be removed");
-    }
-}
-
-async fn asked_to_end([interrupt, terminate, hangup]: &mut [Signal; 3]) {
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
     }
 }
 

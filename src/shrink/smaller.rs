@@ -26,13 +26,12 @@ pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
         faults: faults.to_vec(),
         ..plan.clone()
     };
-    let mut asked = std::mem::take(&mut plan.setting.nemesis);
-    asked.retain(|asked| {
+    let is_used = |asked: &_| {
         faults
             .iter()
             .any(|fault| fault.kind.as_ref() == Some(asked))
-    });
-    plan.setting.nemesis = asked;
+    };
+    plan.setting.nemesis.retain(is_used);
     ending_with_its_last_event(plan)
 }
 
@@ -107,14 +106,8 @@ pub fn on_a_good_network(plan: &Plan) -> Plan {
 
 /// Removes initial idle time and limits the gap between events to `gap_ms`.
 pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
-    let faults = plan.faults.iter();
-    let faults_us = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);
-    let mut events_us: Vec<u64> = plan
-        .ops
-        .iter()
-        .map(|op| op.at_us)
-        .chain(faults_us)
-        .collect();
+    let mut events_us: Vec<u64> = fault_times_us(plan).collect();
+    events_us.extend(plan.ops.iter().map(|op| op.at_us));
     events_us.sort_unstable();
     let (mut before_us, mut gap_max_us, mut cut_us) = (0, 0, 0);
     // Compute how far back in time to move each event. Use whole milliseconds, as fault times do.
@@ -132,9 +125,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
 
 /// Adds time between calls and the start or end of each fault, to prevent races.
 pub fn with_room(plan: &Plan) -> Plan {
-    let faults = plan.faults.iter();
-    let faults_us = faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000]);
-    let faults_us = faults_us.map(|at_us| (at_us, false));
+    let faults_us = fault_times_us(plan).map(|at_us| (at_us, false));
     let calls_us = plan.ops.iter().map(|op| (op.at_us, true));
     let mut events: Vec<(u64, bool)> = faults_us.chain(calls_us).collect();
     events.sort_unstable();
@@ -173,6 +164,12 @@ pub fn with_milder_fault(plan: &Plan, n: usize) -> Option<Plan> {
     planned.kind = None;
     plan.setting.nemesis.clear();
     Some(plan)
+}
+
+/// The start and end of each fault.
+fn fault_times_us(plan: &Plan) -> impl Iterator<Item = u64> {
+    let faults = plan.faults.iter();
+    faults.flat_map(|fault| [fault.start_ms * 1000, fault.end_ms * 1000])
 }
 
 fn at_times(plan: &Plan, moved_us: impl Fn(u64) -> u64) -> Plan {

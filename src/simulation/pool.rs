@@ -1,6 +1,6 @@
 //! Processes many seeds in parallel.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::num::NonZero;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -31,7 +31,7 @@ pub fn in_order<T: Send>(
             });
         }
         drop(answer);
-        let mut early = BTreeMap::new();
+        let mut early = HashMap::new();
         let mut due = 0;
         for (place, answer) in answers {
             early.insert(place, answer);

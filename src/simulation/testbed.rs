@@ -9,7 +9,7 @@ use faultbench_stores::simulation::{self, Forgotten};
 use futures_util::future::BoxFuture;
 
 use super::cluster::{Cluster, id};
-use crate::faults::testbed::{ClockSeen, Contents, Moment, Pause, PowerCut, StartMode, Testbed};
+use crate::faults::testbed::{ClockSeen, Contents, Pause, PowerCut, StartMode, Testbed};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
@@ -42,15 +42,6 @@ impl Testbed for Cluster {
             let status = self.status(node).await;
             status.is_some_and(|status| status.leader == Some(id(node)))
         })
-    }
-
-    fn hooks<'a>(
-        &'a self,
-        _moment: Moment,
-        _family: &'a str,
-        _struck: &'a [NodeId],
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async { Ok(()) })
     }
 
     fn clients_keep_to_their_node(&self) -> bool {
@@ -111,10 +102,10 @@ impl Testbed for Cluster {
         self.start_as(node, StartMode::Usual)
     }
 
-    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String> {
-        match manner {
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        match mode {
             StartMode::Usual | StartMode::Joining => {
-                self.nodes.start(id(node), manner == StartMode::Joining);
+                self.nodes.start(id(node), mode == StartMode::Joining);
                 Ok(())
             }
             StartMode::Removed | StartMode::Upgraded | StartMode::Drifted => {

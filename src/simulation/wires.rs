@@ -5,6 +5,7 @@
 //! traffic. Removing a call from a plan therefore does not change the fate of other messages.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -76,17 +77,12 @@ impl Wires {
         let mut conditions = ActiveConditions::new(nodes);
         conditions.always(always);
         let start = Instant::now();
-        let chance = |index: usize| Chance {
-            fate: Fate::new(
-                Dice::new(
-                    seed,
-                    Link {
-                        from: NodeId(index / nodes),
-                        to: NodeId(index % nodes),
-                    },
-                ),
-                start.into(),
-            ),
+        let link = |index: usize| Link {
+            from: NodeId(index / nodes),
+            to: NodeId(index % nodes),
+        };
+        let chance = |index| Chance {
+            fate: Fate::new(Dice::new(seed, link(index)), start.into()),
             step: 0,
             packets: 0,
         };
@@ -161,6 +157,8 @@ impl Wires {
         }
         let packet_bytes = (bytes + HEADER_BYTES).min(PACKET_BYTES_MAX);
         count(&live.packets);
+        let sent = (bytes + HEADER_BYTES) as u64;
+        live.bytes.fetch_add(sent, Ordering::Relaxed);
         let there = conditions.of(link);
         if chance.fate.drops(there, &rolls, packet_bytes, live) {
             return Delivery::Lost;

@@ -1,7 +1,7 @@
 //! Summarizes the runs in a store for the index page.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use faultbench_checkers::statistics::availability;
@@ -170,8 +170,8 @@ fn subdirs(path: &Path) -> io::Result<Vec<String>> {
 
 impl Entry {
     fn of(dir: &RunDir, path: String) -> Entry {
-        let mut entry = match File::open(dir.results()) {
-            Ok(file) => match serde_json::from_reader(BufReader::new(file)) {
+        let mut entry = match fs::read(dir.results()) {
+            Ok(text) => match serde_json::from_slice(&text) {
                 Ok(results) => Entry::ended(results),
                 Err(error) => Entry::without_results(State::Unreadable, error.to_string()),
             },
@@ -295,12 +295,13 @@ impl Figures {
 
 /// Reads the setting at the start of a run's plan file, and skips the rest of the file.
 pub fn setting(dir: &RunDir) -> Option<Setting> {
-    const HEAD: &[u8] = b"{\n\"setting\": ";
-    let mut plan = BufReader::new(File::open(dir.plan()).ok()?);
-    let mut head = [0; HEAD.len()];
-    plan.read_exact(&mut head).ok()?;
-    let mut settings = serde_json::Deserializer::from_reader(plan).into_iter();
-    settings.next().filter(|_| head == HEAD)?.ok()
+    let plan = BufReader::new(File::open(dir.plan()).ok()?);
+    // The setting is indented, so the first line that starts with a brace is its last.
+    let lines = plan.lines().map_while(Result::ok);
+    let text: String = lines.take_while(|line| !line.starts_with('}')).collect();
+    let setting = text.strip_prefix("{\"setting\": ")?.to_owned() + "}";
+    let mut values = serde_json::Deserializer::from_str(&setting).into_iter();
+    values.next()?.ok()
 }
 
 #[cfg(test)]

@@ -40,10 +40,8 @@ pub fn driver(setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, S
     let description = described(setting)?;
     let chosen = |(name, value): (&String, &String)| {
         let number = value.parse::<u64>().map(serde_json::Value::from);
-        (
-            name.clone(),
-            number.unwrap_or_else(|_| value.clone().into()),
-        )
+        let value = number.unwrap_or_else(|_| value.clone().into());
+        (name.clone(), value)
     };
     Ok(Box::new(Embedded {
         bug: setting.bug.clone(),
@@ -57,14 +55,14 @@ fn socket(address: Ipv4Addr) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(address), PORT)
 }
 
-async fn ask(seat: &ClientLocation, op: Op) -> Result<Reply, String> {
-    let node = protocol::Client::connect(socket(seat.address())).await;
+async fn ask(location: &ClientLocation, op: Op) -> Result<Reply, String> {
+    let node = protocol::Client::connect(socket(location.address())).await;
     let mut node = node.map_err(|error| error.to_string())?;
     node.call(&op).await.map_err(|error| error.to_string())
 }
 
-async fn status(seat: &ClientLocation) -> Option<protocol::Status> {
-    match ask(seat, Op::Status).await.ok()? {
+async fn status(location: &ClientLocation) -> Option<protocol::Status> {
+    match ask(location, Op::Status).await.ok()? {
         Reply::Ok(protocol::Value::Status(status)) => Some(status),
         _ => None,
     }
@@ -94,13 +92,13 @@ impl Driver for Embedded {
         Some(serde_json::to_string(&config).expect("a configuration is serializable"))
     }
 
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         let nodes = if self.sessions_move {
-            Arc::clone(&seat.addresses)
+            Arc::clone(&location.addresses)
         } else {
-            Arc::from([seat.address()])
+            Arc::from([location.address()])
         };
-        let home = if self.sessions_move { seat.node.0 } else { 0 };
+        let home = if self.sessions_move { location.node.0 } else { 0 };
         let count = nodes.len();
         Box::new(Session::new(OverTcp { nodes, open: None }, count, home))
     }
@@ -109,34 +107,34 @@ impl Driver for Embedded {
         self.has_leader
     }
 
-    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
-        Box::pin(async move { status(seat).await.as_ref().map(node_status) })
+    fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
+        Box::pin(async move { status(location).await.as_ref().map(node_status) })
     }
 
     fn remove<'a>(
         &'a self,
-        seat: &'a ClientLocation,
+        location: &'a ClientLocation,
         node: NodeId,
         add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
             let node = node.0 as u64 + 1;
-            match ask(
-                seat,
-                if add_back { Op::Replace { node } } else { Op::Remove { node } },
-            )
-            .await
-            {
-                Ok(Reply::Ok(_)) if !add_back => Ok(format!("{} removed n{node}", seat.node)),
-                Ok(Reply::Ok(_)) => Ok(format!("{} added a replacement member", seat.node)),
+            let op = if add_back { Op::Replace { node } } else { Op::Remove { node } };
+            match ask(location, op).await {
+                Ok(Reply::Ok(_)) if !add_back => Ok(format!("{} removed n{node}", location.node)),
+                Ok(Reply::Ok(_)) => Ok(format!("{} added a replacement member", location.node)),
                 Ok(other) => Err(format!("{other:?}")),
                 Err(problem) => Err(problem),
             }
         })
     }
 
-    fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
-        Box::pin(async move { status(seat).await.is_some_and(|status| status.caught_up) })
+    fn has_caught_up<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            status(location)
+                .await
+                .is_some_and(|status| status.caught_up)
+        })
     }
 }
 

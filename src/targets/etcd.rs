@@ -16,7 +16,6 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Outcome};
 use serde_json::{Value as Json, json};
 
-use super::outcomes::unsupported;
 use super::seat::ClientLocation;
 use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
@@ -66,14 +65,14 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for Etcd {
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
-        let gateway = Gateway::new(seat.clone(), seat.server());
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
+        let gateway = Gateway::new(location.clone(), location.server());
         Box::new(Connection {
             kv: Kv {
                 gateway,
                 serializable: self.choices.serializable,
             },
-            lock: Lock::new(seat, self.choices),
+            lock: Lock::new(location, self.choices),
             watcher: Watcher::default(),
         })
     }
@@ -82,19 +81,24 @@ impl Driver for Etcd {
         true
     }
 
-    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut gateway = Gateway::new(seat.clone(), seat.server());
-            let said = Leadership::said(&mut gateway).await.ok()?;
+            let mut gateway = Gateway::new(location.clone(), location.server());
+            let reported = Leadership::reported(&mut gateway).await.ok()?;
             // An isolated node cannot confirm the leader. Use the unconfirmed status in that case.
-            let confirmed = said.clone().confirmed(&mut gateway, CONFIRMED_WITHIN).await;
+            let confirmed = reported
+                .clone()
+                .confirmed(&mut gateway, CONFIRMED_WITHIN)
+                .await;
             let Leadership {
                 member,
                 leader,
                 term,
-            } = confirmed.unwrap_or(said);
+            } = confirmed.unwrap_or(reported);
             Some(NodeStatus {
-                leader: self.members.resolve(seat.node, &member, leader.as_deref()),
+                leader: self
+                    .members
+                    .resolve(location.node, &member, leader.as_deref()),
                 term: term as u64,
             })
         })
@@ -102,13 +106,13 @@ impl Driver for Etcd {
 
     fn remove<'a>(
         &'a self,
-        seat: &'a ClientLocation,
+        location: &'a ClientLocation,
         node: NodeId,
         add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            let mut gateway = Gateway::new(seat.clone(), seat.server());
-            let url = format!("http://{}:{PEER_PORT}", seat.addresses[node.0]);
+            let mut gateway = Gateway::new(location.clone(), location.server());
+            let url = format!("http://{}:{PEER_PORT}", location.addresses[node.0]);
             remove(&mut gateway, &url, add_back)
                 .await
                 .map_err(GatewayError::reason)
@@ -152,20 +156,16 @@ impl Client for Connection {
             match call {
                 Call::Acquire { lock } => self.lock.acquire(*lock).await,
                 Call::Release { lock } => self.lock.release(*lock).await,
-                Call::Read { .. } | Call::Write { .. } | Call::Cas { .. } => {
-                    self.kv.register(call).await
-                }
-                Call::Add { .. } | Call::ReadSet => self.kv.set(call).await,
-                Call::OpenAccounts { .. } | Call::Transfer { .. } | Call::ReadAccounts { .. } => {
-                    self.kv.bank(call).await
-                }
-                Call::Txn { ops } => self.kv.transact(call, ops).await,
                 Call::Put { key, value } => watch::put(&mut self.kv.gateway, *key, *value)
                     .await
                     .unwrap_or_else(|error| error.outcome(call)),
                 Call::Watch { key } => self.watcher.watch(&mut self.kv, *key).await,
                 Call::Inspect => leadership::inspect(&mut self.kv.gateway).await,
-                _ => unsupported(call),
+                _ => self
+                    .kv
+                    .call(call)
+                    .await
+                    .unwrap_or_else(|error| error.outcome(call)),
             }
         })
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use futures_util::FutureExt;
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -13,6 +14,7 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 
+use super::access::Login;
 use super::seat::{ClientLocation, connected};
 
 /// A connect timeout is a definite failure, because no request was sent.
@@ -20,7 +22,7 @@ pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
 /// A client of one server. It connects on first use and reconnects after an error.
 pub struct Http {
-    seat: ClientLocation,
+    location: ClientLocation,
     server: SocketAddr,
     /// The `Authorization` header. Defaults to the target's login.
     pub authorization: Option<String>,
@@ -45,17 +47,15 @@ pub enum HttpError {
 }
 
 impl Http {
-    pub fn new(seat: ClientLocation, server: SocketAddr) -> Http {
-        let authorization = seat.access.login.as_ref().map(|login| match &login.user {
-            Some(user) => format!(
-                "Basic {}",
-                STANDARD.encode(format!("{user}:{}", login.password))
-            ),
-            None => format!("Bearer {}", login.password),
+    pub fn new(location: ClientLocation, server: SocketAddr) -> Http {
+        let login = location.access.login.as_ref();
+        let authorization = login.map(|Login { user, password, .. }| match user {
+            Some(user) => format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))),
+            None => format!("Bearer {password}"),
         });
         Http {
             authorization,
-            seat,
+            location,
             server,
             headers: HeaderMap::new(),
             open: None,
@@ -131,20 +131,16 @@ impl Http {
             return Ok(sender);
         }
         let greetings = async {
-            let stream = self.seat.dial(self.server).await;
+            let stream = self.location.dial(self.server).await;
             let stream = stream.map_err(|error| error.to_string())?;
             let greeted = handshake(TokioIo::new(stream)).await;
             greeted.map_err(|error| error.to_string())
         };
-        let opened = connected(
-            self.server,
-            self.seat.with_handshake(CONNECT_WITHIN),
-            greetings,
-        )
-        .await;
+        let within = self.location.with_handshake(CONNECT_WITHIN);
+        let opened = connected(self.server, within, greetings).await;
         let (sender, connection) = opened.map_err(HttpError::NotSent)?;
         // The task exits when the sender is dropped.
-        tokio::spawn(connection);
+        tokio::spawn(connection.map(drop).boxed());
         Ok(sender)
     }
 }

@@ -34,7 +34,7 @@ struct Route {
 
 impl HttpClient {
     pub fn new(
-        seat: ClientLocation,
+        location: ClientLocation,
         api: &HttpApi,
         render: impl Fn(&Template) -> String,
     ) -> Result<HttpClient, String> {
@@ -49,8 +49,8 @@ impl HttpClient {
         } else {
             format!("/{path}{{key}}")
         };
-        let node = seat.node_of(server);
-        let mut http = Http::new(seat, server);
+        let node = location.node_of(server);
+        let mut http = Http::new(location, server);
         for (name, value) in &api.headers {
             let header = name
                 .parse::<HeaderName>()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -34,13 +34,13 @@ pub struct LeaseTiming {
 
 /// A lease that is kept alive until it is dropped or lost.
 pub struct Lease {
-    keeper: JoinHandle<()>,
+    renewer: JoinHandle<()>,
     lost: Arc<SetOnce<()>>,
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.keeper.abort();
+        self.renewer.abort();
     }
 }
 
@@ -49,12 +49,12 @@ impl Lease {
     pub fn keep(until: Instant, timing: LeaseTiming, renew: impl Renew + 'static) -> Lease {
         let lost = Arc::new(SetOnce::new());
         let lost_flag = Arc::clone(&lost);
-        let keeper = async move {
+        let renewer = async move {
             keep(until, timing, renew).await;
             let _ = lost_flag.set(());
         };
         Lease {
-            keeper: tokio::spawn(keeper),
+            renewer: tokio::spawn(renewer.boxed()),
             lost,
         }
     }
@@ -66,6 +66,14 @@ impl Lease {
     /// Waits until the lease expires or the store reports that the lease is gone.
     pub async fn until_lost(&self) {
         self.lost.wait().await;
+    }
+}
+
+/// Waits until the lease is lost, or forever if there is no lease.
+pub(super) async fn until_lost(lease: Option<&Lease>) {
+    match lease {
+        Some(lease) => lease.until_lost().await,
+        None => std::future::pending().await,
     }
 }
 

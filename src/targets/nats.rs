@@ -45,21 +45,21 @@ pub fn driver(_setting: &Setting, _options: &Options) -> Result<Box<dyn Driver>,
 }
 
 impl Driver for Nats {
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
-            seat,
+            location,
             open: None,
             drained: self.drained.clone(),
         })
     }
 
     /// Creates the stream up front. Creating it on demand would mask the loss of the stream.
-    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let mut wire = Wire::open(seat, seat.server()).await?;
+            let mut wire = Wire::open(location, location.server()).await?;
             match stream_info(&mut wire).await {
                 Ok(_) => Ok(()),
-                Err(_) => create(&mut wire, seat.addresses.len()).await,
+                Err(_) => create(&mut wire, location.addresses.len()).await,
             }
         })
     }
@@ -69,9 +69,9 @@ impl Driver for Nats {
     }
 
     /// Reports the stream's leader. Uses the time of the leader's election as the term.
-    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut wire = Wire::open(seat, seat.server()).await.ok()?;
+            let mut wire = Wire::open(location, location.server()).await.ok()?;
             let stream = stream_info(&mut wire).await.ok()?;
             let cluster = &stream["cluster"];
             // A standalone server reports no cluster.
@@ -81,15 +81,17 @@ impl Driver for Nats {
                 cluster["leader"].as_str()
             };
             Some(NodeStatus {
-                leader: self.members.resolve(seat.node, &wire.server_name, leader),
+                leader: self
+                    .members
+                    .resolve(location.node, &wire.server_name, leader),
                 term: cluster["leader_since"].as_str().map_or(0, milliseconds),
             })
         })
     }
 
-    fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
+    fn has_caught_up<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Ok(mut wire) = Wire::open(seat, seat.server()).await else {
+            let Ok(mut wire) = Wire::open(location, location.server()).await else {
                 return false;
             };
             let Ok(stream) = stream_info(&mut wire).await else {
@@ -175,7 +177,7 @@ fn document(what: &str, answer: &Message) -> Result<Json, String> {
 
 /// A client of one node.
 struct Connection {
-    seat: ClientLocation,
+    location: ClientLocation,
     open: Option<Wire>,
     drained: Drained,
 }
@@ -185,7 +187,7 @@ impl Client for Connection {
         Box::pin(async move {
             let mut wire = match self.open.take() {
                 Some(wire) => wire,
-                None => match Wire::open(&self.seat, self.seat.server()).await {
+                None => match Wire::open(&self.location, self.location.server()).await {
                     Ok(wire) => wire,
                     Err(reason) => return unavailable(reason),
                 },
@@ -353,7 +355,7 @@ mod tests {
     use faultbench_workloads::Failure;
 
     use super::*;
-    use crate::targets::recorded::{Answer, said, seat};
+    use crate::targets::mock_server::{Answer, fixed, location};
 
     /// Builds a reply whose header line is `{verb} SUBJECT 1 {lengths}`.
     fn reply(verb: &'static str, lengths: &'static str, bytes: &'static str) -> Answer {
@@ -364,9 +366,9 @@ mod tests {
     }
 
     async fn dequeued(answers: Vec<Answer>) -> Outcome {
-        let hello = said("INFO {}\r\nPONG\r\n");
+        let hello = fixed("INFO {}\r\nPONG\r\n");
         let all = [hello].into_iter().chain(answers).collect();
-        let mut client = Nats::default().connect(seat(vec![all]).await);
+        let mut client = Nats::default().connect(location(vec![all]).await);
         client.call(&Call::Dequeue).await
     }
 

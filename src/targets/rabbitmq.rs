@@ -37,17 +37,17 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for RabbitMq {
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
-            seat,
+            location,
             open: None,
             drained: self.drained.clone(),
         })
     }
 
-    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let mut channel = Channel::open(seat).await?;
+            let mut channel = Channel::open(location).await?;
             channel.declare(&self.kind).await
         })
     }
@@ -55,7 +55,7 @@ impl Driver for RabbitMq {
 
 /// A client of one node.
 struct Connection {
-    seat: ClientLocation,
+    location: ClientLocation,
     open: Option<Channel>,
     drained: Drained,
 }
@@ -65,7 +65,7 @@ impl Client for Connection {
         Box::pin(async move {
             let mut channel = match self.open.take() {
                 Some(channel) => channel,
-                None => match Channel::open(&self.seat).await {
+                None => match Channel::open(&self.location).await {
                     Ok(channel) => channel,
                     Err(reason) => return unavailable(reason),
                 },

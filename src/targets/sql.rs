@@ -46,6 +46,18 @@ pub fn check_built(client: &ClientKind) -> Result<(), String> {
     }
 }
 
+/// Opens a connection with a timeout. The timeout lets the server start a process for the client.
+#[cfg(feature = "databases")]
+async fn open_in_time(
+    location: &ClientLocation,
+    open: impl Future<Output = Result<impl Connection + 'static, SqlError>>,
+) -> Result<Box<dyn Connection>, SqlError> {
+    let within = location.with_handshake(std::time::Duration::from_secs(1));
+    let late = |_| SqlError::Refused(format!("no connection within {within:?}"));
+    let opened = tokio::time::timeout(within, open).await.map_err(late)?;
+    Ok(Box::new(opened?))
+}
+
 /// A database's protocol and SQL syntax.
 pub trait Dialect: Send + Sync {
     /// The upsert clause between `INSERT INTO … VALUES …` and the assignments. The key column is
@@ -65,7 +77,7 @@ pub trait Dialect: Send + Sync {
 
     fn connect<'a>(
         &'a self,
-        seat: &'a ClientLocation,
+        location: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>>;
 }

@@ -1,6 +1,6 @@
 //! Determines the leader from the status that each node reports.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Mutex;
 
 use serde::Serialize;
@@ -37,7 +37,7 @@ pub fn newest_leader(statuses: &[Option<NodeStatus>]) -> Option<NodeId> {
 
 /// Maps a store's own member names to nodes. Each node reports its name along with its status.
 #[derive(Default)]
-pub struct MemberNames(Mutex<BTreeMap<String, NodeId>>);
+pub struct MemberNames(Mutex<HashMap<String, NodeId>>);
 
 impl MemberNames {
     /// Records that `node` is called `own_name`, then looks up the node called `leader`.

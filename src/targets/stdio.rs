@@ -21,7 +21,7 @@ use crate::node::NodeId;
 use crate::runner::client::{Client, Silence};
 
 pub struct Program {
-    seat: ClientLocation,
+    location: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
     /// The node that the last answer named.
@@ -73,9 +73,9 @@ const FLUSHED_WITHIN: Duration = Duration::from_millis(300);
 const QUOTED_CHARS_MAX: usize = 200;
 
 impl Program {
-    pub fn new(seat: ClientLocation, command: NodeCommand) -> Program {
+    pub fn new(location: ClientLocation, command: NodeCommand) -> Program {
         Program {
-            seat,
+            location,
             command,
             running: None,
             contacted: None,
@@ -84,12 +84,12 @@ impl Program {
     }
 
     fn start(&self) -> Result<Running, String> {
-        let network = &self.seat.network;
+        let network = &self.location.network;
         let Pipes {
             input,
             output,
             life,
-        } = network.spawn(self.seat.node, self.command.clone())?;
+        } = network.spawn(self.location.node, self.command.clone())?;
         Ok(Running {
             input,
             output: BufReader::new(output),
@@ -124,8 +124,8 @@ impl Program {
     fn node_named(&self, node: &Json) -> Option<NodeId> {
         static WARNING: Once = Once::new();
         let found = node.as_str().and_then(|named| {
-            let mut nodes = NodeId::all(self.seat.addresses.len());
-            let by_address = self.seat.node_at(named.split(':').next()?);
+            let mut nodes = NodeId::all(self.location.addresses.len());
+            let by_address = self.location.node_at(named.split(':').next()?);
             by_address.or_else(|| nodes.find(|node| node.to_string() == named))
         });
         if found.is_none() && !node.is_null() {
@@ -225,9 +225,9 @@ impl Running {
             return;
         }
         // Consume only a complete line, because this future may be cancelled at any time.
-        if let Ok(said) = self.output.fill_buf().await
-            && let Some(end) = said.iter().position(|byte| *byte == b'\n')
-            && says_lost(&said[..end])
+        if let Ok(output) = self.output.fill_buf().await
+            && let Some(end) = output.iter().position(|byte| *byte == b'\n')
+            && says_lost(&output[..end])
         {
             return self.output.consume(end + 1);
         }
@@ -244,7 +244,7 @@ impl Running {
 
 /// Whether a line is a lost-lock notification.
 fn says_lost(line: &[u8]) -> bool {
-    serde_json::from_slice::<Json>(line).is_ok_and(|said| said["type"] == "lost")
+    serde_json::from_slice::<Json>(line).is_ok_and(|output| output["type"] == "lost")
 }
 
 fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), String> {

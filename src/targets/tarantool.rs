@@ -44,15 +44,15 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 
 impl Driver for Tarantool {
     /// Creates the run's space (Tarantool's term for a table) on the primary.
-    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let create = format!(
                 "box.schema.space.create('{}', {{ is_sync = true, if_not_exists = true }})\
                  :create_index('key', {{ parts = {{ 1, 'integer' }}, if_not_exists = true }}) \
                  return ''",
-                seat.access.prefix
+                location.access.prefix
             );
-            let created = Wire::open(seat, seat.addresses[0])
+            let created = Wire::open(location, location.addresses[0])
                 .await?
                 .run(&create)
                 .await;
@@ -62,9 +62,9 @@ impl Driver for Tarantool {
         })
     }
 
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
-            seat,
+            location,
             confirmed: self.confirmed,
             open: None,
         })
@@ -73,7 +73,7 @@ impl Driver for Tarantool {
 
 /// A client of the primary.
 struct Connection {
-    seat: ClientLocation,
+    location: ClientLocation,
     confirmed: bool,
     open: Option<Wire>,
 }
@@ -90,7 +90,7 @@ impl Client for Connection {
             };
             let mut wire = match self.open.take() {
                 Some(wire) => wire,
-                None => match Wire::open(&self.seat, self.seat.addresses[0]).await {
+                None => match Wire::open(&self.location, self.location.addresses[0]).await {
                     Ok(wire) => wire,
                     Err(reason) => return unavailable(reason),
                 },
@@ -118,7 +118,7 @@ impl Connection {
         } else {
             String::new()
         };
-        let space = &self.seat.access.prefix;
+        let space = &self.location.access.prefix;
         format!(
             "local data = box.space.{space} {FUNCTIONS} box.begin() local answer = {expression} \
              {mark} box.commit() return require('json').encode(answer)"

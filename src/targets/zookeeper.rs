@@ -27,23 +27,23 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
     Ok(Box::new(ZooKeeper { sync }))
 }
 
-fn root(seat: &ClientLocation) -> String {
-    format!("/{}", seat.access.prefix)
+fn root(location: &ClientLocation) -> String {
+    format!("/{}", location.access.prefix)
 }
 
 impl Driver for ZooKeeper {
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
-            seat,
+            location,
             sync: self.sync,
             open: None,
         })
     }
 
-    fn prepare<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
+    fn prepare<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let mut session = Session::open(seat).await?;
-            for path in &[root(seat), format!("{}/{SET}", root(seat))] {
+            let mut session = Session::open(location).await?;
+            for path in &[root(location), format!("{}/{SET}", root(location))] {
                 let data = String::new();
                 match session.ask(&Request::Create { path, data }).await {
                     Ok(_) | Err(Problem::Code(NODE_EXISTS)) => {}
@@ -59,15 +59,15 @@ impl Driver for ZooKeeper {
     }
 
     /// A follower does not report its leader, so look for a leader with the same epoch.
-    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let own = ServerRole::read(&wire::about(seat, seat.address()).await?)?;
+            let own = ServerRole::read(&wire::about(location, location.address()).await?)?;
             let mut leader = None;
-            for address in seat.addresses.iter() {
-                let other = wire::about(seat, *address).await;
+            for address in location.addresses.iter() {
+                let other = wire::about(location, *address).await;
                 let other = other.and_then(|text| ServerRole::read(&text));
                 if other.is_some_and(|other| other.leads && other.epoch == own.epoch) {
-                    leader = seat.node_at(&address.to_string());
+                    leader = location.node_at(&address.to_string());
                 }
             }
             Some(NodeStatus {
@@ -77,9 +77,9 @@ impl Driver for ZooKeeper {
         })
     }
 
-    fn has_caught_up<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
+    fn has_caught_up<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            match Session::open(seat).await {
+            match Session::open(location).await {
                 Ok(mut session) => session.ask(&Request::Sync { path: "/" }).await.is_ok(),
                 Err(_) => false,
             }
@@ -108,7 +108,7 @@ impl ServerRole {
 
 /// A client of one server.
 struct Connection {
-    seat: ClientLocation,
+    location: ClientLocation,
     sync: bool,
     open: Option<Session>,
 }
@@ -118,14 +118,14 @@ impl Client for Connection {
         Box::pin(async move {
             let session = match self.open.take() {
                 Some(session) => session,
-                None => match Session::open(&self.seat).await {
+                None => match Session::open(&self.location).await {
                     Ok(session) => session,
                     Err(reason) => return unavailable(reason),
                 },
             };
             let mut tree = Tree {
                 session,
-                root: root(&self.seat),
+                root: root(&self.location),
                 sync: self.sync,
             };
             let made = tree.make(call).await;
@@ -141,12 +141,12 @@ mod tests {
     use faultbench_workloads::Step;
 
     use super::*;
-    use crate::targets::recorded::{Answer, said, seat};
+    use crate::targets::mock_server::{Answer, fixed, location};
 
     /// A length-prefixed record.
     fn record(body: &[u8]) -> Answer {
         let length = body.len() as u32;
-        said([&length.to_be_bytes(), body].concat())
+        fixed([&length.to_be_bytes(), body].concat())
     }
 
     /// The response to the `n`th request.
@@ -174,7 +174,7 @@ mod tests {
             let first = [welcome()].into_iter().chain(end).collect();
             let second = vec![welcome(), answered(1, 0, &empty)];
             let driver = ZooKeeper { sync: false };
-            let mut client = driver.connect(seat(vec![first, second]).await);
+            let mut client = driver.connect(location(vec![first, second]).await);
             let read = Step::Read { key: 1 };
             let txn = Call::Txn { ops: vec![read] };
             let lost = client.call(&txn).await;
@@ -186,13 +186,13 @@ mod tests {
 
     #[test]
     fn role_and_epoch_are_parsed() {
-        let said = "Zookeeper version: 3.8.0\nLatency min/avg/max: 0/0.0/0\nZxid: 0x200000007\n\
+        let reply = "Zookeeper version: 3.8.0\nLatency min/avg/max: 0/0.0/0\nZxid: 0x200000007\n\
                     Mode: leader\nNode count: 5\n";
-        let role = ServerRole::read(said);
+        let role = ServerRole::read(reply);
         let leads = |leads| Some(ServerRole { leads, epoch: 2 });
         assert_eq!(role, leads(true));
         assert_eq!(
-            ServerRole::read(&said.replace("leader", "follower")),
+            ServerRole::read(&reply.replace("leader", "follower")),
             leads(false)
         );
         let alone = "This ZooKeeper instance is not currently serving requests\n";

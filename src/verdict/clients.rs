@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use faultbench_checkers::statistics::Statistics;
 
+use crate::names::counted;
 use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
@@ -30,11 +31,11 @@ pub fn never_answered(facts: &RunFacts, statistics: &Statistics) -> Option<Strin
             made.is_some_and(|made| made.invoked == ended.times)
         })
         .collect();
-    let said = &never.last()?.complaints;
+    let errors = &never.last()?.complaints;
     let names: Vec<String> = never.iter().map(|ended| format!("`{}`", ended.f)).collect();
     let names = names.join(", ");
     Some(format!(
-        "no call to {names} was ever answered: the client exited every time{said}"
+        "no call to {names} was ever answered: the client exited every time{errors}"
     ))
 }
 
@@ -47,10 +48,8 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let last = facts.clients_ended.last();
     // Warn only in runs without faults. During a fault, a client may exit because its node is down.
     let odd = last.filter(|_| setting.nemesis.is_empty()).map(|last| {
-        let said = &last.complaints;
-        format!(
-            "clients exited {ended} times without responding, although there were no faults{said}"
-        )
+        let (times, errors) = (counted(ended as usize, "time"), &last.complaints);
+        format!("clients exited {times} without responding, although there were no faults{errors}")
     });
     let stood = (facts.standstill >= STANDSTILL_MIN).then(|| {
         format!(

@@ -5,7 +5,7 @@
 //! - The store must have served requests during at least one fault that left a majority of nodes
 //!   connected, if there were such faults.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
@@ -50,7 +50,7 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
     // Individual faults may have no effect, so require one observed fault per requested kind. A
     // random mix requests no particular kind, so any observed fault is enough.
     let observed = faults.iter().filter(|fault| fault.observed());
-    let kinds: BTreeSet<&str> = observed.clone().map(|fault| fault.kind.as_str()).collect();
+    let kinds: HashSet<&str> = observed.clone().map(|fault| fault.kind.as_str()).collect();
     if findings.setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
         return problems;
     }

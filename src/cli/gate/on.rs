@@ -22,6 +22,7 @@ use crate::gate::records::Records;
 use crate::gate::resources::Resources;
 use crate::gate::shard::Shard;
 use crate::gate::summary::{RunOutcome, Summary};
+use crate::names::counted;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -117,10 +118,10 @@ impl OnOptions {
         let running = Running::begin(engine, &described, &job.folder, matrix.resume)?;
         if !matrix.output.quiet {
             let (id, name) = (&running.id, engine.name());
-            let workers = job.resources.count();
+            let shards = counted(job.resources.count(), "shard");
             let cancel = engine.cancel(id);
             errln!(
-                "job {id} on {name} has {workers} shards. The job keeps running after Ctrl-C: \
+                "job {id} on {name} has {shards}. The job keeps running after Ctrl-C: \
                  reattach with --resume, or cancel it with `{cancel}`"
             );
         }
@@ -165,8 +166,9 @@ impl<'a> Running<'a> {
         }
         let last = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
         errln!(
-            "faultbench: {} of {parts} shards ended early. Last output of shard {first}:\n  {}",
+            "faultbench: {} of {} ended early. Last output of shard {first}:\n  {}",
             early.len(),
+            counted(parts, "shard"),
             last.join("\n  ")
         );
     }

@@ -16,7 +16,7 @@ impl PlanOptions {
         &self,
         names: &[String],
         seed: u64,
-        cannot: &[&str],
+        excluded: &[&str],
     ) -> Result<Vec<Plan>, Failure> {
         let described = names.iter().map(|name| targets::describe(name));
         let described: Vec<Description> = described
@@ -27,7 +27,8 @@ impl PlanOptions {
         // The target with the slowest failure detection sets the fault duration.
         common.notices = described.iter().filter_map(|target| target.notices).max();
         let plans = names.iter().zip(&described);
-        let plans = plans.map(|(name, target)| common.plan_to_compare(name, target, seed, cannot));
+        let plans =
+            plans.map(|(name, target)| common.plan_to_compare(name, target, seed, excluded));
         let mut plans: Vec<Plan> = plans.collect::<Result<_, _>>()?;
         // A leaderless target's schedule never refers to a leader, so it works for all targets.
         let suits_all = plans.iter().find(|plan| plan.setting.leaderless);
@@ -50,7 +51,7 @@ impl PlanOptions {
         name: &str,
         target: &Description,
         seed: u64,
-        cannot: &[&str],
+        excluded: &[&str],
     ) -> Result<Plan, Failure> {
         let workload = self.workload.as_deref().unwrap_or("register");
         let model =
@@ -67,7 +68,7 @@ impl PlanOptions {
             },
             ..self.clone()
         };
-        let mut plan = options.plan(seed, cannot)?;
+        let mut plan = options.plan(seed, excluded)?;
         if self.consistency.is_empty() {
             plan.setting.promised = Some(promised(target, workload, model));
         }
@@ -101,14 +102,9 @@ fn promised(target: &Description, workload: &str, model: Option<&ModelKind>) -> 
     promised.unwrap_or_else(|| match claimed(workload) {
         claims if claims.is_empty() => {
             let strongest = [Model::StrictSerializable, Model::Linearizable];
-            let mut judged = strongest
-                .into_iter()
-                .filter(|claim| model.is_some_and(|model| model.judges(*claim)));
-            judged
-                .next()
-                .map(|model| model.name().to_owned())
-                .into_iter()
-                .collect()
+            let is_judged = |claim: &Model| model.is_some_and(|model| model.judges(*claim));
+            let judged = strongest.into_iter().find(is_judged);
+            Vec::from_iter(judged.map(|model| model.name().to_owned()))
         }
         claims => claims,
     })

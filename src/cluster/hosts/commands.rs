@@ -45,13 +45,8 @@ impl Host {
         );
         let script = format!("{arm}; {}", limited(begin, within));
         let output = self.run(&script, within + ANSWER_WITHIN)?;
-        Ok((
-            output,
-            PendingEnd {
-                timer,
-                command: end.to_owned(),
-            },
-        ))
+        let command = end.to_owned();
+        Ok((output, PendingEnd { timer, command }))
     }
 
     /// Runs a scheduled command now. If the command fails, the host runs it again at the scheduled

@@ -35,11 +35,11 @@ impl Hosts {
     }
 
     async fn serves(&self, node: NodeId) -> Result<(), String> {
-        let seat = self.monitor(node);
+        let location = self.monitor(node);
         let prepare = async {
-            let connected = seat.dial_tcp(seat.server()).await;
+            let connected = location.dial_tcp(location.server()).await;
             connected.map_err(|error| error.to_string())?;
-            self.target.prepare(&seat).await
+            self.target.prepare(&location).await
         };
         let prepared = timeout(CALL_WITHIN, prepare).await;
         prepared.map_err(|_| format!("no response within {CALL_WITHIN:?}"))??;

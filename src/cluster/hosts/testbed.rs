@@ -1,7 +1,6 @@
 //! Implements [`Testbed`] for existing hosts.
 
 use std::io;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -9,23 +8,19 @@ use futures_util::future::BoxFuture;
 use super::host::on_each;
 use super::{Hosts, lock};
 use crate::cluster::nodes::Nodes;
-use crate::faults::testbed::{
-    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed,
-};
+use crate::faults::testbed::{FaultStep, Moment, Pause, StartMode, Testbed};
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 use crate::link::impositions::Imposed;
 use crate::node::NodeId;
-use crate::skew::Skew;
-use crate::trouble::DiskFault;
-
-/// A fallback only: plans with unsupported faults are rejected before the run starts.
-fn unsupported<T>(faults: &str) -> Result<T, String> {
-    Err(format!("existing hosts do not support {faults}"))
-}
 
 impl Testbed for Hosts {
+    /// A fallback only: plans with unsupported faults are rejected before the run starts.
+    fn unsupported(&self, faults: &str) -> String {
+        format!("existing hosts do not support {faults}")
+    }
+
     fn nodes(&self) -> usize {
         self.hosts.len()
     }
@@ -84,10 +79,10 @@ impl Testbed for Hosts {
         self.start_store(node)
     }
 
-    fn start_as(&self, node: NodeId, manner: StartMode) -> Result<(), String> {
-        match manner {
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        match mode {
             StartMode::Usual => self.start_store(node),
-            _ => unsupported("changes to the start command"),
+            _ => Err(self.unsupported("changes to the start command")),
         }
     }
 
@@ -143,10 +138,6 @@ impl Testbed for Hosts {
         on_each(&self.hosts, |host| self.heal_store(host)).and(links)
     }
 
-    fn clocks_ahead(&self) -> Vec<i64> {
-        Vec::new()
-    }
-
     fn run_fault_step<'a>(
         &'a self,
         fault: &'a str,
@@ -154,45 +145,5 @@ impl Testbed for Hosts {
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(self.guarded_fault_step(fault, step, node))
-    }
-
-    fn replace_member(&self, _: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(async { unsupported("replacing members") })
-    }
-
-    fn data(&self, _: NodeId) -> Result<PathBuf, String> {
-        unsupported("disk faults")
-    }
-
-    fn empty_disk(&self, _: NodeId) -> Result<Contents, String> {
-        unsupported("disk faults")
-    }
-
-    fn cut_power(&self, _: NodeId, _: Option<u64>) -> Result<Option<PowerCut>, String> {
-        unsupported("power cuts")
-    }
-
-    fn trouble_disk(&self, _: NodeId, _: Option<DiskFault>) -> Result<u64, String> {
-        unsupported("disk faults")
-    }
-
-    fn cpu_time(&self, _: NodeId) -> Result<Duration, String> {
-        unsupported("CPU faults")
-    }
-
-    fn hold_back(&self, _: NodeId, _: bool) -> Result<(), String> {
-        unsupported("CPU faults")
-    }
-
-    fn refuse_memory(&self, _: NodeId, _: bool) -> Result<u64, String> {
-        unsupported("memory faults")
-    }
-
-    fn set_clock(&self, _: NodeId, _: Skew) -> Result<(), String> {
-        unsupported("clock faults")
-    }
-
-    fn read_clock(&self, _: NodeId) -> Result<ClockSeen, String> {
-        unsupported("clock faults")
     }
 }

@@ -4,7 +4,7 @@
 //! whole journal before exiting. We copy the records from the pod's log, so that they outlive the
 //! pod.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -51,8 +51,7 @@ impl Engine for Kubernetes {
         let limits: Value = limits
             .into_iter()
             .filter_map(|(what, size)| Some((what.to_owned(), Value::from(size?))))
-            .collect::<serde_json::Map<_, _>>()
-            .into();
+            .collect();
         let kept = match &resources.claim {
             Some(claim) => json!({"name": "store", "persistentVolumeClaim": {"claimName": claim}}),
             None => json!({"name": "store", "emptyDir": {}}),
@@ -99,16 +98,9 @@ impl Engine for Kubernetes {
 
     fn submit(&self, described: &str) -> Result<String, String> {
         // Do a dry run first, so that a rejected job does not leave its ConfigMap behind.
-        ask(
-            "kubectl",
-            &["create", "--dry-run=server", "--filename=-"],
-            described,
-        )?;
-        let made = ask(
-            "kubectl",
-            &["create", "--output=name", "--filename=-"],
-            described,
-        )?;
+        let create = |option| ask("kubectl", &["create", option, "--filename=-"], described);
+        create("--dry-run=server")?;
+        let made = create("--output=name")?;
         let job = made
             .lines()
             .find_map(|line| line.strip_prefix("job.batch/"));
@@ -162,8 +154,8 @@ impl Engine for Kubernetes {
         let pods =
             format!("--selector=job-name={id},batch.kubernetes.io/job-completion-index={index}");
         let log = ask("kubectl", &["logs", &pods, "--tail=-1"], "")?;
-        let said = log.lines().filter(|line| !is_record(line));
-        Ok(said.map(|line| format!("{line}\n")).collect())
+        let others = log.lines().filter(|line| !is_record(line));
+        Ok(others.map(|line| format!("{line}\n")).collect())
     }
 
     fn cancel(&self, id: &str) -> String {
@@ -174,7 +166,7 @@ impl Engine for Kubernetes {
 /// Appends the log's new records to the journal, so that earlier records survive log rotation.
 fn copy_records(log: &str, journal: &Path) -> io::Result<()> {
     let old = if journal.exists() { fs::read_to_string(journal)? } else { String::new() };
-    let mut known: BTreeSet<&str> = old.lines().collect();
+    let mut known: HashSet<&str> = old.lines().collect();
     let new = log
         .lines()
         .filter(|line| known.insert(line) && is_record(line));
@@ -189,7 +181,7 @@ fn copy_records(log: &str, journal: &Path) -> io::Result<()> {
 }
 
 fn is_record(line: &str) -> bool {
-    serde_json::from_str::<Record>(line).is_ok()
+    serde_json::from_slice::<Record>(line.as_bytes()).is_ok()
 }
 
 fn get(what: &[&str]) -> Result<Value, String> {

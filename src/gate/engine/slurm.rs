@@ -26,12 +26,7 @@ impl Engine for Slurm {
             format!("--output={folder}/worker-%a.log"),
         ];
         options.extend(resources.cpus.map(|cpus| format!("--cpus-per-task={cpus}")));
-        options.extend(
-            resources
-                .memory
-                .iter()
-                .map(|memory| format!("--mem={memory}")),
-        );
+        options.extend(resources.memory.iter().map(|size| format!("--mem={size}")));
         options.extend(resources.sbatch.iter().cloned());
         let options = options
             .iter()
@@ -53,11 +48,8 @@ impl Engine for Slurm {
     }
 
     fn is_over(&self, id: &str) -> Result<bool, String> {
-        match ask(
-            "squeue",
-            &[&["--noheader", "--jobs"], &selector(id)[..]].concat(),
-            "",
-        ) {
+        let args = [&["--noheader", "--jobs"], &selector(id)[..]].concat();
+        match ask("squeue", &args, "") {
             // With --clusters, some versions print the cluster's name despite --noheader.
             Ok(tasks) => Ok(tasks
                 .lines()

@@ -2,10 +2,10 @@
 //!
 //! Each port is one end of a veth pair. The other ends are in a router namespace, which forwards IP
 //! packets between the ports. The router implements link conditions as netfilter FORWARD rules
-//! (`rules`), and rate limits as queues on the receiver's port (`lines`). Nodes cannot access the
-//! rules or queues. The kernel frees everything when the router's last descriptor is closed.
+//! (`rules`), and rate limits as queues on the receiver's port (`rate_limits`). Nodes cannot access
+//! the rules or queues. The kernel frees everything when the router's last descriptor is closed.
 
-mod lines;
+mod rate_limits;
 mod rules;
 
 use std::sync::{Arc, Mutex};
@@ -20,7 +20,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 use crate::link::impositions::ActiveConditions;
-use lines::Lines;
+use rate_limits::RateLimits;
 use rules::Rules;
 
 /// The sysctl that enables routing in a namespace.
@@ -35,7 +35,7 @@ pub(super) struct Kernel {
 
 struct Router {
     rules: Rules,
-    lines: Lines,
+    rate_limits: RateLimits,
     /// Whether each node has segmentation offload disabled.
     offload_disabled: Vec<bool>,
 }
@@ -54,7 +54,7 @@ impl Kernel {
         routes.send(&middle.netlink, "cannot route packets between nodes")?;
         let router = Router {
             rules: Rules::new(links)?,
-            lines: Lines::new(links, middle.netlink)?,
+            rate_limits: RateLimits::new(links, middle.netlink)?,
             offload_disabled: vec![false; nodes],
         };
         // Enable forwarding last, so that no packet passes a half-configured router.
@@ -75,7 +75,7 @@ impl Kernel {
         let impositions = self.control.impositions();
         self.update_offloads(&mut router.offload_disabled, &impositions)?;
         router.rules.install(&impositions)?;
-        router.lines.install(&impositions)
+        router.rate_limits.install(&impositions)
     }
 
     /// Disables segmentation offload on nodes whose outgoing links have loss, MTU or rate limits.
@@ -109,7 +109,7 @@ impl Kernel {
     pub(super) fn counters(&self, link: Link) -> LinkCounters {
         let router = lock(&self.router);
         let counted = router.rules.counted(link).and_then(|counted| {
-            let passed = router.lines.passed(link)?;
+            let passed = router.rate_limits.passed(link)?;
             Ok(LinkCounters {
                 busy_packets: passed.busy.into(),
                 queue_full_packets: passed.dropped.into(),

@@ -43,7 +43,7 @@ pub(super) struct Lane {
     queue: VecDeque<Waiting>,
     queue_bytes: usize,
     /// The packet held back for reordering.
-    aside: Option<Waiting>,
+    overtaken: Option<Waiting>,
     /// When the forwarding thread will next check this lane.
     pub visit: Option<Instant>,
 }
@@ -55,7 +55,7 @@ impl Lane {
             fate: Fate::new(dice, Instant::now()),
             queue: VecDeque::new(),
             queue_bytes: 0,
-            aside: None,
+            overtaken: None,
             visit: None,
         }
     }
@@ -71,7 +71,7 @@ impl Lane {
 
     /// Replaces the conditions. The new maximum delay also applies to packets already queued.
     pub(super) fn change(&mut self, conditions: Conditions, now: Instant, live: &LiveCounters) {
-        if let Some(late) = self.aside.take() {
+        if let Some(late) = self.overtaken.take() {
             self.enqueue(late);
         }
         let longest = self.fate.change(&conditions, now);
@@ -152,9 +152,9 @@ impl Lane {
 
     /// Queues a packet, applying reordering and duplication.
     fn line_up(&mut self, waiting: Waiting, rolls: &Rolls, live: &LiveCounters) {
-        let late = self.aside.take();
+        let late = self.overtaken.take();
         if late.is_none() && rolls.reorder.hits(self.conditions.reorder) {
-            self.aside = Some(waiting);
+            self.overtaken = Some(waiting);
             return;
         }
         if rolls.duplicate.hits(self.conditions.duplicate) {
@@ -182,7 +182,7 @@ impl Lane {
         if self.conditions.hold {
             return None;
         }
-        let late = self.aside.as_ref().map(|late| late.due + REORDER_WAIT);
+        let late = self.overtaken.as_ref().map(|late| late.due + REORDER_WAIT);
         let head = self.queue.front().map(|head| head.due);
         head.into_iter().chain(late).min()
     }
@@ -192,7 +192,8 @@ impl Lane {
         if self.conditions.hold {
             return None;
         }
-        if let Some(late) = self.aside.take_if(|late| late.due + REORDER_WAIT <= now) {
+        let is_due = |late: &mut Waiting| late.due + REORDER_WAIT <= now;
+        if let Some(late) = self.overtaken.take_if(is_due) {
             self.enqueue(late);
         }
         let is_due = |head: &Waiting| head.due <= now;

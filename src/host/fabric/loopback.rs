@@ -18,6 +18,7 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
@@ -33,7 +34,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LiveCounters;
 use crate::node::NodeId;
-use gate::{ProxyListener, Way};
+use gate::{GateId, ProxyListener};
 
 /// Candidates for the subnet's second octet. A run reserves its subnet by binding `NET_PORT`.
 const NETS: std::ops::RangeInclusive<u8> = 77..=126;
@@ -54,7 +55,7 @@ pub(super) struct Network {
     control: Arc<Control>,
     seed: u64,
     carriers: Handle,
-    gates: Mutex<BTreeMap<Way, Arc<ProxyListener>>>,
+    gates: Mutex<BTreeMap<GateId, Arc<ProxyListener>>>,
     /// Notifies the proxied connections when conditions change.
     changed: watch::Sender<()>,
 }
@@ -127,7 +128,8 @@ async fn discard(hub: TcpListener) {
         return;
     };
     while let Ok((mut probe, _)) = hub.accept().await {
-        tokio::spawn(async move { probe.read_to_end(&mut Vec::new()).await });
+        let drain = async move { drop(probe.read_to_end(&mut Vec::new()).await) };
+        tokio::spawn(drain.boxed());
     }
 }
 
@@ -161,24 +163,24 @@ impl Network {
             return Ok(to);
         };
         let link = Link { from, to: node };
-        let way = Way {
+        let id = GateId {
             link,
             port: to.port(),
         };
-        let gate = self.gate(way)?;
+        let gate = self.gate(id)?;
         if is_new && self.blocked(link).is_none() {
             gate.expect(self)?;
         }
         Ok(gate.address)
     }
 
-    fn gate(self: &Arc<Network>, way: Way) -> io::Result<Arc<ProxyListener>> {
+    fn gate(self: &Arc<Network>, id: GateId) -> io::Result<Arc<ProxyListener>> {
         let mut gates = lock(&self.gates);
-        if let Some(gate) = gates.get(&way) {
+        if let Some(gate) = gates.get(&id) {
             return Ok(Arc::clone(gate));
         }
-        let gate = ProxyListener::open(way, self)?;
-        gates.insert(way, Arc::clone(&gate));
+        let gate = ProxyListener::open(id, self)?;
+        gates.insert(id, Arc::clone(&gate));
         Ok(gate)
     }
 

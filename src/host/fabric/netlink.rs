@@ -15,7 +15,7 @@ use nix::sys::socket::{
 
 pub(super) use interfaces::{IfReq, VethEnd, interface_index};
 pub(super) use nftables::Step;
-pub(super) use queues::{Passed, RATE_MAX, class};
+pub(super) use queues::{QueueCounters, RATE_MAX, class};
 
 use crate::host::refused::Refused;
 

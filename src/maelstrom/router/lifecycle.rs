@@ -49,10 +49,8 @@ impl Router {
             }
         };
         node.starts += 1;
-        if let Some(Err(refused)) = self
-            .time
-            .as_mut()
-            .map(|time| time.adopt(program.process.pid()))
+        if let Some(time) = &mut self.time
+            && let Err(refused) = time.adopt(program.process.pid())
         {
             self.abort = Some(Abort::NeedsRealTime(refused.to_string()));
         }

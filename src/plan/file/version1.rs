@@ -75,8 +75,8 @@ impl OldFault {
     pub fn converted(self, nodes: usize) -> PlannedFault {
         let (family, on) = match self.fault {
             Family::Partition(partition) => ("partition", partition.links(nodes)),
-            Family::Kill { nodes } => ("kill", nodes.whom()),
-            Family::Pause { nodes } => ("pause", nodes.whom()),
+            Family::Kill { nodes } => ("kill", nodes.selector()),
+            Family::Pause { nodes } => ("pause", nodes.selector()),
         };
         let request: Request = family.parse().expect("version 1 families still exist");
         let action = request
@@ -93,7 +93,7 @@ impl OldFault {
 }
 
 impl Victims {
-    fn whom(self) -> NodeSelector {
+    fn selector(self) -> NodeSelector {
         match self {
             Victims::Nodes(nodes) => NodeSelector::Nodes(nodes),
             Victims::Role(Role::Leader) => NodeSelector::Leader,

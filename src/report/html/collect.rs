@@ -6,8 +6,8 @@ use faultbench_checkers::history::{CallId, Paired};
 use faultbench_checkers::{Op, OpType, Value};
 use rustc_hash::FxHashMap;
 
+use super::harness_events::{BAND_CHARS_MAX, BANDS_MAX};
 use super::picture::{Band, Bar, Clock, Fault, Outcome, Picture};
-use super::sightings::{BAND_CHARS_MAX, BANDS_MAX};
 use super::survey::{Kind, Survey};
 use super::texts::{Texts, clipped};
 use super::tracks::Tracks;

@@ -2,7 +2,7 @@
 //!
 //! The format needs no version because every page embeds the scripts that decode it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 use serde::Serialize;
@@ -136,7 +136,8 @@ struct Encoder<'a> {
     /// `window`, so texts, lanes and bars are all renumbered.
     texts: FxHashMap<TextId, i64>,
     used: Vec<&'a str>,
-    lanes: HashMap<u32, u32>,
+    /// The lanes that the page shows, in ascending order.
+    lanes: Vec<u32>,
 }
 
 impl<'a> Encoder<'a> {
@@ -152,18 +153,14 @@ impl<'a> Encoder<'a> {
             end: picture.end,
             texts: FxHashMap::default(),
             used: Vec::new(),
-            lanes: (0..).zip(lanes).map(|(new, old)| (old, new)).collect(),
+            lanes,
         }
     }
 
     fn document(mut self) -> Document<'a> {
         let ops = self.columns();
-        let mut lanes: Vec<(u32, u32)> = self.lanes.iter().map(|(old, new)| (*new, *old)).collect();
-        lanes.sort_unstable();
-        let nodes = lanes
-            .iter()
-            .map(|(_, old)| self.picture.lanes[*old as usize].node);
-        let nodes: Vec<Option<TextId>> = nodes.collect();
+        let node = |lane: &u32| self.picture.lanes[*lane as usize].node;
+        let nodes: Vec<Option<TextId>> = self.lanes.iter().map(node).collect();
         let lanes = nodes.into_iter().map(|node| self.text(node)).collect();
         Document {
             is_live: false,
@@ -203,7 +200,8 @@ impl<'a> Encoder<'a> {
                     .map_or(0, |index| index.saturating_sub(bar.invoke)),
             );
             to.process.push(bar.process);
-            to.lane.push(self.lanes[&bar.lane]);
+            let lane = self.lanes.partition_point(|lane| *lane < bar.lane);
+            to.lane.push(lane as u32);
             to.outcome.push(code(bar.outcome));
             to.f.push(self.text(Some(bar.f)));
             to.key.push(self.text(bar.key));

@@ -2,7 +2,7 @@
 
 use faultbench_checkers::statistics::outages::Outages;
 
-use super::sightings::{ClockReading, LeaderInterval};
+use super::harness_events::{ClockReading, LeaderInterval};
 use super::texts::{TextId, Texts};
 use super::tracks::Tracks;
 

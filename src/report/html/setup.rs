@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use crate::names::counted;
 use crate::plan::Setting;
 use crate::report::markup::escape;
 use crate::report::text;
@@ -59,7 +60,7 @@ fn system(setting: &Setting, version: Option<&str>) -> String {
     if let Some(version) = version {
         let _ = write!(text, " {}", number(version));
     }
-    let _ = write!(text, ", {} nodes", setting.nodes);
+    let _ = write!(text, ", {}", counted(setting.nodes, "node"));
     for (name, value) in &setting.options {
         let _ = write!(text, ", {name}={value}");
     }
@@ -77,9 +78,9 @@ fn when(started: &str) -> String {
 
 fn workload(setting: &Setting) -> String {
     format!(
-        "{}, {} clients, {} calls/s for {} s",
+        "{}, {}, {} calls/s for {} s",
         setting.workload,
-        setting.concurrency,
+        counted(setting.concurrency, "client"),
         setting.rate_per_s,
         setting.time_limit_ms as f64 / 1e3
     )

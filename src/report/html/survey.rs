@@ -8,7 +8,7 @@ use faultbench_checkers::history::{Paired, Pairing};
 use faultbench_checkers::statistics::availability::is_served;
 use faultbench_checkers::{Op, OpType};
 
-use super::sightings::HarnessEvents;
+use super::harness_events::HarnessEvents;
 
 /// Any functions beyond this limit are counted as one group.
 pub const FUNCTIONS_MAX: usize = 8;

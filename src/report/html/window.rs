@@ -17,12 +17,12 @@ impl Window {
     /// neighbours up to `bars_max`. If there are no such bars, selects the start of the history.
     pub fn around_notable(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
-        let telling = telling(picture, bars_max);
-        if picture.ops.len() <= bars_max || telling.is_empty() {
+        let notable = notable(picture, bars_max);
+        if picture.ops.len() <= bars_max || notable.is_empty() {
             let end = count.min(u32::try_from(bars_max).unwrap_or(u32::MAX));
             return Window::new(std::iter::once(0..end).collect(), count);
         }
-        Window::new(widest(&telling, count, bars_max), count)
+        Window::new(widest(&notable, count, bars_max), count)
     }
 
     fn new(rows: Vec<Range<u32>>, count: u32) -> Window {
@@ -39,7 +39,7 @@ fn range_len(range: &Range<u32>) -> u32 {
 }
 
 /// Returns a sorted list of all failing bars and at most `bars_max / 2` notable bars.
-fn telling(picture: &Picture, bars_max: usize) -> Vec<u32> {
+fn notable(picture: &Picture, bars_max: usize) -> Vec<u32> {
     let ops = picture.failures.iter().flat_map(|failure| &failure.ops);
     let others = picture.telling.iter().take(bars_max / 2);
     let mut rows: Vec<u32> = ops.chain(others).copied().collect();

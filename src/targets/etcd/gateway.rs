@@ -46,11 +46,11 @@ impl GatewayError {
 }
 
 impl Gateway {
-    pub fn new(seat: ClientLocation, server: SocketAddr) -> Gateway {
+    pub fn new(location: ClientLocation, server: SocketAddr) -> Gateway {
         Gateway {
             server,
-            access: Arc::clone(&seat.access),
-            http: Http::new(seat, server),
+            access: Arc::clone(&location.access),
+            http: Http::new(location, server),
         }
     }
 
@@ -110,8 +110,8 @@ impl Gateway {
 
 /// Extracts the error text. etcd 3.6 sets only `message`; earlier versions also set `error`.
 fn reason(refusal: &Json) -> Option<&str> {
-    let said = refusal["message"].as_str();
-    said.or_else(|| refusal["error"].as_str())
+    let message = refusal["message"].as_str();
+    message.or_else(|| refusal["error"].as_str())
 }
 
 /// Encodes a key or value.
@@ -187,7 +187,7 @@ pub fn found(range: &Json) -> Vec<Found> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::targets::recorded::{http, seat};
+    use crate::targets::mock_server::{http, location};
 
     #[tokio::test]
     async fn errors_of_old_and_new_versions_are_parsed() {
@@ -195,8 +195,8 @@ mod tests {
         let old = format!(r#"{{"error":"{why}","message":"{why}","code":5}}"#);
         let new = format!(r#"{{"code":5,"message":"{why}","details":[]}}"#);
         for refusal in [old, new] {
-            let seat = seat(vec![vec![http("404 Not Found", &refusal)]]).await;
-            let mut gateway = Gateway::new(seat, ([127, 0, 0, 1], 2379).into());
+            let location = location(vec![vec![http("404 Not Found", &refusal)]]).await;
+            let mut gateway = Gateway::new(location, ([127, 0, 0, 1], 2379).into());
             let refused = gateway.ask("/v3/lease/revoke", &json!({ "ID": "7" })).await;
             let reported = refused.unwrap_err().reason();
             assert_eq!(reported, format!("404 Not Found: {why}"));

@@ -3,7 +3,7 @@
 //! Read-modify-write operations use optimistic transactions, as etcd's own libraries do. Only the
 //! commit can have an unknown outcome.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
@@ -20,119 +20,90 @@ pub struct Kv {
 }
 
 impl Kv {
-    pub async fn register(&mut self, call: &Call) -> Outcome {
-        match *call {
+    pub async fn call(&mut self, call: &Call) -> Result<Outcome, GatewayError> {
+        let value = match *call {
             Call::Read { key } => {
                 let request = gateway::get(&self.gateway.key("register", key), self.serializable);
-                let read = self.range(&request).await;
-                let number =
-                    |found: Vec<Found>| found.first().map(|f| f.value.parse().map(Value::Int));
-                match read.map(number) {
-                    Ok(None) => Outcome::Ok(Some(Value::Nil)),
-                    Ok(Some(Ok(value))) => Outcome::Ok(Some(value)),
-                    Ok(Some(Err(_))) => unavailable("the register does not hold a number"),
-                    Err(refusal) => refusal.outcome(call),
+                let found = self.range(&request).await?;
+                match found.first().map(|found| found.value.parse()) {
+                    None => Value::Nil,
+                    Some(Ok(number)) => Value::Int(number),
+                    Some(Err(_)) => return Ok(unavailable("the register does not hold a number")),
                 }
             }
             Call::Write { key, value } => {
-                self.put(call, &self.gateway.key("register", key), &value.to_string())
-                    .await
-            }
-            Call::Cas { key, old, new } => {
                 let key = self.gateway.key("register", key);
-                let holds = gateway::holds(&key, &old.to_string());
-                let write = gateway::put(&key, &new.to_string());
-                match self.commit(vec![holds], vec![write]).await {
-                    Ok(true) => Outcome::Ok(None),
-                    Ok(false) => declined("the register holds another value"),
-                    Err(refusal) => refusal.outcome(call),
-                }
+                return self.put(&key, &value.to_string()).await;
             }
-            _ => unsupported(call),
-        }
-    }
-
-    /// Stores each element as a separate key.
-    pub async fn set(&mut self, call: &Call) -> Outcome {
-        match call {
-            Call::Add { element } => self.put(call, &self.gateway.key("set", element), "").await,
+            Call::Cas { key, old, new } => return self.compare_and_set(key, old, new).await,
+            // Each element of the set is a separate key.
+            Call::Add { element } => return self.put(&self.gateway.key("set", element), "").await,
             Call::ReadSet => {
                 let mut request = gateway::get_all(&self.gateway.key("set", ""), self.serializable);
                 request["keys_only"] = true.into();
+                let found = self.range(&request).await?;
                 let element = |found: &Found| found.key.rsplit('/').next()?.parse().ok();
-                match self.range(&request).await {
-                    Ok(found) => {
-                        let elements: Vec<i64> = found.iter().filter_map(element).collect();
-                        Outcome::Ok(Some(ints(&elements)))
-                    }
-                    Err(refusal) => refusal.outcome(call),
-                }
+                ints(&found.iter().filter_map(element).collect::<Vec<i64>>())
             }
-            _ => unsupported(call),
-        }
-    }
-
-    pub async fn bank(&mut self, call: &Call) -> Outcome {
-        match *call {
             Call::OpenAccounts { accounts, balance } => {
-                let keys: Vec<String> = (0..accounts)
-                    .map(|account| self.gateway.key("account", account))
-                    .collect();
+                let key = |account| self.gateway.key("account", account);
+                let keys: Vec<String> = (0..accounts).map(key).collect();
                 let absent = keys.iter().map(|key| gateway::unchanged(key, 0)).collect();
-                let puts = keys
-                    .iter()
-                    .map(|key| gateway::put(key, &balance.to_string()));
+                let put = |key: &String| gateway::put(key, &balance.to_string());
                 // Ignore a failed condition: it means that an earlier attempt opened all accounts.
-                match self.commit(absent, puts.collect()).await {
-                    Ok(_) => Outcome::Ok(None),
-                    Err(refusal) => refusal.outcome(call),
-                }
+                self.commit(absent, keys.iter().map(put).collect()).await?;
+                return Ok(Outcome::Ok(None));
             }
             Call::ReadAccounts { .. } => {
                 let request = gateway::get_all(&self.gateway.key("account", ""), self.serializable);
-                match self.range(&request).await {
-                    Ok(found) => Outcome::Ok(Some(balances(&found))),
-                    Err(refusal) => refusal.outcome(call),
-                }
+                balances(&self.range(&request).await?)
             }
-            Call::Transfer { from, to, amount } => self.transfer(call, from, to, amount).await,
-            _ => unsupported(call),
-        }
+            Call::Transfer { from, to, amount } => return self.transfer(from, to, amount).await,
+            Call::Txn { ref ops } => return self.transact(call, ops).await,
+            _ => return Ok(unsupported(call)),
+        };
+        Ok(Outcome::Ok(Some(value)))
     }
 
-    async fn transfer(&mut self, call: &Call, from: i64, to: i64, amount: i64) -> Outcome {
-        let keys = [
-            self.gateway.key("account", from),
-            self.gateway.key("account", to),
-        ];
+    async fn compare_and_set(
+        &mut self,
+        key: i64,
+        old: i64,
+        new: i64,
+    ) -> Result<Outcome, GatewayError> {
+        let key = self.gateway.key("register", key);
+        let holds = gateway::holds(&key, &old.to_string());
+        let write = gateway::put(&key, &new.to_string());
+        if !self.commit(vec![holds], vec![write]).await? {
+            return Ok(declined("the register holds another value"));
+        }
+        Ok(Outcome::Ok(None))
+    }
+
+    async fn transfer(&mut self, from: i64, to: i64, amount: i64) -> Result<Outcome, GatewayError> {
+        let keys = [from, to].map(|account| self.gateway.key("account", account));
         for _ in 0..TRIES_MAX {
-            let read = match self.snapshot(&keys, false).await {
-                Ok(read) => read,
-                // Nothing was written yet.
-                Err(refusal) => return unavailable(refusal.reason()),
-            };
+            let read = self.snapshot(&keys, false).await?;
             let balance = |key: &String| read.get(key)?.value.parse::<i64>().ok();
             let (Some(source), Some(sink)) = (balance(&keys[0]), balance(&keys[1])) else {
-                return declined("an account is not open");
+                return Ok(declined("an account is not open"));
             };
             if source < amount {
-                return declined("not enough money");
+                return Ok(declined("not enough money"));
             }
             let puts = vec![
                 gateway::put(&keys[0], &(source - amount).to_string()),
                 gateway::put(&keys[1], &(sink + amount).to_string()),
             ];
-            match self.commit(conditions(&keys, &read), puts).await {
-                Ok(true) => return Outcome::Ok(None),
-                Ok(false) => {}
-                Err(refusal) => return refusal.outcome(call),
+            if self.commit(conditions(&keys, &read), puts).await? {
+                return Ok(Outcome::Ok(None));
             }
         }
-        contended()
+        Ok(contended())
     }
 
     /// Runs a transaction. Lists are stored as JSON arrays. A register is a one-element list.
-    pub async fn transact(&mut self, call: &Call, steps: &[Step]) -> Outcome {
+    async fn transact(&mut self, call: &Call, steps: &[Step]) -> Result<Outcome, GatewayError> {
         let mut keys: Vec<String> = steps
             .iter()
             .map(|step| self.gateway.key("list", step.key()))
@@ -141,28 +112,26 @@ impl Kv {
         keys.dedup();
         let read_only = call.is_read();
         for _ in 0..TRIES_MAX {
-            let read = match self.snapshot(&keys, read_only && self.serializable).await {
-                Ok(read) => read,
-                Err(refusal) => return unavailable(refusal.reason()),
-            };
+            let read = self.snapshot(&keys, read_only && self.serializable).await?;
             let Ok(lists) = lists(&read) else {
-                return unavailable("a list is not a JSON array of numbers");
+                return Ok(unavailable("a list is not a JSON array of numbers"));
             };
             let (found, changed) = apply(steps, lists, |key| self.gateway.key("list", key));
             let outcome = Outcome::Ok(call.txn_value(found.iter().map(Option::as_deref)));
             if read_only {
-                return outcome;
+                return Ok(outcome);
             }
             let puts = changed
                 .iter()
                 .map(|(key, items)| gateway::put(key, &json!(items).to_string()));
-            match self.commit(conditions(&keys, &read), puts.collect()).await {
-                Ok(true) => return outcome,
-                Ok(false) => {}
-                Err(refusal) => return refusal.outcome(call),
+            if self
+                .commit(conditions(&keys, &read), puts.collect())
+                .await?
+            {
+                return Ok(outcome);
             }
         }
-        contended()
+        Ok(contended())
     }
 
     async fn range(&mut self, request: &Json) -> Result<Vec<Found>, GatewayError> {
@@ -170,29 +139,23 @@ impl Kv {
         Ok(gateway::found(&range))
     }
 
-    async fn put(&mut self, call: &Call, key: &str, value: &str) -> Outcome {
-        match self
-            .gateway
-            .ask("/v3/kv/put", &gateway::put(key, value))
-            .await
-        {
-            Ok(_) => Outcome::Ok(None),
-            Err(refusal) => refusal.outcome(call),
-        }
+    async fn put(&mut self, key: &str, value: &str) -> Result<Outcome, GatewayError> {
+        let request = gateway::put(key, value);
+        self.gateway.ask("/v3/kv/put", &request).await?;
+        Ok(Outcome::Ok(None))
     }
 
-    /// Reads several keys atomically.
+    /// Reads several keys atomically, before a commit. After an error, nothing has been written.
     async fn snapshot(
         &mut self,
         keys: &[String],
         serializable: bool,
-    ) -> Result<BTreeMap<String, Found>, GatewayError> {
+    ) -> Result<HashMap<String, Found>, GatewayError> {
         let get = |key: &String| json!({ "request_range": gateway::get(key, serializable) });
         let gets: Vec<Json> = keys.iter().map(get).collect();
-        let answer = self
-            .gateway
-            .ask("/v3/kv/txn", &json!({ "success": gets }))
-            .await?;
+        let request = json!({ "success": gets });
+        let answer = self.gateway.ask("/v3/kv/txn", &request).await;
+        let answer = answer.map_err(|error| GatewayError::NotSent(error.reason()))?;
         let ranges = answer["responses"].as_array().into_iter().flatten();
         let found = ranges.flat_map(|range| gateway::found(&range["response_range"]));
         Ok(found.map(|found| (found.key.clone(), found)).collect())
@@ -215,7 +178,7 @@ impl Kv {
 }
 
 /// Builds one condition per key, requiring that the key is unchanged since it was read.
-fn conditions(keys: &[String], read: &BTreeMap<String, Found>) -> Vec<Json> {
+fn conditions(keys: &[String], read: &HashMap<String, Found>) -> Vec<Json> {
     let revision = |key: &String| read.get(key).map_or(0, |found| found.mod_revision);
     keys.iter()
         .map(|key| gateway::unchanged(key, revision(key)))
@@ -231,7 +194,7 @@ fn balances(found: &[Found]) -> Value {
 }
 
 /// Parses each value as a JSON array of numbers.
-fn lists(read: &BTreeMap<String, Found>) -> serde_json::Result<Lists> {
+fn lists(read: &HashMap<String, Found>) -> serde_json::Result<Lists> {
     let list = |(key, found): (&String, &Found)| {
         let items = serde_json::from_str(&found.value)?;
         Ok((key.clone(), items))

@@ -30,7 +30,7 @@ pub struct Leadership {
 
 impl Leadership {
     /// Fetches the leader and term that the node reports, without confirming them.
-    pub async fn said(gateway: &mut Gateway) -> Result<Leadership, GatewayError> {
+    pub async fn reported(gateway: &mut Gateway) -> Result<Leadership, GatewayError> {
         let status = gateway.ask("/v3/maintenance/status", &json!({})).await?;
         let leader = status["leader"].as_str().filter(|id| *id != NO_LEADER);
         Ok(Leadership {
@@ -54,7 +54,7 @@ impl Leadership {
             loop {
                 let read = gateway::get(&gateway.key("leader", ""), false);
                 gateway.ask("/v3/kv/range", &read).await?;
-                let now = Leadership::said(gateway).await?;
+                let now = Leadership::reported(gateway).await?;
                 if now == self {
                     return Ok(now);
                 }
@@ -70,11 +70,11 @@ impl Leadership {
 
 /// Returns the confirmed leader and term as the outcome of an operation.
 pub async fn inspect(gateway: &mut Gateway) -> Outcome {
-    let said = match Leadership::said(gateway).await {
-        Ok(said) => said,
+    let reported = match Leadership::reported(gateway).await {
+        Ok(reported) => reported,
         Err(refusal) => return unavailable(refusal.reason()),
     };
-    match said.confirmed(gateway, CONFIRMED_WITHIN).await {
+    match reported.confirmed(gateway, CONFIRMED_WITHIN).await {
         Ok(Leadership {
             leader: Some(leader),
             term,
@@ -91,7 +91,7 @@ pub async fn inspect(gateway: &mut Gateway) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::targets::recorded::{Answer, http, seat};
+    use crate::targets::mock_server::{Answer, http, location};
 
     fn status(leader: u64, term: u64) -> Answer {
         let status = format!(r#"{{"leader":"{leader}","raftTerm":"{term}"}}"#);
@@ -99,8 +99,8 @@ mod tests {
     }
 
     async fn inspected(answers: Vec<Answer>) -> Outcome {
-        let seat = seat(vec![answers]).await;
-        inspect(&mut Gateway::new(seat, ([127, 0, 0, 1], 2379).into())).await
+        let location = location(vec![answers]).await;
+        inspect(&mut Gateway::new(location, ([127, 0, 0, 1], 2379).into())).await
     }
 
     #[tokio::test]

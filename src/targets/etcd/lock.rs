@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use super::Choices;
 use super::gateway::{self, Gateway, GatewayError};
-use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
+use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal, until_lost};
 use crate::targets::outcomes::{declined, unavailable};
 use crate::targets::seat::ClientLocation;
 
@@ -31,7 +31,7 @@ const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A lock client. It holds at most one lock at a time.
 pub struct Lock {
-    seat: ClientLocation,
+    location: ClientLocation,
     gateway: Gateway,
     choices: Choices,
     held: Option<Held>,
@@ -51,10 +51,10 @@ struct Session {
 }
 
 impl Lock {
-    pub fn new(seat: ClientLocation, choices: Choices) -> Lock {
+    pub fn new(location: ClientLocation, choices: Choices) -> Lock {
         Lock {
-            gateway: gateway_of(&seat),
-            seat,
+            gateway: gateway_of(&location),
+            location,
             choices,
             held: None,
         }
@@ -84,16 +84,13 @@ impl Lock {
             key: answer["key"].clone(),
             session,
         });
-        Outcome::Ok(Some(if self.choices.fencing {
-            token.unwrap_or_default()
-        } else {
-            Value::Nil
-        }))
+        let token = token.filter(|_| self.choices.fencing);
+        Outcome::Ok(Some(token.unwrap_or_default()))
     }
 
     /// Stops waiting for the lock. Revokes the lease so that the lock cannot be granted later.
     async fn give_up(&mut self, session: Session) -> Outcome {
-        self.gateway = gateway_of(&self.seat);
+        self.gateway = gateway_of(&self.location);
         let request = json!({ "ID": session.id });
         let revoked = self.gateway.ask("/v3/lease/revoke", &request);
         match revoked.await {
@@ -119,9 +116,7 @@ impl Lock {
                 let _ = self.gateway.ask("/v3/lease/revoke", &revoke).await;
                 Outcome::Ok(None)
             }
-            Err(GatewayError::NotSent(reason) | GatewayError::InDoubt(reason)) => {
-                Outcome::Info(reason)
-            }
+            Err(error) => Outcome::Info(error.reason()),
         }
     }
 
@@ -130,7 +125,7 @@ impl Lock {
     /// operation does, or the runner would drop this client and any other lock it holds.
     async fn not_held(&mut self, lock: i64) -> Outcome {
         let request = json!({ "key": self.name(lock) });
-        let lost = until_lost(self.held.as_ref());
+        let lost = until_lost(self.held.as_ref().map(|held| &held.session.lease));
         let asked = self.gateway.ask("/v3/kv/range", &request);
         let asked = tokio::time::timeout(QUEUE_FOR, asked);
         tokio::select! {
@@ -147,7 +142,7 @@ impl Lock {
 
     /// Waits until this client learns that it has lost its lock.
     pub async fn until_lost(&mut self) {
-        until_lost(self.held.as_ref()).await;
+        until_lost(self.held.as_ref().map(|held| &held.session.lease)).await;
         self.held = None;
     }
 
@@ -166,35 +161,27 @@ impl Lock {
             renews_every: self.choices.lease / RENEWALS_PER_LEASE,
             looks_every: EXPIRY_CHECK_INTERVAL,
         };
-        let keeper = Keeper {
-            gateway: gateway_of(&self.seat),
+        let renewer = Renewer {
+            gateway: gateway_of(&self.location),
             request: json!({ "ID": id }),
         };
         Ok(Session {
             id,
-            lease: Lease::keep(Instant::now() + self.choices.lease, timing, keeper),
+            lease: Lease::keep(Instant::now() + self.choices.lease, timing, renewer),
         })
     }
 }
 
-/// Waits until the lock is lost, or forever if no lock is held.
-async fn until_lost(held: Option<&Held>) {
-    match held {
-        Some(held) => held.session.lease.until_lost().await,
-        None => std::future::pending().await,
-    }
+fn gateway_of(location: &ClientLocation) -> Gateway {
+    Gateway::new(location.clone(), location.server())
 }
 
-fn gateway_of(seat: &ClientLocation) -> Gateway {
-    Gateway::new(seat.clone(), seat.server())
-}
-
-struct Keeper {
+struct Renewer {
     gateway: Gateway,
     request: Json,
 }
 
-impl Renew for Keeper {
+impl Renew for Renewer {
     fn renew(&mut self) -> BoxFuture<'_, Renewal> {
         Box::pin(async {
             let kept = self.gateway.ask("/v3/lease/keepalive", &self.request).await;
@@ -215,7 +202,7 @@ impl Renew for Keeper {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::targets::recorded::{http, seat};
+    use crate::targets::mock_server::{http, location};
 
     #[tokio::test]
     async fn a_renewal_without_ttl_means_the_lease_expired() {
@@ -223,12 +210,12 @@ mod tests {
         let expired = r#"{"result":{"header":{"revision":"4"},"ID":"7"}}"#;
         let failed = r#"{"error":{"grpc_code":14,"message":"etcdserver: no leader"}}"#;
         let answers = [alive, failed, expired].map(|answer| http("200 OK", answer));
-        let mut keeper = Keeper {
-            gateway: gateway_of(&seat(vec![answers.into()]).await),
+        let mut renewer = Renewer {
+            gateway: gateway_of(&location(vec![answers.into()]).await),
             request: json!({ "ID": "7" }),
         };
-        assert!(matches!(keeper.renew().await, Renewal::Until(_)));
-        assert_eq!(keeper.renew().await, Renewal::Unknown);
-        assert_eq!(keeper.renew().await, Renewal::Gone);
+        assert!(matches!(renewer.renew().await, Renewal::Until(_)));
+        assert_eq!(renewer.renew().await, Renewal::Unknown);
+        assert_eq!(renewer.renew().await, Renewal::Gone);
     }
 }

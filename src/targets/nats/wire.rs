@@ -47,28 +47,28 @@ pub struct Message {
 
 impl Wire {
     /// Connects to `server`. On failure, no request was sent.
-    pub async fn open(seat: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
+    pub async fn open(location: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
-            let stream = seat
+            let stream = location
                 .dial_tcp(server)
                 .await
                 .map_err(|error| error.to_string())?;
             let client = CLIENTS.fetch_add(1, Ordering::Relaxed);
             let mut wire = Wire {
                 stream: BufStream::new(stream),
-                subject: seat.access.prefix.clone(),
+                subject: location.access.prefix.clone(),
                 server_name: String::new(),
-                inbox: format!("_INBOX.{}.{client}", seat.access.prefix),
+                inbox: format!("_INBOX.{}.{client}", location.access.prefix),
                 asked: 0,
             };
             // The server sends its first line before the TLS handshake.
-            if seat.access.tls.is_some() {
+            if location.access.tls.is_some() {
                 wire.greeting_line().await?;
-                let secured = seat.secure(wire.stream.into_inner(), server).await;
+                let secured = location.secure(wire.stream.into_inner(), server).await;
                 wire.stream = BufStream::new(secured.map_err(|error| error.to_string())?);
             }
             let mut options = json!({ "verbose": false, "headers": true, "no_responders": true });
-            if let Some(login) = &seat.access.login {
+            if let Some(login) = &location.access.login {
                 let secret = if login.user.is_some() { "pass" } else { "auth_token" };
                 options["user"] = json!(login.user);
                 options[secret] = json!(login.password);
@@ -78,7 +78,7 @@ impl Wire {
             while wire.greeting_line().await? != "PONG" {}
             Ok(wire)
         };
-        connected(server, seat.with_handshake(CONNECT_WITHIN), open).await
+        connected(server, location.with_handshake(CONNECT_WITHIN), open).await
     }
 
     /// Reads a line of the handshake, and records the server's name if the line has it.

@@ -84,22 +84,22 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Connects to `seat.node`. On failure, no request was sent.
-    pub async fn open(seat: &ClientLocation) -> Result<Channel, String> {
-        let server = seat.server();
+    /// Connects to `location.node`. On failure, no request was sent.
+    pub async fn open(location: &ClientLocation) -> Result<Channel, String> {
+        let server = location.server();
         connected(
             server,
-            seat.with_handshake(CONNECT_WITHIN),
-            Channel::greet(seat, server),
+            location.with_handshake(CONNECT_WITHIN),
+            Channel::greet(location, server),
         )
         .await
     }
 
-    async fn greet(seat: &ClientLocation, server: SocketAddr) -> Result<Channel, String> {
-        let stream = seat.dial(server).await.map_err(error_text)?;
+    async fn greet(location: &ClientLocation, server: SocketAddr) -> Result<Channel, String> {
+        let stream = location.dial(server).await.map_err(error_text)?;
         let mut channel = Channel {
             stream: BufStream::new(stream),
-            queue: seat.access.prefix.clone(),
+            queue: location.access.prefix.clone(),
         };
         let version = b"AMQP\x00\x00\x09\x01";
         channel
@@ -113,7 +113,7 @@ impl Channel {
         // No client properties.
         login.put_u32(0);
         put_short(&mut login, "PLAIN");
-        let given = seat.access.login.as_ref();
+        let given = location.access.login.as_ref();
         let user = given
             .and_then(|given| given.user.as_deref())
             .unwrap_or("guest");

@@ -33,10 +33,10 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
 }
 
 impl Driver for Cluster {
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(ClusterClient {
             durability: self.durability,
-            seat,
+            location,
             owner: None,
             contacted: None,
         })
@@ -46,16 +46,16 @@ impl Driver for Cluster {
         true
     }
 
-    /// Reports the primary that owns the keys, according to `seat.node`.
-    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
+    /// Reports the primary that owns the keys, according to `location.node`.
+    fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut node = Wire::open(seat, seat.server()).await.ok()?;
+            let mut node = Wire::open(location, location.server()).await.ok()?;
             let slot = node.ask(&[&"CLUSTER", &"KEYSLOT", &TAG]).await.ok()?;
             let slot = slot.int().ok()??.try_into().ok()?;
             let nodes = node.ask(&[&"CLUSTER", &"NODES"]).await.ok()?;
             let (address, epoch) = primary_of(slot, nodes.text()?)?;
             Some(NodeStatus {
-                leader: Some(seat.node_at(&address)?),
+                leader: Some(location.node_at(&address)?),
                 term: epoch,
             })
         })
@@ -83,7 +83,7 @@ fn primary_of(slot: u16, nodes: &str) -> Option<(String, u64)> {
 
 struct ClusterClient {
     durability: Durability,
-    seat: ClientLocation,
+    location: ClientLocation,
     /// The connection to the last known owner of the keys.
     owner: Option<Wire>,
     contacted: Option<NodeId>,
@@ -105,7 +105,7 @@ impl Client for ClusterClient {
                 },
             };
             for _ in 0..REDIRECTIONS_MAX {
-                self.contacted = self.seat.node_of(connection.server);
+                self.contacted = self.location.node_of(connection.server);
                 let error = match perform(&mut connection, call, self.durability).await {
                     Done::Refused(error) => error,
                     Done::Outcome(outcome) => {
@@ -116,7 +116,7 @@ impl Client for ClusterClient {
                     }
                 };
                 connection = match moved_to(&error) {
-                    Some(owner) => match Wire::open(&self.seat, owner).await {
+                    Some(owner) => match Wire::open(&self.location, owner).await {
                         Ok(connection) => connection,
                         Err(reason) => return unavailable(reason),
                     },
@@ -137,11 +137,16 @@ fn moved_to(error: &str) -> Option<SocketAddr> {
 impl ClusterClient {
     /// Connects to any node, trying the client's own node first.
     async fn any_node(&self) -> Result<Wire, String> {
-        let nodes = self.seat.addresses.len();
-        let NodeId(own) = self.seat.node;
+        let nodes = self.location.addresses.len();
+        let NodeId(own) = self.location.node;
         let mut last = String::new();
         for at in (own..nodes).chain(0..own) {
-            match Wire::open(&self.seat, self.seat.server_at(self.seat.addresses[at])).await {
+            match Wire::open(
+                &self.location,
+                self.location.server_at(self.location.addresses[at]),
+            )
+            .await
+            {
                 Ok(connection) => return Ok(connection),
                 Err(reason) => last = reason,
             }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::commands;
 use super::wire::{Reply, Wire, WireError, Word};
-use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal};
+use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal, until_lost};
 use crate::targets::outcomes::{declined, in_doubt, unavailable, unsupported};
 use crate::targets::seat::ClientLocation;
 
@@ -51,9 +51,14 @@ impl Locks {
         }
     }
 
-    pub async fn call(&mut self, seat: &ClientLocation, redis: &mut Wire, call: &Call) -> Outcome {
+    pub async fn call(
+        &mut self,
+        location: &ClientLocation,
+        redis: &mut Wire,
+        call: &Call,
+    ) -> Outcome {
         let made = match call {
-            Call::Acquire { lock } => self.acquire(seat, redis, *lock).await,
+            Call::Acquire { lock } => self.acquire(location, redis, *lock).await,
             Call::Release { lock } => {
                 let held = self.held.take_if(|held| held.lock == *lock);
                 let released = self.release(redis, *lock);
@@ -63,7 +68,7 @@ impl Locks {
                     None => tokio::select! {
                         biased;
                         // Report a lost lock immediately.
-                        () = until_lost(self.held.as_ref()) => {
+                        () = until_lost(self.held.as_ref().map(|held| &held.lease)) => {
                             return unavailable("the client has since lost the lock");
                         }
                         answer = tokio::time::timeout(ASK_WITHIN, released) => match answer {
@@ -86,13 +91,13 @@ impl Locks {
 
     /// Waits until this client learns that it has lost its lock.
     pub async fn until_lost(&mut self) {
-        until_lost(self.held.as_ref()).await;
+        until_lost(self.held.as_ref().map(|held| &held.lease)).await;
         self.held = None;
     }
 
     async fn acquire(
         &mut self,
-        seat: &ClientLocation,
+        location: &ClientLocation,
         redis: &mut Wire,
         lock: i64,
     ) -> Result<Outcome, WireError> {
@@ -106,8 +111,8 @@ impl Locks {
             renews_every: self.lease / RENEWALS_PER_LEASE,
             looks_every: Duration::ZERO,
         };
-        let keeper = Keeper {
-            seat: seat.clone(),
+        let renewer = Renewer {
+            location: location.clone(),
             server: redis.server,
             key,
             token: self.token,
@@ -115,7 +120,7 @@ impl Locks {
         };
         self.held = Some(Held {
             lock,
-            lease: Lease::keep(asked + self.lease, timing, keeper),
+            lease: Lease::keep(asked + self.lease, timing, renewer),
         });
         Ok(Outcome::Ok(None))
     }
@@ -136,27 +141,19 @@ fn key(redis: &Wire, lock: i64) -> String {
     commands::key(redis, &format!("lock:{lock}"))
 }
 
-/// Waits until the lock is lost, or forever if no lock is held.
-async fn until_lost(held: Option<&Held>) {
-    match held {
-        Some(held) => held.lease.until_lost().await,
-        None => std::future::pending().await,
-    }
-}
-
-struct Keeper {
-    seat: ClientLocation,
+struct Renewer {
+    location: ClientLocation,
     server: SocketAddr,
     key: String,
     token: u64,
     lease: Duration,
 }
 
-impl Renew for Keeper {
+impl Renew for Renewer {
     fn renew(&mut self) -> BoxFuture<'_, Renewal> {
         Box::pin(async {
             let asked = Instant::now();
-            let Ok(mut redis) = Wire::open(&self.seat, self.server).await else {
+            let Ok(mut redis) = Wire::open(&self.location, self.server).await else {
                 return Renewal::Unknown;
             };
             let lease = self.lease.as_millis();

@@ -24,15 +24,15 @@ pub fn server(url: &str) -> Result<SocketAddr, String> {
 }
 
 pub struct RespClient {
-    seat: ClientLocation,
+    location: ClientLocation,
     server: SocketAddr,
     open: Option<Wire>,
 }
 
 impl RespClient {
-    pub fn new(server: SocketAddr, seat: ClientLocation) -> RespClient {
+    pub fn new(server: SocketAddr, location: ClientLocation) -> RespClient {
         RespClient {
-            seat,
+            location,
             server,
             open: None,
         }
@@ -41,7 +41,7 @@ impl RespClient {
     async fn make(&mut self, call: &Call) -> Outcome {
         let mut connection = match self.open.take() {
             Some(connection) => connection,
-            None => match Wire::open(&self.seat, self.server).await {
+            None => match Wire::open(&self.location, self.server).await {
                 Ok(connection) => connection,
                 Err(reason) => return unavailable(reason),
             },
@@ -60,7 +60,7 @@ impl RespClient {
 
 impl Client for RespClient {
     fn contacted(&self) -> Option<NodeId> {
-        self.seat.node_of(self.server)
+        self.location.node_of(self.server)
     }
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {

@@ -59,12 +59,12 @@ fn number(options: &Options, name: &str) -> Result<u32, String> {
 }
 
 impl Driver for Sentinel {
-    fn connect(&self, seat: ClientLocation) -> Box<dyn Client> {
+    fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(SentinelClient {
             watched: self.watched.clone(),
             durability: self.durability,
             locks: Locks::new(self.lease),
-            seat,
+            location,
             primary: None,
             contacted: None,
         })
@@ -75,9 +75,11 @@ impl Driver for Sentinel {
     }
 
     /// Reports the primary if the node's sentinel and its Redis server both name the same primary.
-    fn status<'a>(&'a self, seat: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
+    fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut sentinel = Wire::open(seat, sentinel(seat.address())).await.ok()?;
+            let mut sentinel = Wire::open(location, sentinel(location.address()))
+                .await
+                .ok()?;
             let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &self.watched]).await;
             let watched = watched.ok()?.list().ok()?;
             let field = |name: &str| {
@@ -88,9 +90,12 @@ impl Driver for Sentinel {
                     .text()
             };
             let address = field("ip")?;
-            let leader = seat.node_at(address)?;
-            let mut own = Wire::open(seat, seat.server()).await.ok()?;
-            let follows = Role::of(&mut own).await.ok()?.fits(leader, address, seat);
+            let leader = location.node_at(address)?;
+            let mut own = Wire::open(location, location.server()).await.ok()?;
+            let follows = Role::of(&mut own)
+                .await
+                .ok()?
+                .fits(leader, address, location);
             let term = field("config-epoch")?.parse().ok()?;
             follows.then_some(NodeStatus {
                 leader: Some(leader),
@@ -120,9 +125,9 @@ impl Role {
         self.word(0) == Some("master")
     }
 
-    /// Whether the role of `seat.node` is consistent with `leader` being the primary.
-    fn fits(&self, leader: NodeId, address: &str, seat: &ClientLocation) -> bool {
-        if leader == seat.node {
+    /// Whether the role of `location.node` is consistent with `leader` being the primary.
+    fn fits(&self, leader: NodeId, address: &str, location: &ClientLocation) -> bool {
+        if leader == location.node {
             return self.is_primary();
         }
         let linked = self.word(3) == Some("connected");
@@ -134,7 +139,7 @@ struct SentinelClient {
     watched: String,
     durability: Durability,
     locks: Locks,
-    seat: ClientLocation,
+    location: ClientLocation,
     primary: Option<Wire>,
     contacted: Option<NodeId>,
 }
@@ -154,10 +159,10 @@ impl Client for SentinelClient {
                     Err(reason) => return unavailable(reason),
                 },
             };
-            self.contacted = self.seat.node_of(primary.server);
+            self.contacted = self.location.node_of(primary.server);
             let done = match call {
                 Call::Acquire { .. } | Call::Release { .. } => {
-                    Done::Outcome(self.locks.call(&self.seat, &mut primary, call).await)
+                    Done::Outcome(self.locks.call(&self.location, &mut primary, call).await)
                 }
                 _ => perform(&mut primary, call, self.durability).await,
             };
@@ -181,7 +186,7 @@ impl Client for SentinelClient {
 impl SentinelClient {
     async fn find_primary(&self) -> Result<Wire, String> {
         let address = self.ask_sentinels().await?;
-        let mut primary = Wire::open(&self.seat, self.seat.server_at(address)).await?;
+        let mut primary = Wire::open(&self.location, self.location.server_at(address)).await?;
         match Role::of(&mut primary).await {
             Ok(role) if role.is_primary() => Ok(primary),
             Ok(_) => Err(format!(
@@ -193,11 +198,11 @@ impl SentinelClient {
 
     /// Asks each sentinel in turn for the primary's address, starting at the client's own node.
     async fn ask_sentinels(&self) -> Result<Ipv4Addr, String> {
-        let nodes = self.seat.addresses.len();
-        let own = self.seat.node.0;
+        let nodes = self.location.addresses.len();
+        let own = self.location.node.0;
         let mut last = String::new();
         for at in (own..nodes).chain(0..own) {
-            let asked = self.ask_sentinel(self.seat.addresses[at]);
+            let asked = self.ask_sentinel(self.location.addresses[at]);
             match tokio::time::timeout(SENTINEL_WITHIN, asked).await {
                 Ok(Ok(address)) => return Ok(address),
                 Ok(Err(reason)) => last = reason,
@@ -208,7 +213,7 @@ impl SentinelClient {
     }
 
     async fn ask_sentinel(&self, address: Ipv4Addr) -> Result<Ipv4Addr, String> {
-        let mut connection = Wire::open(&self.seat, sentinel(address)).await?;
+        let mut connection = Wire::open(&self.location, sentinel(address)).await?;
         let ask = [
             &"SENTINEL" as Word,
             &"GET-MASTER-ADDR-BY-NAME",

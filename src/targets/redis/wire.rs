@@ -76,22 +76,25 @@ pub fn command(words: &[Word<'_>]) -> String {
 
 impl Wire {
     /// Connects to `server`. On failure, no request was sent.
-    pub async fn open(seat: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
+    pub async fn open(location: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
         let open = async {
-            let stream = seat.dial(server).await.map_err(|error| error.to_string())?;
+            let stream = location
+                .dial(server)
+                .await
+                .map_err(|error| error.to_string())?;
             let stream = BufStream::new(stream);
-            let prefix = seat.access.prefix.clone();
+            let prefix = location.access.prefix.clone();
             let mut wire = Wire {
                 stream,
                 server,
                 prefix,
             };
-            if let Some(login) = &seat.access.login {
+            if let Some(login) = &location.access.login {
                 wire.log_in(login).await?;
             }
             Ok(wire)
         };
-        connected(server, seat.with_handshake(CONNECT_WITHIN), open).await
+        connected(server, location.with_handshake(CONNECT_WITHIN), open).await
     }
 
     async fn log_in(&mut self, login: &Login) -> Result<(), String> {

@@ -15,7 +15,7 @@ use crate::targets::seat::ClientLocation;
 use crate::targets::template::Template;
 
 pub struct SqlClient {
-    seat: ClientLocation,
+    location: ClientLocation,
     dialect: &'static dyn Dialect,
     tables: Tables,
     settings: Result<Settings, String>,
@@ -38,14 +38,14 @@ const READS: usize = 1;
 impl SqlClient {
     /// `render` expands the placeholders. If an expanded setting is invalid, every operation fails.
     pub fn new(
-        seat: ClientLocation,
+        location: ClientLocation,
         dialect: &'static dyn Dialect,
         database: &Database,
         render: impl Fn(&Template) -> String,
     ) -> SqlClient {
         SqlClient {
-            tables: Tables::new(&seat.access.prefix),
-            seat,
+            tables: Tables::new(&location.access.prefix),
+            location,
             dialect,
             settings: Settings::of(dialect, database, render),
             open: [None, None],
@@ -64,14 +64,9 @@ impl SqlClient {
             }
         }
         if self.reads_elsewhere() {
-            self.connection(READS)
-                .await?
-                .run(&read_marker)
-                .await
-                .map(drop)
-        } else {
-            Ok(())
+            self.connection(READS).await?.run(&read_marker).await?;
         }
+        Ok(())
     }
 
     /// Writes a marker and waits until it is readable. All earlier writes are then visible too.
@@ -90,12 +85,8 @@ impl SqlClient {
             return Ok(true);
         }
         loop {
-            let seen = self
-                .connection(READS)
-                .await?
-                .run(&read_marker)
-                .await?
-                .numbers(0)?;
+            let connection = self.connection(READS).await?;
+            let seen = connection.run(&read_marker).await?.numbers(0)?;
             if seen >= made {
                 return Ok(true);
             }
@@ -114,7 +105,8 @@ impl SqlClient {
         let settings = settings.map_err(|problem| SqlError::Misconfigured(problem.clone()))?;
         if self.open[purpose].is_none() {
             let url = settings.urls[purpose].as_deref().unwrap_or_default();
-            let connected = failover::connect(self.dialect, &self.seat, url, purpose == ALL).await;
+            let connected =
+                failover::connect(self.dialect, &self.location, url, purpose == ALL).await;
             let mut connection = connected.map_err(SqlError::before_commit)?;
             for statement in &settings.session {
                 let made = connection.run(statement).await;

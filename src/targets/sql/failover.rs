@@ -10,16 +10,16 @@ use crate::targets::seat::ClientLocation;
 /// for a paused host would use up the operation's timeout.
 pub async fn connect(
     dialect: &dyn Dialect,
-    seat: &ClientLocation,
+    location: &ClientLocation,
     url: &str,
     writes: bool,
 ) -> Result<Box<dyn Connection>, SqlError> {
     let Some(urls) = split(url) else {
-        return dialect.connect(seat, url).await;
+        return dialect.connect(location, url).await;
     };
     let attempts = urls.into_iter().map(|url| {
         Box::pin(async move {
-            let mut connection = dialect.connect(seat, &url).await?;
+            let mut connection = dialect.connect(location, &url).await?;
             if writes && connection.run(dialect.read_only()).await?.field() != Some("0") {
                 return Err(SqlError::Refused("no host accepts writes".to_owned()));
             }

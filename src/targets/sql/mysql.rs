@@ -1,19 +1,16 @@
 //! The client for MySQL, MariaDB and compatible databases: Galera, TiDB, Vitess.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use mysql_async::prelude::Queryable;
 use mysql_async::{ClientIdentity, Conn, Error, Opts, OptsBuilder, Row, SslOpts, Value};
 
 use super::error::{SqlError, whole};
-use super::{Answer, Connection, Dialect};
+use super::{Answer, Connection, Dialect, open_in_time};
 use crate::node::NodeId;
 use crate::targets::access::{Access, Tls};
 use crate::targets::seat::ClientLocation;
-
-const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
 /// The packet limit and the idle timeout. Setting these values stops the library from querying the
 /// server for them on every new connection.
@@ -54,21 +51,13 @@ impl Dialect for Mysql {
         format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")
     }
 
-    /// Connects directly, not through `seat`: MySQL clients always run on the client network.
+    /// Connects directly, not through `location`: MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
-        seat: &'a ClientLocation,
+        location: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
-        Box::pin(async move {
-            let within = seat.with_handshake(CONNECT_WITHIN);
-            match tokio::time::timeout(within, Open::new(seat, url)).await {
-                Ok(opened) => Ok(Box::new(opened?) as _),
-                Err(_) => Err(SqlError::Refused(format!(
-                    "no connection within {within:?}"
-                ))),
-            }
-        })
+        Box::pin(open_in_time(location, Open::new(location, url)))
     }
 }
 
@@ -106,14 +95,14 @@ fn options(url: &Opts, server: IpAddr, access: &Access) -> OptsBuilder {
 struct Open(Conn, Option<NodeId>);
 
 impl Open {
-    async fn new(seat: &ClientLocation, url: &str) -> Result<Open, SqlError> {
+    async fn new(location: &ClientLocation, url: &str) -> Result<Open, SqlError> {
         // Do not print the URL, which may contain a password.
         let url = Opts::from_url(url)
             .map_err(|error| SqlError::Misconfigured(format!("invalid database URL: {error}")))?;
-        let server = seat.resolve(url.ip_or_hostname(), url.tcp_port()).await;
+        let server = location.resolve(url.ip_or_hostname(), url.tcp_port()).await;
         let server = server.map_err(SqlError::Refused)?;
-        match Conn::new(options(&url, server.ip(), &seat.access)).await {
-            Ok(connection) => Ok(Open(connection, seat.node_of(server))),
+        match Conn::new(options(&url, server.ip(), &location.access)).await {
+            Ok(connection) => Ok(Open(connection, location.node_of(server))),
             Err(Error::Server(error)) if MISCONFIGURED.contains(&error.code) => {
                 Err(SqlError::Misconfigured(error.to_string()))
             }
@@ -154,7 +143,7 @@ fn fields(row: Row) -> Vec<Option<String>> {
 
 fn failed(error: &Error) -> SqlError {
     match error {
-        Error::Server(said) => classify(said.code, said.to_string()),
+        Error::Server(error) => classify(error.code, error.to_string()),
         error => SqlError::InDoubt(whole(error)),
     }
 }

@@ -1,9 +1,8 @@
 //! The client for PostgreSQL and compatible servers: CockroachDB, YugabyteDB, connection poolers.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
 use tokio_postgres::config::{Host, SslMode};
@@ -11,15 +10,12 @@ use tokio_postgres::error::{DbError, Severity};
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
-use super::{Answer, Connection, Dialect};
+use super::{Answer, Connection, Dialect, open_in_time};
 use crate::node::NodeId;
 use crate::targets::access::Stream;
 use crate::targets::seat::ClientLocation;
 
 const PORT: u16 = 5432;
-
-/// Allows time for the server to start a process for the connection.
-const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
 /// SQLSTATE classes that mean a rollback (appendix A of the PostgreSQL manual). An error in any
 /// other class leaves the outcome of a commit unknown. Examples are connection errors (08),
@@ -62,15 +58,10 @@ impl Dialect for Postgres {
 
     fn connect<'a>(
         &'a self,
-        seat: &'a ClientLocation,
+        location: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
-        Box::pin(async move {
-            let within = seat.with_handshake(CONNECT_WITHIN);
-            let opened = tokio::time::timeout(within, Open::new(seat, url)).await;
-            let late = |_| SqlError::Refused(format!("no connection within {within:?}"));
-            opened.map_err(late)?.map(|open| Box::new(open) as _)
-        })
+        Box::pin(open_in_time(location, Open::new(location, url)))
     }
 }
 
@@ -88,34 +79,35 @@ impl Drop for Open {
 }
 
 impl Open {
-    async fn new(seat: &ClientLocation, url: &str) -> Result<Open, SqlError> {
+    async fn new(location: &ClientLocation, url: &str) -> Result<Open, SqlError> {
         let (mut config, host, port) = server(url).map_err(SqlError::Misconfigured)?;
-        let server = seat.resolve(&host, port).await.map_err(SqlError::Refused)?;
-        if let Some(login) = &seat.access.login {
+        let server = location
+            .resolve(&host, port)
+            .await
+            .map_err(SqlError::Refused)?;
+        if let Some(login) = &location.access.login {
             config.password(&login.password);
             if let Some(user) = &login.user {
                 config.user(user);
             }
         }
-        if seat.access.tls.is_some() {
+        if location.access.tls.is_some() {
             // The library gets a connection that is already encrypted.
             config.ssl_mode(SslMode::Disable);
         }
         let refused = |error: std::io::Error| {
             SqlError::Refused(format!("cannot connect to {server}: {error}"))
         };
-        let stream = dial(seat, server, &host).await.map_err(refused)?;
+        let stream = dial(location, server, &host).await.map_err(refused)?;
         let (client, connection) = config
             .connect_raw(stream, NoTls)
             .await
             .map_err(connect_error)?;
-        let driver = tokio::spawn(async move {
-            // Ignore connection errors here, because the pending query also reports them.
-            let _ = connection.await;
-        });
+        // Ignore connection errors here, because the pending query also reports them.
+        let driver = tokio::spawn(connection.map(drop).boxed());
         Ok(Open {
             client,
-            node: seat.node_of(server),
+            node: location.node_of(server),
             driver,
         })
     }
@@ -146,10 +138,14 @@ impl Connection for Open {
 }
 
 /// Connects, and negotiates TLS if the target uses it.
-async fn dial(seat: &ClientLocation, server: SocketAddr, host: &str) -> std::io::Result<Stream> {
+async fn dial(
+    location: &ClientLocation,
+    server: SocketAddr,
+    host: &str,
+) -> std::io::Result<Stream> {
     const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
-    let mut stream = seat.dial_tcp(server).await?;
-    let Some(tls) = &seat.access.tls else {
+    let mut stream = location.dial_tcp(server).await?;
+    let Some(tls) = &location.access.tls else {
         return Ok(stream);
     };
     stream.write_all(&SSL_REQUEST).await?;
@@ -194,7 +190,7 @@ fn connect_error(error: tokio_postgres::Error) -> SqlError {
 fn failed(error: &tokio_postgres::Error) -> SqlError {
     let reason = whole(error);
     match error.as_db_error() {
-        Some(said) => classify(said.code().code(), severity(said), reason),
+        Some(error) => classify(error.code().code(), severity(error), reason),
         None => SqlError::InDoubt(reason),
     }
 }

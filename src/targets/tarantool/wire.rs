@@ -53,15 +53,15 @@ pub struct Wire(Stream);
 
 impl Wire {
     /// Connects to `address`. On failure, no request was sent.
-    pub async fn open(seat: &ClientLocation, address: Ipv4Addr) -> Result<Wire, String> {
-        let server = seat.server_at(address);
+    pub async fn open(location: &ClientLocation, address: Ipv4Addr) -> Result<Wire, String> {
+        let server = location.server_at(address);
         let open = async {
-            let mut stream = seat.dial(server).await?;
+            let mut stream = location.dial(server).await?;
             stream.read_exact(&mut [0; GREETING_BYTES]).await?;
             Ok(Wire(stream))
         };
         let open = open.map_err(|error: std::io::Error| error.to_string());
-        connected(server, seat.with_handshake(CONNECT_WITHIN), open).await
+        connected(server, location.with_handshake(CONNECT_WITHIN), open).await
     }
 
     /// Runs a Lua script on the server and returns its string result.

@@ -176,15 +176,15 @@ pub struct Session {
 }
 
 impl Session {
-    /// Opens a session with `seat.node`. On failure, no request was sent.
-    pub async fn open(seat: &ClientLocation) -> Result<Session, String> {
-        let server = seat.server();
-        let greetings = Session::greet(seat, server).map_err(|problem| problem.reason());
-        connected(server, seat.with_handshake(OPEN_WITHIN), greetings).await
+    /// Opens a session with `location.node`. On failure, no request was sent.
+    pub async fn open(location: &ClientLocation) -> Result<Session, String> {
+        let server = location.server();
+        let greetings = Session::greet(location, server).map_err(|problem| problem.reason());
+        connected(server, location.with_handshake(OPEN_WITHIN), greetings).await
     }
 
-    async fn greet(seat: &ClientLocation, server: SocketAddr) -> Result<Session, Problem> {
-        let stream = seat.dial(server).await?;
+    async fn greet(location: &ClientLocation, server: SocketAddr) -> Result<Session, Problem> {
+        let stream = location.dial(server).await?;
         let mut session = Session {
             stream,
             requests: 0,
@@ -309,8 +309,8 @@ impl Session {
 }
 
 /// The output of the `srvr` command. `None` if the server does not answer.
-pub async fn about(seat: &ClientLocation, address: Ipv4Addr) -> Option<String> {
-    let mut stream = seat.dial(seat.server_at(address)).await.ok()?;
+pub async fn about(location: &ClientLocation, address: Ipv4Addr) -> Option<String> {
+    let mut stream = location.dial(location.server_at(address)).await.ok()?;
     stream.write_all(b"srvr").await.ok()?;
     stream.flush().await.ok()?;
     let mut text = String::new();

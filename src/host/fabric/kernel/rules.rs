@@ -10,7 +10,7 @@ use std::os::fd::OwnedFd;
 use nix::errno::Errno;
 use nix::sys::socket::{SockProtocol, setsockopt, sockopt};
 
-use super::lines;
+use super::rate_limits;
 use crate::host::fabric::link::{Links, port_address};
 use crate::host::fabric::netlink::{self, Batch, Step};
 use crate::host::refused::Refused;
@@ -62,7 +62,7 @@ impl Rules {
 
     pub(super) fn install(&self, impositions: &ActiveConditions) -> Result<(), Refused> {
         let all = impositions.all();
-        let bad: Vec<_> = all.filter(|(_, met)| !met.are_none()).collect();
+        let bad: Vec<_> = all.filter(|(_, active)| !active.are_none()).collect();
         let replace = Batch::transaction(|batch| {
             batch.no_rules(TABLE);
             for links in bad.chunk_by(|(a, _), (b, _)| a.from == b.from) {
@@ -99,7 +99,7 @@ impl Rules {
             rule(&[chance(loss), Step::Count(lost), Step::Drop]);
         }
         if conditions.rate_bits_per_s.is_some() {
-            rule(&[Step::Class(lines::class(link))]);
+            rule(&[Step::Class(rate_limits::class(link))]);
         }
     }
 

@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{
@@ -38,13 +39,13 @@ const MEMINFO_WORDS: usize = 9;
 
 /// Identifies a gate: a link and a destination port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Way {
+pub(super) struct GateId {
     pub link: Link,
     pub port: u16,
 }
 
 pub(super) struct ProxyListener {
-    way: Way,
+    id: GateId,
     pub address: SocketAddrV4,
     listener: TcpListener,
     /// Open connections to the server, each waiting to be paired with an incoming connection.
@@ -68,8 +69,8 @@ struct Shut {
 
 impl ProxyListener {
     /// Creates a gate that accepts connections until the network's runtime stops.
-    pub(super) fn open(way: Way, network: &Arc<Network>) -> io::Result<Arc<ProxyListener>> {
-        let [from, to] = [way.link.from, way.link.to].map(|node| node.0 as u8 + 1);
+    pub(super) fn open(id: GateId, network: &Arc<Network>) -> io::Result<Arc<ProxyListener>> {
+        let [from, to] = [id.link.from, id.link.to].map(|node| node.0 as u8 + 1);
         // Encode the link in the address, so that it shows in the host's connection list.
         let address = Ipv4Addr::new(127, network.net, from, to);
         let listener = net::TcpListener::bind((address, 0))?;
@@ -77,14 +78,14 @@ impl ProxyListener {
         let port = listener.local_addr()?.port();
         let _runtime = network.carriers.enter();
         let gate = Arc::new(ProxyListener {
-            way,
+            id,
             address: SocketAddrV4::new(address, port),
             listener: TcpListener::from_std(listener)?,
             expecting: Mutex::default(),
             state: Mutex::default(),
         });
         gate.apply(network)?;
-        tokio::spawn(Arc::clone(&gate).accept_loop(Arc::clone(network)));
+        tokio::spawn(Arc::clone(&gate).accept_loop(Arc::clone(network)).boxed());
         Ok(gate)
     }
 
@@ -93,7 +94,7 @@ impl ProxyListener {
         self.count(network);
         let mut state = lock(&self.state);
         let listener = &self.listener;
-        match (network.blocked(self.way.link), &mut state.shut) {
+        match (network.blocked(self.id.link), &mut state.shut) {
             (Some(by), Some(shut)) => shut.by = by,
             (Some(by), None) => {
                 listen(listener, Backlog::new(0)?)?;
@@ -157,8 +158,8 @@ impl ProxyListener {
         let server = expected.map_or_else(|| self.reach(network), Ok);
         match server.and_then(TcpStream::from_std) {
             Ok(server) => {
-                let link = self.way.link;
-                tokio::spawn(lane::carry([client, server], link, Arc::clone(network)));
+                let link = self.id.link;
+                tokio::spawn(lane::carry([client, server], link, Arc::clone(network)).boxed());
             }
             // It is too late to refuse the connection, so reset it.
             Err(_) => drop(client.set_zero_linger()),
@@ -180,7 +181,7 @@ impl ProxyListener {
 
     /// Connects to the server, using the client node's address as the source address.
     fn reach(&self, network: &Network) -> io::Result<net::TcpStream> {
-        let Way { link, port } = self.way;
+        let GateId { link, port } = self.id;
         let to = match port {
             DISCARD_PORT => SocketAddrV4::new(network.address(Port::Hub), NET_PORT),
             port => SocketAddrV4::new(network.address(Port::Node(link.to)), port),

@@ -28,7 +28,7 @@ const QUANTUM_BYTES: u32 = 1514;
 const HEADER_BYTES: usize = 20;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in super::super) struct Passed {
+pub(in super::super) struct QueueCounters {
     /// How often a packet had to wait for the rate limit.
     pub busy: u32,
     pub dropped: u32,
@@ -105,7 +105,7 @@ impl Batch {
         socket: &OwnedFd,
         interface: i32,
         class: u32,
-    ) -> Result<Passed, Errno> {
+    ) -> Result<QueueCounters, Errno> {
         let mut batch = Batch::default();
         let kind = (libc::RTM_GETTCLASS, libc::NLM_F_ECHO);
         batch.request("RTM_GETTCLASS", kind, &header(interface, class, 0), |_| ());
@@ -115,11 +115,11 @@ impl Batch {
     }
 }
 
-fn read_passed(body: &[u8]) -> Option<Passed> {
+fn read_passed(body: &[u8]) -> Option<QueueCounters> {
     let statistics = find(body.get(HEADER_BYTES..)?, libc::TCA_STATS2)?;
     // struct gnet_stats_queue: queued packets, queued bytes, drops, requeues, overlimits.
     let queue = find(statistics, TCA_STATS_QUEUE)?;
-    Some(Passed {
+    Some(QueueCounters {
         busy: u32::from_ne_bytes(chunk(queue, 16)?),
         dropped: u32::from_ne_bytes(chunk(queue, 8)?),
     })

@@ -67,7 +67,7 @@ impl Network for Nowhere {
 }
 
 fn client(script: Script, database: &str) -> SqlClient {
-    let seat = ClientLocation {
+    let location = ClientLocation {
         node: NodeId(0),
         addresses: [std::net::Ipv4Addr::LOCALHOST].into(),
         network: Arc::new(Nowhere),
@@ -75,7 +75,7 @@ fn client(script: Script, database: &str) -> SqlClient {
     };
     let database: Database = toml::from_str(database).unwrap();
     let render = |text: &Template| text.render(|_| None);
-    SqlClient::new(seat, Box::leak(Box::new(script)), &database, render)
+    SqlClient::new(location, Box::leak(Box::new(script)), &database, render)
 }
 
 /// Runs an operation. Returns its outcome and the statements sent.

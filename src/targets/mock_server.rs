@@ -16,7 +16,7 @@ use crate::node::NodeId;
 pub type Answer = Box<dyn Fn(&str) -> Vec<u8> + Send>;
 
 /// A fixed response.
-pub fn said(answer: impl Into<Vec<u8>>) -> Answer {
+pub fn fixed(answer: impl Into<Vec<u8>>) -> Answer {
     let answer = answer.into();
     Box::new(move |_| answer.clone())
 }
@@ -24,7 +24,7 @@ pub fn said(answer: impl Into<Vec<u8>>) -> Answer {
 /// A fixed HTTP response.
 pub fn http(status: &str, body: &str) -> Answer {
     let length = body.len();
-    said(format!(
+    fixed(format!(
         "HTTP/1.1 {status}\r\nContent-Length: {length}\r\n\r\n{body}"
     ))
 }
@@ -32,7 +32,7 @@ pub fn http(status: &str, body: &str) -> Answer {
 /// Starts a mock server and returns a client location that connects to it. Each conversation lists
 /// the responses for one connection. The server sends one response per request, then closes the
 /// connection. The server stops listening after the last conversation.
-pub async fn seat(conversations: Vec<Vec<Answer>>) -> ClientLocation {
+pub async fn location(conversations: Vec<Vec<Answer>>) -> ClientLocation {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let server = listener.local_addr().unwrap();
     tokio::spawn(async move {

@@ -4,7 +4,7 @@ use super::description::{ClientKind, ClientPlacement, Description};
 use crate::names;
 
 /// The built-in targets whose clients a target file may use, with each client's options.
-const LENDERS: [(&str, &[&str]); 7] = [
+const CLIENTS: [(&str, &[&str]); 7] = [
     ("etcd", &["reads", "fencing", "lease"]),
     ("nats", &[]),
     ("rabbitmq", &["queue"]),
@@ -20,17 +20,17 @@ pub fn complete(file: &mut Description) -> Result<(), String> {
     let ClientKind::BuiltIn(name) = &file.client else {
         return Ok(());
     };
-    let Some((name, options)) = LENDERS.iter().find(|(known, _)| known == name) else {
-        let known = LENDERS.iter().map(|(name, _)| *name);
+    let Some((name, options)) = CLIENTS.iter().find(|(known, _)| known == name) else {
+        let known = CLIENTS.iter().map(|(name, _)| *name);
         return Err(names::missing("built-in client", name, known));
     };
-    let lender = super::describe(name)?;
+    let built_in = super::describe(name)?;
     if let Some(workload) = file
         .workloads
         .iter()
-        .find(|w| !lender.workloads.contains(w))
+        .find(|w| !built_in.workloads.contains(w))
     {
-        let known = lender.workloads.iter().map(String::as_str);
+        let known = built_in.workloads.iter().map(String::as_str);
         let missing = names::missing("workload", workload, known);
         return Err(format!("{name} client: {missing}"));
     }
@@ -42,18 +42,18 @@ pub fn complete(file: &mut Description) -> Result<(), String> {
     for &option in *options {
         file.options
             .entry(option.to_owned())
-            .or_insert_with(|| lender.options[option].clone());
+            .or_insert_with(|| built_in.options[option].clone());
     }
     if file.assume.is_empty() {
-        file.assume = lender.assume;
+        file.assume = built_in.assume;
     }
     if file.port == 0 {
-        file.port = lender.port;
+        file.port = built_in.port;
     }
-    file.notices = file.notices.or(lender.notices);
-    file.recovery_deadline = file.recovery_deadline.or(lender.recovery_deadline);
-    file.leaderless = lender.leaderless || !lender.leader.is_empty();
-    file.client_finds_primary = lender.clients == ClientPlacement::Beside;
+    file.notices = file.notices.or(built_in.notices);
+    file.recovery_deadline = file.recovery_deadline.or(built_in.recovery_deadline);
+    file.leaderless = built_in.leaderless || !built_in.leader.is_empty();
+    file.client_finds_primary = built_in.clients == ClientPlacement::Beside;
     Ok(())
 }
 
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn a_file_gets_only_the_options_of_the_client() {
-        for (name, options) in LENDERS {
+        for (name, options) in CLIENTS {
             assert_eq!(
                 completed(name, if name == "rabbitmq" { "'queue'" } else { "'set'" })
                     .unwrap()

@@ -1,4 +1,4 @@
-//! Rate limits. Each rate-limited link gets a *line*: a `tc-htb(8)` class on the receiver's port.
+//! Rate limits. Each rate-limited link gets a `tc-htb(8)` class on the receiver's port.
 //!
 //! Queues are never removed, because they may still hold packets when the limit ends.
 
@@ -9,33 +9,33 @@ use nix::errno::Errno;
 
 use crate::host::fabric::lane::rate_queue_bits;
 use crate::host::fabric::link::Links;
-use crate::host::fabric::netlink::{self, Batch, Passed, RATE_MAX};
+use crate::host::fabric::netlink::{self, Batch, QueueCounters, RATE_MAX};
 use crate::host::fabric::veth;
 use crate::host::refused::Refused;
 use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::impositions::ActiveConditions;
 
-pub(super) struct Lines {
+pub(super) struct RateLimits {
     /// A netlink socket in the router's namespace.
     socket: OwnedFd,
     /// The router's end of each node's port.
     interfaces: Vec<i32>,
     /// Links that have, or once had, a rate limit.
-    lines: BTreeMap<Link, Line>,
+    limits: BTreeMap<Link, RateLimit>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Line {
+struct RateLimit {
     bytes_per_s: u32,
     is_cut: bool,
 }
 
-impl Line {
+impl RateLimit {
     /// The class settings for these conditions. Without a rate limit, the queue drains immediately.
-    fn of(conditions: &Conditions) -> Line {
+    fn of(conditions: &Conditions) -> RateLimit {
         let bytes_per_s = conditions.rate_bits_per_s.map(|bits| (bits / 8).max(1));
-        Line {
+        RateLimit {
             bytes_per_s: bytes_per_s
                 .and_then(|bytes| bytes.try_into().ok())
                 .unwrap_or(RATE_MAX),
@@ -50,48 +50,48 @@ impl Line {
     }
 }
 
-impl Lines {
-    pub(super) fn new(links: &Links, socket: OwnedFd) -> Result<Lines, Refused> {
+impl RateLimits {
+    pub(super) fn new(links: &Links, socket: OwnedFd) -> Result<RateLimits, Refused> {
         let far_end = |port| netlink::interface_index(&socket, &veth::far_end(port));
         let interfaces = (0..links.nodes()).map(far_end).collect::<Result<_, _>>()?;
-        Ok(Lines {
+        Ok(RateLimits {
             socket,
             interfaces,
-            lines: BTreeMap::new(),
+            limits: BTreeMap::new(),
         })
     }
 
     pub(super) fn install(&mut self, impositions: &ActiveConditions) -> Result<(), Refused> {
         for (link, conditions) in impositions.all() {
-            let had = self.lines.get(&link);
-            let line = Line::of(conditions);
+            let had = self.limits.get(&link);
+            let limit = RateLimit::of(conditions);
             let has_none = had.is_none() && conditions.rate_bits_per_s.is_none();
-            if !has_none && had != Some(&line) {
-                self.change(link, line)?;
+            if !has_none && had != Some(&limit) {
+                self.change(link, limit)?;
             }
         }
         Ok(())
     }
 
-    fn change(&mut self, link: Link, line: Line) -> Result<(), Refused> {
+    fn change(&mut self, link: Link, limit: RateLimit) -> Result<(), Refused> {
         let interface = self.interfaces[link.to.0];
         let mut batch = Batch::default();
-        if self.lines.keys().all(|other| other.to != link.to) {
+        if self.limits.keys().all(|other| other.to != link.to) {
             batch.queue(interface);
         }
-        let waiting = line.waiting_bytes_max();
-        batch.line(interface, class(link), line.bytes_per_s, waiting);
+        let waiting = limit.waiting_bytes_max();
+        batch.line(interface, class(link), limit.bytes_per_s, waiting);
         batch.send(&self.socket, "cannot set a link's rate limit")?;
-        self.lines.insert(link, line);
+        self.limits.insert(link, limit);
         Ok(())
     }
 
     /// The link's queue statistics; zero if it never had a rate limit.
-    pub(super) fn passed(&self, link: Link) -> Result<Passed, Errno> {
-        if self.lines.contains_key(&link) {
+    pub(super) fn passed(&self, link: Link) -> Result<QueueCounters, Errno> {
+        if self.limits.contains_key(&link) {
             Batch::read_line(&self.socket, self.interfaces[link.to.0], class(link))
         } else {
-            Ok(Passed::default())
+            Ok(QueueCounters::default())
         }
     }
 }

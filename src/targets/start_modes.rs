@@ -60,19 +60,14 @@ impl Target {
         &self,
         process: &ProcessKind,
         place: &Place<'_>,
-        manner: StartMode,
+        mode: StartMode,
     ) -> Result<NodeCommand, String> {
         let mut command = self.command(&process.command, place)?;
-        match manner {
+        let render = |word| OsString::from(self.render(word, place));
+        match mode {
             StartMode::Usual | StartMode::Removed => {}
-            StartMode::Drifted | StartMode::Joining => {
-                let more = match manner {
-                    StartMode::Drifted => &process.drift,
-                    _ => &process.join,
-                };
-                let more = more.iter().map(|word| self.render(word, place));
-                command.args.extend(more.map(OsString::from));
-            }
+            StartMode::Drifted => command.args.extend(process.drift.iter().map(render)),
+            StartMode::Joining => command.args.extend(process.join.iter().map(render)),
             StartMode::Upgraded => {
                 let program = self.render(&process.command[0], place);
                 let newer = self

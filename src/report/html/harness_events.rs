@@ -96,15 +96,15 @@ mod tests {
 
     #[test]
     fn leader_intervals_can_overlap() {
-        let mut sightings = HarnessEvents::default();
+        let mut events = HarnessEvents::default();
         for op in [
             leads(1, "n1", true),
             leads(5, "n2", true),
             leads(7, "n1", false),
         ] {
-            sightings.push(&op);
+            events.push(&op);
         }
-        let leaders = sightings.leaders.iter();
+        let leaders = events.leaders.iter();
         let leaders: Vec<_> = leaders
             .map(|reign| (reign.node.as_str(), reign.begin, reign.end))
             .collect();
