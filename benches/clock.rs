@@ -31,7 +31,7 @@ mod linux {
     const EXECUTION_ROUNDS: usize = 20;
     const JUMPS: usize = 500;
     const JUMP: Duration = Duration::from_secs(10);
-    /// The pause between jumps, long enough for the program to report the previous jump.
+    /// The pause between clock jumps. It gives the watching program time to report each jump.
     const PAUSE: Duration = Duration::from_millis(2);
 
     pub fn main() {

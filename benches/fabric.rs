@@ -337,7 +337,7 @@ mod linux {
             let imposed = fabric.impose(&[LINK], &text.parse().unwrap()).unwrap();
             let before = fabric.counters(LINK);
             let took = flood(&sockets, &[0; FULL_BYTES]).took;
-            // Use the link's counters, because a busy receiver drops some delivered packets.
+            // Count packets at the link, because a busy receiver drops some after they arrive.
             let delta = fabric.counters(LINK).since(&before);
             let passed = delta.delayed_packets + delta.busy_packets;
             // Include the IP and UDP headers.

@@ -18,7 +18,7 @@ const CALLS: u64 = 1_000_000;
 const KEYS: u64 = 2000;
 const CLIENTS: u64 = 20;
 const NODES: u64 = 5;
-/// The interval between invocations across all clients, and the minimum operation latency.
+/// An operation starts every `EVERY_NS` (across all clients) and takes at least `TAKES_NS`.
 const EVERY_NS: u64 = 50_000;
 const TAKES_NS: u64 = 300_000;
 

@@ -66,7 +66,7 @@ impl Request {
         Ok(Request {
             asked: Asked {
                 model,
-                // Set the time unit, because very fast calls in virtual time mislead detection.
+                // Do not detect the unit: in virtual time, very fast calls can suggest a wrong one.
                 time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },
@@ -284,7 +284,7 @@ impl Workers for Cores<'_> {
 pub enum Examples {
     /// Saved for other programs and for report pages.
     Kept,
-    /// Summarized for a waiting user.
+    /// Summarized for a user who is waiting for the result.
     Told,
     /// Not shown. Only the verdict matters.
     Unseen,

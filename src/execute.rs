@@ -47,7 +47,7 @@ pub struct Options {
     pub capture: bool,
     /// `None` picks the best fabric that the host supports.
     pub fabric: Option<FabricChoice>,
-    /// Repeat a run in virtual time and compare the histories.
+    /// If the run uses virtual time, execute it twice and compare the two histories.
     pub twice: bool,
     pub log: RunLog,
     pub progress: ProgressOf,
@@ -68,7 +68,7 @@ pub fn execute(mut plan: Plan, options: &Options) -> Result<Results, String> {
     let kernel = Kernel::for_run(&mut plan.setting)?;
     let setting = plan.setting.clone();
     let dir = outcome::begin(&options.store, &plan, started)?;
-    // The lock marks the run as live. Without it, listings show the run as killed until it ends.
+    // Without this lock, listings would show the run as killed while it is still in progress.
     let _held = dir.hold();
     let switched = options.log.switch_to(&dir.log());
     switched.map_err(|error| cannot_write(&dir.log(), &error))?;

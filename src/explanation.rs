@@ -16,7 +16,7 @@ use crate::analysis::Analysis;
 use crate::glossary;
 use crate::runner::faults::FaultRecord;
 
-/// The maximum number of events to look up per finding. Wrong answers are counted separately.
+/// Per finding, we look up at most this many cited events, plus this many wrong answers.
 const EVENTS_MAX: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,9 +130,9 @@ impl Explanation {
     }
 }
 
-/// The operations, each attributed to the node that it says something about.
+/// Copies the operations, replacing each one's node with the node that its answer is about, if any.
 fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
-    // A failed check has a time but no operations.
+    // A finding from a failed check command has a time but no operations.
     if finding.details["check"].is_string() {
         return vec![Operation {
             begin_ns: finding.time,

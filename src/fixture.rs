@@ -124,7 +124,7 @@ pub fn make(
     })
 }
 
-/// Collects the events cited by the first finding of each anomaly, including its minimal example.
+/// Takes the first finding of each anomaly, and collects the events in it and its minimal example.
 fn named(report: &Report) -> BTreeSet<u64> {
     let mut seen = HashSet::new();
     let first = report

@@ -2,8 +2,8 @@
 //!
 //! These runs use the same plan, runner, faults, checkers and report as any other run. This module
 //! supplies the `System` and the `Testbed`: one thread routes all messages through a simulated
-//! network. The runner and the network use Tokio's paused clock. `cluster` keeps it in step with
-//! the nodes' clock, which either fast-forwards through idle time or follows real time.
+//! network. The runner and the network use Tokio's paused clock. The nodes have their own clock,
+//! which either skips idle time or follows real time. `cluster` keeps the two clocks in step.
 
 mod client;
 mod cluster;
@@ -80,8 +80,8 @@ pub fn plan(setting: Setting, timing: &Timing) -> Result<Plan, String> {
     let workload = Options::of(&setting)?.exercise(&setting)?;
     let mut plan =
         Plan::outline(setting, timing).map_err(|error| measures::reworded(&error.to_string()))?;
-    // Save `pause:n0` as `pause`. The code that lists saved runs numbers nodes from n1, so it would
-    // fail to parse `n0`.
+    // Save `pause:n0` as `pause`. The listing of saved runs expects node names to start at `n1`, so
+    // it would fail to parse `n0`.
     for request in &mut plan.setting.nemesis {
         if let Some((fault, nodes)) = request.to_string().rsplit_once(':')
             && nodes.contains("n0")

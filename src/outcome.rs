@@ -172,7 +172,7 @@ pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, S
     Ok(results)
 }
 
-/// The duration of a built-in target's leases. A custom target's `lease` may mean something else.
+/// The lease duration. `None` for a custom target, whose `lease` option may mean something else.
 fn lease_s(setting: &Setting) -> Option<String> {
     let name = Some(&setting.target).filter(|name| targets::is_built_in(name))?;
     let default = targets::describe(name)

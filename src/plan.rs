@@ -48,7 +48,7 @@ pub struct Setting {
     /// Target options, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, String>,
-    /// Paths that override the PATH lookup of the target's programs.
+    /// Explicit paths for the target's programs, used instead of a search in `PATH`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub binaries: BTreeMap<String, PathBuf>,
     /// Maps each program's name to the binary that replaces it during an upgrade.

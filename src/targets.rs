@@ -367,7 +367,7 @@ impl Target {
             };
         };
         match client.prepare().await {
-            // Retrying cannot fix this error, so let the first operation report it.
+            // A retry cannot fix this error, so save it for the first operation to report.
             Err(SqlError::Misconfigured(problem)) => {
                 let _ = self.client_error.set(problem);
                 Ok(())

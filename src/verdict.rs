@@ -178,7 +178,7 @@ impl Verdict {
     }
 }
 
-/// Bases safety only on the models that the store promises. `compare` also checks other models.
+/// Judges safety by the promised models only, ignoring the extra models that `compare` checks.
 fn safety(report: &Report, setting: Option<&Setting>) -> Validity {
     let promised = setting.and_then(|setting| setting.promised.as_ref());
     let Some(promised) = promised.filter(|_| !report.claims.is_empty()) else {

@@ -2,8 +2,8 @@
 //! `cargo bench -p faultbench-checkers --bench transactions -- list-append HISTORY …`.
 //!
 //! Pass a number N instead of a file to generate a valid list-append history of N transactions.
-//! Times are thread CPU time. Memory is the peak of the whole process, so measure one input per
-//! process.
+//! The reported times are the thread's CPU time. The reported memory is the peak for the whole
+//! process, so run the benchmark separately for each input.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -119,7 +119,7 @@ impl Lists {
         self.random % bound
     }
 
-    /// Writes the next event, if any. Returns false at the end of the history.
+    /// Writes at most one event. Returns false at the end of the history.
     fn event(&mut self) -> bool {
         if self.left == 0 && self.running.iter().all(Option::is_none) {
             return false;

@@ -121,7 +121,7 @@ impl Check {
             self.pairing.take(op, paired);
             return Ok(paired);
         };
-        // A paired completion needs no check: its function was checked at the invocation.
+        // If a completion has an invocation, its function name was already validated there.
         if !matches!(paired, Paired::Completed(_))
             && !self.functions.is_empty()
             && !self.functions.contains(&op.f.as_ref())

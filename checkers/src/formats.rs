@@ -146,7 +146,7 @@ trait Grammar {
     fn skipped_line(&mut self) {}
 
     /// Whether it is safe to drop a truncated operation at the end of the file. It is unsafe if the
-    /// file is grouped by session, because whole sessions may be missing.
+    /// file is grouped by session, because the truncation may also have removed whole sessions.
     fn may_drop_truncated_end(&self) -> bool {
         true
     }

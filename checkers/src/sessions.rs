@@ -115,8 +115,8 @@ pub fn judge(
     judge::judge(history, claims, "registers", succeeded, budget, &violations)
 }
 
-/// Returns the guarantees that must be checked against one common write order. Returns none if a
-/// single claim already requires such an order for all of them.
+/// Returns the guarantees that must be checked against one common write order. The list is empty if
+/// one of the claims already covers that check.
 fn joint_guarantees(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();

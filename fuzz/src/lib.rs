@@ -36,7 +36,7 @@ pub fn read(bytes: &[u8], format: Option<&'static Format>) {
     }
 }
 
-/// Checks that `next_into` with a reused operation agrees with the iterator.
+/// Checks that `next_into`, when it reuses one `Op`, yields the same operations as the iterator.
 fn read_again_into_one(bytes: &[u8], options: ReadOptions) {
     let open = || {
         let input = Box::new(std::io::Cursor::new(bytes.to_vec()));

@@ -17,8 +17,8 @@ use crate::names;
 
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 pub const ANSWER_BYTES_MAX: u64 = 16 << 20;
-/// The search normally stops itself when its time is up. A slow model program gets this grace
-/// period before we stop waiting for it.
+/// How long after the end of the time budget the model program may still be called. Normally, the
+/// search stops by itself before this grace period ends.
 const OVERTIME: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize)]
@@ -56,7 +56,7 @@ pub struct ModelProgram {
     requests: Sender<String>,
     answers: Receiver<String>,
     deadline: Option<Instant>,
-    /// Set if the program misbehaved, but not if the time budget ran out.
+    /// The error message if the program misbehaved. Running out of time does not set this field.
     pub failure: Arc<OnceLock<String>>,
 }
 

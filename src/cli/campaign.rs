@@ -52,8 +52,8 @@ pub struct CampaignArgs {
     #[arg(long, short, value_delimiter = ',')]
     workload: Vec<String>,
 
-    /// Faults, comma-separated [default: partition, pause and kill the leader; kill all nodes; and
-    /// any custom faults of the target]
+    /// Faults, comma-separated [default: partitioning, pausing and killing the leader; killing all
+    /// nodes; and the target's custom faults]
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
 

@@ -105,8 +105,7 @@ pub struct CheckArgs {
     #[arg(long)]
     staleness: bool,
 
-    /// Emulate another tool's options, output and exit codes; the tool's own options must follow
-    /// TOOL
+    /// Emulate another tool's options, output and exit codes; put that tool's options after TOOL
     #[arg(long = "as", value_name = "TOOL", value_parser = ["elle-cli"])]
     tool: Option<String>,
 

@@ -95,7 +95,7 @@ mod linux {
         if !has("clock") {
             excluded.push("clock");
         }
-        // Without namespaces a node's disk would be mounted for the whole host.
+        // Without namespaces, a node's disk would be mounted for the whole host.
         if !has("fuse-device") || backend == Backend::Loopback {
             excluded.push("power");
         }

@@ -164,7 +164,7 @@ fn option_rows(target: &TargetKind) -> Vec<Row> {
     options.into_iter().map(row).collect()
 }
 
-/// Lists the consistency models that the target promises in place of the workloads' defaults.
+/// Lists the target's promises: consistency models that override the workloads' defaults.
 fn promise_rows(target: &TargetKind) -> Vec<Row> {
     let description = targets::describe(target.name);
     let promises = description.map_or_else(|_| Default::default(), |target| target.promises);

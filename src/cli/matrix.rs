@@ -40,9 +40,9 @@ pub struct MatrixOptions {
     #[arg(long)]
     pub list: bool,
 
-    /// Start no new runs after this time. If the runs finish early, use the remaining time to
-    /// shrink new unexpected violations, and then to run more seeds for cases with an open-ended
-    /// seed range
+    /// Start no new runs after this time. If the runs finish early, the remaining time goes first
+    /// to shrinking any new, unexpected violations. After that, cases with an open-ended seed range
+    /// run more seeds
     #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
     pub time_limit: Option<Duration>,
 

@@ -24,8 +24,8 @@ struct Deadline {
 }
 
 impl Deadline {
-    /// Sleeps until the next poll. Fails with the reason in `not_yet` if the deadline has passed or
-    /// the failure is permanent.
+    /// Sleeps until the next poll. If the deadline has passed or `not_yet` is a permanent failure,
+    /// returns an error with the reason from `not_yet` instead.
     async fn wait(self, what: &str, not_yet: NotReady) -> Result<(), String> {
         let NotReady { why, hopeless } = not_yet;
         if hopeless {

@@ -72,8 +72,9 @@ impl Cluster {
         })
     }
 
-    /// Measures how far the node's clock is ahead of the host's, in nanoseconds. Each side
-    /// subtracts the shared monotonic time from its wall time, so the response time cancels out.
+    /// Measures how far the node's clock is ahead of the host's, in nanoseconds. Node and host each
+    /// subtract the shared monotonic time from their own wall time, so the delay between the two
+    /// readings does not affect the result.
     fn measure_clock_offset(&self, node: NodeId) -> Result<i64, String> {
         let argv = ["{faultbench}", "time"].map(Template::of);
         let (mut process, output) = self.task(node, &argv)?.start_with_stdout()?;

@@ -66,7 +66,7 @@ pub struct Hosts {
     pending_ends: Mutex<Vec<(String, NodeId, PendingEnd)>>,
     tables: Vec<Mutex<Table>>,
     stores: Vec<Mutex<Store>>,
-    /// If set, the next fault to end is reported as indeterminate, with this reason.
+    /// If set, the next fault that ends is reported as indeterminate, with this text as the reason.
     doubt: Mutex<Option<String>>,
 }
 

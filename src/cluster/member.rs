@@ -212,7 +212,7 @@ impl State {
             .map_err(|error| format!("cannot throttle {node}: {error}"))
     }
 
-    /// Limits memory to the current usage, or removes the limit. Returns the usage in bytes.
+    /// Caps memory at its current usage, or removes the cap. Returns the usage in bytes.
     pub fn refuse_memory(&mut self, node: NodeId, refuse: bool) -> Result<u64, String> {
         if !refuse && !self.starved {
             return Ok(0);

@@ -78,7 +78,8 @@ pub(super) trait Nodes: System {
         self.output(node, &check.command, within).await
     }
 
-    /// Runs the target's `leader` command, if any. Otherwise returns the leader of the newest term.
+    /// Finds the leader with the target's `leader` command. If the target has no such command, asks
+    /// the nodes for their status and returns the leader of the newest term.
     async fn find_leader(&self) -> Option<NodeId> {
         if self.target().description.leader.is_empty() {
             return newest_leader(&self.statuses().await);
@@ -121,7 +122,7 @@ pub(super) trait Nodes: System {
         answer.ok().flatten()
     }
 
-    /// Waits until all nodes report the same leader, if the target reports one. Fails on timeout.
+    /// For targets that report a leader, waits until all nodes agree on it. Fails on timeout.
     async fn until_one_leads(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
         while self.target().says_leader()

@@ -49,7 +49,7 @@ pub enum Event {
 impl Event {
     pub fn send(&self, mut out: impl Write) {
         let line = serde_json::to_string(self).expect("events are plain data") + "\n";
-        // If the disk is full, the host reports that the guest ended without a result.
+        // Ignore errors. If the disk is full, the host reports that the guest sent no result.
         let _ = out.write_all(line.as_bytes());
     }
 }

@@ -28,7 +28,7 @@ pub fn main() -> Result<Exit, String> {
     let run = RunDir::open(Path::new(init::SHARED));
     if init::is_first_process() {
         if let Err(error) = supervise(&run) {
-            // The first process has no standard error.
+            // Write to the kernel log, because the first process has no standard error.
             let _ = fs::write("/dev/kmsg", format!("<2>{error}\n"));
         }
         init::power_off();
@@ -46,7 +46,8 @@ fn job(run: &RunDir) -> io::Result<Job> {
 
 fn supervise(run: &RunDir) -> io::Result<()> {
     init::set_up()?;
-    // On the host's disk, inode numbers and the order of directory entries would vary.
+    // Keep the nodes' files in memory. On the host's disk, inode numbers and the order of directory
+    // entries would vary between runs.
     init::mount_memory(&run.nodes())?;
     let (job, exchange) = (job(run)?, exchange::dir(run));
     let events = File::options().append(true).open(exchange.join(EVENTS))?;

@@ -69,7 +69,7 @@ impl Kernel {
         run: &RunDir,
         options: &Options,
     ) -> Result<(FinishedRun, VirtualRun), String> {
-        // Clear the fields that differ between a run and its replay, so the guest's input is equal.
+        // A run and its replay must give the guest the same input, so clear the fields that differ.
         plan.setting.asked.clear();
         plan.setting.virtual_time = Some(VirtualTime::default());
         let once = |run: &RunDir| {

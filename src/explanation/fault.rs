@@ -88,7 +88,7 @@ impl Context<'_> {
         let Some(wrong) = operations.iter().rfind(|op| op.wrong) else {
             return Vec::new();
         };
-        // The call before the wrong answer shows the value that the wrong answer missed.
+        // The preceding call wrote or read the value that the wrong answer missed.
         let missed = operations
             .iter()
             .rfind(|op| op.indices < wrong.indices && op.end_ns.is_some());
@@ -111,7 +111,7 @@ impl Context<'_> {
         .collect()
     }
 
-    /// The leader, if `op` is a write that its node probably just passed on to that leader.
+    /// Returns the leader if `op` is a write that a follower probably forwarded to that leader.
     pub(super) fn forwarded_to(&self, op: &Operation) -> Option<&str> {
         let (node, leader) = (op.node.as_deref()?, self.leader_at(op.begin_ns?)?);
         let separates = |window: &FaultWindow| {
@@ -197,7 +197,7 @@ impl Context<'_> {
         if is_active && is_partition && !self.isolates(window, Some(node)) {
             note += &format!(" {node} could still reach a majority.");
         }
-        // A call that began before the fault cannot have followed a takeover during the fault.
+        // Report a leader change only if it happened after the fault began and before the call did.
         let first = self.leader_at(window.begin.min(begin));
         note += &match self.leader_at(begin) {
             None => String::new(),

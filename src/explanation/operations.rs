@@ -13,7 +13,7 @@ const STEPS_MAX: usize = 10;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// The indices of the invocation and the completion. If an event is missing, both are the same.
+    /// The indices of the invocation and the completion. They are equal if either event is missing.
     pub indices: [u64; 2],
     pub begin_ns: Option<i64>,
     pub end_ns: Option<i64>,
@@ -24,7 +24,7 @@ pub struct Operation {
     /// The name that the finding uses for this operation, such as "T1".
     pub label: Option<String>,
     pub wrong: bool,
-    /// Remarks such as "misses T1's write", each after the call in `steps` that it describes.
+    /// Pairs of a call from `steps` and a remark about that call, such as "misses T1's write".
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<(String, String)>,
 }

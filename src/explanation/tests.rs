@@ -132,7 +132,7 @@ fn a_follower_is_not_blamed_for_a_write_that_it_forwarded() {
     let lost = |isolated| explained_with(1, 9, isolated, json!({ "wrong": [6], "title": "Lost" }));
     assert_eq!(lost(3).title, "Lost via n2 (leader: n1)");
     assert!(lost(4).text.contains("n2 probably just forwarded the call"));
-    // A node that cannot reach the leader has answered by itself.
+    // If n2 cannot reach the leader, it cannot have forwarded the write, so n2 is blamed.
     assert_eq!(lost(2).title, "Lost on n2");
     assert_eq!(lost(1).title, "Lost on n2");
 }

@@ -160,7 +160,7 @@ impl NodeChoice {
             (Victims::Some(count), Scope::Nodes) => {
                 let count = count(all.len());
                 // The planner cannot know which nodes a fault like `kill:leader` has stopped.
-                // Choosing more nodes than such faults stop ensures that one of them is running.
+                // Require `count > stopped`, so that at least one chosen node is running.
                 let stopped = in_place.stopped_by_role();
                 let running = in_place.running();
                 let enough = running.len() >= count + stopped && count > stopped;

@@ -35,7 +35,7 @@ pub struct Down {
 }
 
 impl Down {
-    /// Stops each selected node with the `end` callback, which describes the exit or returns `None`
+    /// Calls `end` to stop each selected node. `end` returns a description of the exit, or `None`
     /// if the node was already down. Fails if every node was down or a node cannot be stopped.
     pub fn bring(
         family: &str,

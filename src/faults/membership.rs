@@ -107,8 +107,8 @@ async fn grow(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, end: FaultEnd) -> C
     Ok([joined?, left?].concat())
 }
 
-/// The nodes that `grow` faults add. They are removed before the workload starts, and rejoin before
-/// the final reads.
+/// The spare nodes, which join the cluster during `grow` faults. They are removed before the
+/// workload starts, and rejoin before the final reads.
 pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
     let growing = faults.filter(|fault| fault.family() == GROW.name);
     let mut nodes: Vec<NodeId> = growing.flat_map(Fault::nodes).collect();

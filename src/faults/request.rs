@@ -183,8 +183,8 @@ impl Request {
                 usual.filter_map(|name| choice_named(name)).collect()
             }
         };
-        // This leaves no choice only if the user asked for a role: the defaults always include a
-        // choice that needs no leader.
+        // The defaults always include a choice that needs no leader, so this filter can empty the
+        // list only if the user asked for a role.
         choices.retain(|choice| !(leaderless && choice.needs_leader()));
         if choices.is_empty() {
             return Err(format!("{self} needs a target that reports its leader"));

@@ -20,7 +20,7 @@ pub enum NodeSelector {
     Followers,
     /// The larger side of the active partition, once that side has a leader.
     MajoritySide,
-    /// Links between distant nodes on a ring, so that nodes see different, overlapping majorities.
+    /// Links between distant nodes on a ring. Cutting them gives each node a different majority.
     MajorityRing(Vec<NodeId>),
     /// Links between two sides, which stay connected only through `bridge`.
     Bridge {
@@ -201,7 +201,8 @@ fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
 const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 
 /// Returns the nodes on the larger side of a partition, after letting them serve requests for a
-/// while. Stopping these nodes immediately would be equivalent to stopping the whole cluster.
+/// while. The smaller side cannot make progress, so stopping the larger side immediately would be
+/// equivalent to stopping the whole cluster.
 async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
     let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b))
         .ok_or_else(|| "no partition divides the nodes".to_owned())?;

@@ -115,7 +115,8 @@ impl Matrix {
                         case,
                         runs: Vec::new(),
                     };
-                    // Lower ranks run first. Doubling `f` makes the fault change most slowly.
+                    // Lower ranks run first. The fault's index counts double, so the campaign tries
+                    // new workloads and settings sooner than new faults.
                     ranked.push((2 * f + w + usize::from(setting.is_some()), combination));
                 }
             }
@@ -153,7 +154,7 @@ impl Campaign {
             .flat_map(|combination| &combination.runs)
     }
 
-    /// Whether earlier results make more runs of `next` pointless. After a violation with a
+    /// Whether `next` can be skipped because of earlier results. After a violation with a
     /// non-default setting, all combinations with that setting are skipped. After a violation with
     /// the defaults, only the affected workload is skipped.
     pub fn is_settled(&self, next: &Combination) -> bool {

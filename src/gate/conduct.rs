@@ -16,7 +16,7 @@ use crate::verdict::Exit;
 /// Time limit for shrinking the plan of one new violation.
 const SHRINKING_MAX: Duration = Duration::from_secs(180);
 
-/// An open-ended case keeps at most this many runs with the same unexpected result.
+/// For a case with no last seed, keep at most this many runs with the same unexpected result.
 const KEPT_OF_A_KIND_MAX: usize = 3;
 
 pub struct Ran {

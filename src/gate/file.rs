@@ -221,7 +221,7 @@ enum Setting {
     /// A switch that is on.
     On,
     Value(String),
-    /// An option that is repeated for each pair, as in `--with wait=1 --with min-replicas=1`.
+    /// `NAME=VALUE` pairs. Each gets its own flag, as in `--with wait=1 --with min-replicas=1`.
     Pairs(Vec<String>),
 }
 

@@ -24,7 +24,7 @@ const CASES: &str = "cases.json";
 /// This file records the path of the gate file that owns the directory.
 const OWNER: &str = "gate-file";
 
-/// The shard label in the journal file names of a gate that is not sharded.
+/// If a gate is not sharded, the names of its journals use this word in place of a shard label.
 const ALL: &str = "all";
 
 /// The directory with a gate's journals.
@@ -128,8 +128,8 @@ impl Folder {
         fs::rename(new, self.0.join(CASES))
     }
 
-    /// Creates a file with an unused name. Process ids would not be unique, because shards start
-    /// concurrently on different machines.
+    /// Creates a file whose name has the first unused number. A process id would not make the name
+    /// unique, because shards start concurrently on different machines.
     fn fresh(&self, name: &str, ending: &str) -> io::Result<(PathBuf, File)> {
         let mut number = 1;
         loop {

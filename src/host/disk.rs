@@ -101,7 +101,7 @@ impl Disk {
         self.session.lock().expect("no holder of this lock panics")
     }
 
-    /// Check this before starting the node. An unmounted disk looks like an empty directory.
+    /// Call this before starting the node, because an unmounted disk looks like an empty directory.
     pub fn is_mounted(&self) -> bool {
         self.session().is_some()
     }

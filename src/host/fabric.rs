@@ -167,7 +167,7 @@ impl Fabric {
         }
     }
 
-    /// Adds conditions to links and keeps their existing conditions. The new conditions also apply
+    /// Adds conditions to links, on top of any existing conditions. The new conditions also apply
     /// to packets that are waiting to be forwarded. A node's traffic to itself is never affected.
     ///
     /// Fails without changing anything if the backend or the host does not support the conditions.

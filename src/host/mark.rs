@@ -30,8 +30,8 @@ fn is_living_child(process: &Path) -> bool {
     lives && field(process, 1) == Some(std::process::id().to_string())
 }
 
-/// Whether the process is in the session of `leader`. This finds processes that lost their mark
-/// because setting the process title overwrote their environment.
+/// Whether the process is in the session of `leader`. Setting the process title can overwrite a
+/// process's environment, and with it the mark. This check still finds such a process.
 pub fn is_in_session(process: &Path, leader: i32) -> bool {
     field(process, 3) == Some(leader.to_string())
 }

@@ -329,8 +329,8 @@ impl Process {
         self.signal_and_observe(Signal::SIGCONT, Member::is_resumed)
     }
 
-    /// Repeatedly scans the tree and signals its processes. Stops once a scan finds no new process
-    /// and all have reacted. Stopped processes cannot fork, so no child escapes a pause.
+    /// Repeatedly scans the tree and signals its processes. Returns once every process has reacted
+    /// and a scan finds no new ones. Stopped processes cannot fork, so no child escapes a pause.
     fn signal_and_observe(
         &mut self,
         signal: Signal,

@@ -122,7 +122,7 @@ fn both<T>(a: Option<T>, b: Option<T>, merge: impl FnOnce(T, T) -> T) -> Option<
 }
 
 impl Delay {
-    /// Halves the delay, but never to less than 1 ms, which would have no visible effect.
+    /// Halves the delay, unless the result would be under 1 ms and so have no visible effect.
     fn half(self) -> Delay {
         if self.mean_us < 2000 {
             self

@@ -35,7 +35,7 @@ const fn component(
     }
 }
 
-/// All kinds of conditions. One that is written without `=`, such as `cut`, gets an empty value.
+/// All components. If a component has no `=`, as with `cut`, its parser gets an empty string.
 const COMPONENTS: [Component; 11] = [
     component("cut", "no value", |to, text| {
         to.cut = text.is_empty();

@@ -64,8 +64,8 @@ impl fmt::Display for Share {
 /// A unit's name and decimal exponent. For example, `ms` is 10^3 microseconds.
 type Unit = (&'static str, usize);
 
-/// `s` must come last, because it is a suffix of the other units. Both the micro sign and the Greek
-/// letter mu are accepted.
+/// `s` must come last, because it is a suffix of the other units. Microseconds may be written with
+/// either the micro sign or the Greek letter mu.
 const DURATIONS: [Unit; 5] = [
     ("ms", 3),
     ("us", 0),

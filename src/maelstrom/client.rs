@@ -77,7 +77,7 @@ impl Client for Connection {
         })
     }
 
-    /// Nodes may keep per-client state, so do not replace a failing client with a new one.
+    /// Always true, so that a failing client is never replaced: nodes may keep per-client state.
     fn has_seen_more(&self) -> bool {
         true
     }

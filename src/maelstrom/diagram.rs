@@ -86,7 +86,8 @@ fn select<'a>(results: &Results, entries: &'a [Entry]) -> (Vec<&'a Entry>, &'sta
     )
 }
 
-/// An operation's requests and replies, plus up to `count` server messages that it may have caused.
+/// An operation's requests and replies, plus up to `count` server messages that the operation may
+/// have caused.
 fn following<'a>(operation: &Operation, entries: &'a [Entry], count: usize) -> Vec<&'a Entry> {
     /// Include messages sent up to this long after the operation ends.
     const EFFECTS_MS: u64 = 1000;

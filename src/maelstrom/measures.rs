@@ -45,7 +45,7 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
             ));
             problems.extend(exceeded(&messages, options));
         }
-        // Most workloads expect nodes to stay available, so do not warn that faults had no effect.
+        // Most workloads expect no outage, so drop the warning that the faults had no effect.
         let unfelt = coverage::unfelt(statistics);
         results
             .warnings
@@ -73,8 +73,8 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
     };
 }
 
-/// Maelstrom nodes may acknowledge an element before replicating it. For a lost element, we
-/// therefore mark the read as the wrong answer, not the acknowledgment.
+/// Maelstrom nodes may acknowledge an element before replicating it. If an element is lost, we
+/// therefore blame the read that missed it rather than the acknowledgment.
 fn blame_the_read(finding: &mut Finding) {
     if finding.anomaly == "lost" {
         // The read ends after every other event of the finding.

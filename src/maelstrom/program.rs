@@ -33,12 +33,12 @@ pub struct Program {
     /// Output after the last complete line.
     pub partial_line: Vec<u8>,
     pub has_closed_stdout: bool,
-    /// The log, positioned after the last line that was printed.
+    /// The node's log file. The read position is just after the last line that was printed.
     stderr: BufReader<File>,
 }
 
 impl Program {
-    /// Starts a process in `dir/data`. The program itself starts with the first [`Program::flush`].
+    /// Starts a shell in `dir/data`. The shell runs the program after the first [`Program::flush`].
     pub fn start(options: &Options, dir: &Path) -> io::Result<Program> {
         let data = dir.join("data");
         fs::create_dir_all(&data)?;

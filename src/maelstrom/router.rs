@@ -38,7 +38,7 @@ pub enum Abort {
 }
 
 pub struct Router {
-    /// `None` in real time. This field comes first because it must be dropped before the processes.
+    /// `None` if the run uses real time. Declared first, so that it drops before the processes.
     pub time: Option<Timekeeper>,
     pub nodes: Vec<Node>,
     pub network: Network,
@@ -50,7 +50,7 @@ pub struct Router {
     services: Services,
     /// The `msg_id` of each client's pending request, and the channel for the reply.
     pending: BTreeMap<Address, (u64, oneshot::Sender<Message>)>,
-    /// The start of the current second, and the number of messages before it.
+    /// When the current second began, and how many messages had been sent by then.
     second: (Instant, u64),
     kind: Kind,
     options: Options,

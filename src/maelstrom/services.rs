@@ -19,7 +19,7 @@ const MERGE_CHANCE: f64 = 0.25;
 /// A value and the number of the write that stored it.
 type Version = (u64, Json);
 
-/// The state of all services. Each map key is the JSON text of a request's key.
+/// The state of all services. The stores are indexed by the JSON text of a request's `key`.
 pub struct Services {
     rng: ChaCha8Rng,
     linearizable: HashMap<String, Json>,

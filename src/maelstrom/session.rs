@@ -155,8 +155,8 @@ fn finish(
     }
 }
 
-/// Turns a node's failure to recover into at most a warning, because Maelstrom lets a follower
-/// refuse all requests. Nodes must answer only the final reads, if the workload has any.
+/// A node that fails to recover causes at most a warning, because Maelstrom lets a follower refuse
+/// all requests. Only the final reads, if the workload has any, must be answered.
 fn forgive_outage(facts: &mut RunFacts, kind: Kind) -> Option<String> {
     let mut recovery = std::mem::take(&mut facts.recovery).into_iter();
     let (node, why) = recovery.find_map(|(node, served)| Some((node, served.err()?)))?;

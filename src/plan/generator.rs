@@ -38,7 +38,7 @@ pub fn calls(program: &str, seed: u64, count: u64) -> Result<Vec<Call>, String> 
         Err(RecvTimeoutError::Disconnected) => Err(format!("exited after {n} of {count} calls")),
     };
     let calls: Result<Vec<Call>, String> = (0..count).map(call).collect();
-    // Only a single-threaded process can enter the sandbox, so wait for the thread.
+    // Join the reader thread, because only a single-threaded process can enter the sandbox.
     let _pipe = calls.is_ok().then(|| reader.join());
     // These calls fail only if the program is already gone.
     let _ = child.kill();

@@ -1,5 +1,5 @@
-//! Plans derived from a run, as by `faultbench shrink`. Such a plan records the initial leader and
-//! each operation's client.
+//! Plans that are derived from a run, for example by `faultbench shrink`. Such a plan records the
+//! initial leader and each operation's client.
 //!
 //! A replay may elect a different leader. In that case the old and new leader are swapped
 //! throughout the plan, so the same operations and faults still reach the leader.

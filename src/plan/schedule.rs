@@ -237,7 +237,8 @@ mod tests {
         ));
     }
 
-    /// A fault must not stop a node that is already stopped, or target the leader without a quorum.
+    /// No fault may stop a node that is already stopped, or target the leader if there is no
+    /// quorum.
     #[test]
     fn overlapping_faults_can_all_happen() {
         let rhythm = FaultTiming {

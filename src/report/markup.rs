@@ -16,7 +16,7 @@ pub fn escape(text: &str) -> String {
     out
 }
 
-/// Escapes JSON for embedding in HTML without changing its values.
+/// Escapes JSON so that it can be embedded in HTML. The escaped JSON parses to the same values.
 pub fn inert(json: &str) -> String {
     let mut out = String::with_capacity(json.len() + json.len() / 64);
     let mut rest = json;

@@ -3,8 +3,8 @@
 pub use faultbench_checkers::statistics::outages::{Outage, Outages};
 
 const NODES_SHOWN_MAX: usize = 3;
-/// A node gets its own entry if its outage lasted at least `WORSE_TIMES` as long as the
-/// cluster-wide outage, and at least `WORSE_NS`.
+/// A node is listed separately if its outage lasted at least `WORSE_NS` nanoseconds and was at
+/// least `WORSE_TIMES` times as long as the cluster-wide outage.
 const WORSE_TIMES: u64 = 2;
 const WORSE_NS: u64 = 100_000_000;
 

@@ -82,7 +82,7 @@ fn options(setting: &Setting) -> String {
     let chosen: Vec<String> = chosen
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    // A Maelstrom run stores all its settings here, including defaults and the program's path.
+    // Omit a Maelstrom run's options, because they include all defaults and the program's path.
     if chosen.is_empty() || setting.target == faultbench_workloads::maelstrom::TARGET {
         String::new()
     } else {
@@ -96,7 +96,7 @@ fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
         broken = models(&setting.consistency);
     }
     let promised = broken.without(unpromised(setting));
-    // An option such as `isolation=read-committed` may give up the target's usual promise.
+    // With an option such as `isolation=read-committed`, the usual promise may not apply.
     let broke = if options(setting).is_empty() {
         "broke its promise of"
     } else {
@@ -245,7 +245,7 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
         return format!("{run}without faults{cut_short}");
     }
     let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
-    // A violation need not coincide with any fault. The finding says whether it did.
+    // A violation may occur outside every fault, so do not say "under". The finding says when.
     let count = if exit == Exit::Safety {
         format!("in a run with {}", counted(observed, "fault"))
     } else {

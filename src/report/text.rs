@@ -44,7 +44,7 @@ fn summarize(results: &Results, in_full: bool) -> String {
     );
     if let Some(report) = &results.report {
         findings(&mut out, report, &results.explanations, in_full);
-        // A run takes its assumptions from the target's description, so they are only a detail.
+        // Only verbose output shows the assumptions, since they just repeat the target file.
         claims(&mut out, report, in_full);
         let passed = report
             .figures

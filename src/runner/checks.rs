@@ -20,8 +20,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How long a check may keep failing on a new cluster, whose replicas may still be catching up.
 const FIRST_PASS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Requires each check to pass before the load starts. Many programs exit with 1 after any error,
-/// so a mistake in a check would otherwise look like a violation.
+/// Requires each check to pass before the load starts. This catches mistakes in the check itself.
+/// They would otherwise look like violations, because many programs exit with 1 after any error.
 pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
     for check in context.system.checks() {
         // Do not compare the nodes' output yet, because the store is still empty.

@@ -28,7 +28,7 @@ pub trait Client: Send {
     }
 
     /// Whether this session may have seen data that a lagging node lacks. Such a node may rightly
-    /// reject this client while it serves new clients.
+    /// reject this client and still serve new clients.
     fn has_seen_more(&self) -> bool {
         false
     }
@@ -84,7 +84,7 @@ pub trait System: Send + Sync {
         Box::pin(async { Err("needs real processes".to_owned()) })
     }
 
-    /// Waits until all nodes agree on the leader. Before that, the final reads could see a state
+    /// Waits until all nodes agree on the leader. Until they do, the final reads could see a state
     /// that changes later. On timeout, the error lists the leader that each node reports.
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>>;
 }

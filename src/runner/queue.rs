@@ -49,8 +49,8 @@ impl OpQueue {
         }
     }
 
-    /// Returns each worker's lane and node. `sharing` is the number of workers for the shared lane.
-    /// These workers are spread over the nodes.
+    /// Returns each worker's lane and node. The shared lane gets `sharing` workers, which are
+    /// spread over the nodes.
     pub fn workers(&self, sharing: usize, nodes: usize) -> Vec<(usize, NodeId)> {
         let of = |(lane, it): (usize, &Lane)| match it.by {
             Some(by) => vec![(lane, by.node)],

@@ -19,7 +19,7 @@ pub struct ClientTrouble {
     broken: SetOnce<String>,
     /// For each operation name (`f`), the number of client exits and the node of the latest exit.
     ended: Mutex<BTreeMap<&'static str, (u64, NodeId)>>,
-    /// Whether any client has responded before its stdin was closed, and so flushes its output.
+    /// Whether any client has responded with its stdin still open, which proves that it flushes.
     answered: AtomicBool,
     /// Per node, the last time that a failing client was compared with a new client.
     compared: Mutex<HashMap<NodeId, Instant>>,

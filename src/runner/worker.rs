@@ -26,7 +26,7 @@ pub struct Worker {
     client: Box<dyn Client>,
     /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
-    /// After a timeout, how long to wait for a late response before closing the client's stdin to
+    /// How long to wait for a late response after a timeout. Then the client's stdin is closed to
     /// test for unflushed output. Zero until the client first appears to hold back a response.
     grace: Duration,
     /// Set while the client's calls keep failing.
@@ -298,8 +298,8 @@ impl Worker {
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// A client that keeps exiting for this long during setup counts as broken. Earlier exits are
-/// tolerated because a store may report readiness shortly before it can serve.
+/// During setup, a client counts as broken once it has kept exiting for this long. Until then,
+/// exits are tolerated, because a store may report readiness shortly before it can serve.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Minimum timeout for draining a queue.

@@ -1,4 +1,4 @@
-//! Builds an example from a failing run of a shrunk plan, listing its calls, answers and faults.
+//! Builds an example that lists the calls, answers and faults in a failing run of a shrunk plan.
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::registry::Words;

@@ -23,7 +23,7 @@ use crate::store::RunDir;
 const MEASURED_RUNS: usize = 20;
 /// The number of runs that confirm the result in virtual time.
 const CONFIRMING_RUNS: usize = 2;
-/// The minimum reproduction rate. If a plan fails less often, the next larger plan is tried.
+/// The minimum reproduction rate. If a plan's rate is lower, the next larger plan is tried.
 const SHARE_MIN: f64 = 0.8;
 /// The percentage of the time limit that is reserved for measuring the reproduction rate.
 const MEASURING_PERCENT: u32 = 15;

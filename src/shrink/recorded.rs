@@ -48,7 +48,7 @@ struct Events {
     end: i64,
 }
 
-/// The calls involved in a finding. `begin..end` runs from the first of them to the violation.
+/// The calls involved in a finding. `begin..end` is the time from the first call to the violation.
 struct Excerpt {
     calls: Vec<usize>,
     begin: i64,
@@ -190,8 +190,9 @@ impl Recorded {
         }
     }
 
-    /// Selects all calls on the finding's keys, since the finding may need writes that it does not
-    /// cite. The selection starts shortly before the finding and any faults that overlap it.
+    /// Selects all calls on the finding's keys, since reproducing it may take writes that it does
+    /// not cite. The selection starts shortly before the finding, or before the first overlapping
+    /// fault if that fault began earlier.
     fn on_its_keys(&self, excerpt: &Excerpt) -> Excerpt {
         let key = |n: &usize| self.plan.ops[*n].call.key();
         let keys: Vec<_> = excerpt.calls.iter().map(key).collect();
@@ -241,7 +242,7 @@ impl Recorded {
         let mut ops: Vec<_> = excerpt.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
         let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
-        // The removed faults may have changed the leader, so record who led at this point.
+        // A removed fault may have changed the leader, so record who led as the small plan begins.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
             origin.leader = self.leader_at(starts.min().unwrap_or(excerpt.begin));

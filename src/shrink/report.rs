@@ -125,7 +125,7 @@ fn shown_by(seen: &Reproduction) -> String {
 
 /// The lines of a gate case that runs the plan and expects its anomalies.
 fn gate_case(shrunk: &Shrunk) -> Vec<String> {
-    // Gates support neither Maelstrom nodes nor liveness failures as an expected result.
+    // A gate can neither run Maelstrom nodes nor expect a liveness failure.
     if shrunk.violation == Violation::not_live()
         || shrunk.plan.setting.target == crate::maelstrom::TARGET
     {

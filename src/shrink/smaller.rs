@@ -123,7 +123,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
     })
 }
 
-/// Adds time between calls and the start or end of each fault, to prevent races.
+/// Adds a gap between calls and the moments at which faults start or end, to prevent races.
 pub fn with_room(plan: &Plan) -> Plan {
     let faults_us = fault_times_us(plan).map(|at_us| (at_us, false));
     let calls_us = plan.ops.iter().map(|op| (op.at_us, true));

@@ -178,7 +178,7 @@ impl System for Cluster {
     }
 }
 
-/// Connects a client to simulated nodes. Node indices are relative to `first`.
+/// Connects a client to simulated nodes. The client's node index 0 refers to node `first`.
 struct Direct {
     nodes: Arc<dyn Nodes>,
     first: usize,

@@ -23,8 +23,8 @@ use crate::node::NodeId;
 
 /// The resolution of simulated time, and the minimum latency.
 const STEP: Duration = Duration::from_millis(1);
-/// Each message gets a random extra latency of fewer than this many time steps, so that different
-/// seeds order events differently.
+/// The exclusive upper bound on a message's random extra latency, in time steps. The extra latency
+/// makes different seeds order events differently.
 const STEPS_BY_CHANCE: usize = 4;
 
 /// The initial retransmission timeout, as in Linux. It doubles after each loss.
@@ -37,7 +37,7 @@ const HEADER_BYTES: usize = 52;
 const PACKET_BYTES_MAX: usize = 1500;
 const PROBE_BYTES: usize = 0;
 
-/// On each link, at most this many packets per time step get independent random values.
+/// If a link carries more packets than this in one time step, their random values repeat.
 const PACKETS_PER_STEP: u64 = 1 << 12;
 
 pub struct Wires {

@@ -68,8 +68,8 @@ pub struct Description {
     pub install: Option<String>,
     #[serde(default, deserialize_with = "typed::list")]
     pub workloads: Vec<String>,
-    /// The consistency models to check for each workload, overriding the workload's default. An
-    /// empty list means that a run must pass `--consistency`.
+    /// The consistency models to check for each workload, overriding the workload's default. If the
+    /// list is empty, the user must choose the models with `--consistency`.
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
     pub client: ClientKind,
@@ -87,7 +87,7 @@ pub struct Description {
     /// faults last longer than this.
     #[serde(default, deserialize_with = "crate::duration::deserialize")]
     pub notices: Option<Duration>,
-    /// Assumptions about how the store orders writes. The names match `check --assume`.
+    /// Assumptions about how the store orders writes, named as in `faultbench check --assume`.
     #[serde(default, deserialize_with = "typed::list")]
     pub assume: Vec<String>,
     /// Options for `--with NAME=VALUE`. Each option is also a placeholder.
@@ -312,7 +312,8 @@ impl Description {
                         "option {name}: {choice:?} is in `means` but not in `choices`"
                     ));
                 }
-                // Prevent a cycle: both expand the `peers` template, which may use this option.
+                // Prevent a cycle: `{peers}` and `{others}` expand the `peers` template, which may
+                // use this option.
                 if meaning.names(&["peers", "others"]) {
                     return Err(format!(
                         "option {name}: the `means` entry for {choice:?} cannot use {{peers}} or \

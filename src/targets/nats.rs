@@ -53,7 +53,7 @@ impl Driver for Nats {
         })
     }
 
-    /// Creates the stream up front. Creating it on demand would mask the loss of the stream.
+    /// Creates the stream up front. If it were created on demand, its loss would go unnoticed.
     fn prepare<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let mut wire = Wire::open(location, location.server()).await?;

@@ -65,7 +65,7 @@ pub fn find(
     given: &Given,
 ) -> Result<PathBuf, String> {
     let is_file = |path: &PathBuf| path.is_file();
-    // `--binary` may use the file name even if the target file has a full path.
+    // `--binary` may name a program by its file name, even if the target file gives a full path.
     let name = program.rsplit('/').next().unwrap_or(program);
     if let Some(path) = given.get(program).or_else(|| given.get(name)) {
         let named = format!("--binary {name}={}: there is no such file", path.display());

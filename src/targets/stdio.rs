@@ -24,7 +24,7 @@ pub struct Program {
     location: ClientLocation,
     command: NodeCommand,
     running: Option<Running>,
-    /// The node that the last answer named.
+    /// The node named in the last answer.
     contacted: Option<NodeId>,
     /// The id of the next call.
     next: u64,
@@ -120,7 +120,7 @@ impl Program {
         outcome
     }
 
-    /// Resolves the `node` field of an answer. Warns once if the field names no node.
+    /// Resolves the `node` field of an answer. Warns once if its value is not a known node.
     fn node_named(&self, node: &Json) -> Option<NodeId> {
         static WARNING: Once = Once::new();
         let found = node.as_str().and_then(|named| {
@@ -263,8 +263,8 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), Str
             };
             Outcome::Ok(returned.map_err(|needed| format!("its value must be {needed}"))?)
         }
-        // The `unavailable` prefix has the same meaning as in histories. Any other error means that
-        // the store declined the operation.
+        // As in histories, an error that starts with `unavailable` means that the store was
+        // unavailable. Any other error means that the store declined the operation.
         Kind::Fail if answer.error.starts_with("unavailable") => unavailable(answer.error),
         Kind::Fail => declined(answer.error),
         Kind::Info => Outcome::Info(answer.error),

@@ -1,4 +1,4 @@
-//! The ZooKeeper driver. Each register and set element is a znode. Transactions use `multi`.
+//! The ZooKeeper driver. Registers and the set's elements are znodes. Transactions use `multi`.
 //!
 //! A server answers reads from its local state. Sending `sync` before a read makes the server catch
 //! up with the leader first.

@@ -18,7 +18,7 @@ const OBSERVATIONS_MIN: u64 = 30;
 
 /// The minimum number of values read after each kind of fault. With this many reads, a bug that
 /// affects half the responses is caught in 97% of runs. The minimum is low because a fault may last
-/// until the load ends.
+/// until the load ends, leaving few successful reads.
 const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
 /// Returns the coverage problems, most significant first.

@@ -81,7 +81,7 @@ pub fn is_root() -> bool {
     nix::unistd::geteuid().is_root()
 }
 
-/// Skips the test if that user is unavailable, as in a container that maps only root.
+/// Skips the test if it cannot run as `who`, for example in a container that maps only root.
 pub fn needs(who: As) -> Outcome {
     let others = || {
         let map = fs::read_to_string("/proc/self/uid_map").unwrap();

@@ -72,7 +72,7 @@ pub fn descendants(pid: i32) -> Vec<i32> {
 }
 
 /// The namespaces that the processes are in or hold open, such as `net:[4026531840]`. Only root can
-/// read them for other users' processes.
+/// read the namespaces of other users' processes.
 pub fn namespaces_of(pids: &[i32]) -> BTreeSet<String> {
     let links = pids.iter().flat_map(|pid| {
         let of = |kind| {

@@ -144,7 +144,7 @@ fn daemon_of_another_user() -> Outcome {
     harness::succeeds("daemon-of-another-user", As::Oneself)
 }
 
-/// Pausing must work on a shell in uninterruptible sleep between vfork and the child's exec.
+/// A shell sleeps uninterruptibly between vfork and its child's exec. Pausing must work even then.
 fn restless() -> i32 {
     harness::enter();
     let mut process = shell("while :; do /bin/true; done").start().unwrap();

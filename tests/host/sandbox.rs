@@ -283,7 +283,7 @@ fn cluster(choice: FabricChoice) -> i32 {
             spawn.start().unwrap()
         })
         .collect();
-    // Expect init, the controller, and a shell and two sleepers per node, but no subshells.
+    // Expect init and the controller. Each node adds a shell and two sleepers, but no subshell.
     let sleepers = |living: &[Living]| living.iter().filter(|one| one.name == "sleep").count();
     eventually("all processes run", || {
         let living = leftovers::living();
@@ -393,7 +393,7 @@ fn leaves_nothing(cluster: &str, part: Part, who: As) -> Outcome {
     Ok(())
 }
 
-/// Kills the outer process at each millisecond of startup.
+/// Starts the cluster repeatedly, and kills the outer process one millisecond later each time.
 fn at_any_moment(cluster: &str) -> Outcome {
     let host_before = leftovers::host_state();
     for delay_ms in 0..40 {

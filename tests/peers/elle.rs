@@ -231,7 +231,7 @@ fn elles_recorded_histories_agree() -> Outcome {
         found.contains("G2-item") && found.contains("G-single-item-realtime"),
         "{found:?}"
     );
-    // Elle's search times out before it finds a cycle with a single anti-dependency.
+    // This history has a cycle with a single anti-dependency. Elle times out before finding it.
     let huge = elle("huge-scc.edn", &claiming(&[]));
     assert_eq!(huge.validity, Validity::Invalid);
     let found = strings(&huge, "anomalies");

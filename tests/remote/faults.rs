@@ -128,7 +128,7 @@ fn systemd_does_not_restart_a_killed_store_early() -> Outcome {
     let site = Site::new("redis-server /lib/systemd/systemd setpriv", &setup)?;
     site.target(&["nodes = ['db1']", "client = 'resp'", NSENTER, ALL_FAULTS]);
     let before = site.sh("state");
-    // A fault would be indeterminate if a client got an answer while the store should be down.
+    // The faults count as observed only if no client gets an answer while the store should be down.
     let evidence = site.run(
         0,
         "--time-limit 12s --schedule 'kill on n1 3s at 1s; restart on n1 2s at 7s'",

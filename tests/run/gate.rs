@@ -53,7 +53,7 @@ fn only_unexpected_results_fail_a_gate_and_are_kept() -> Outcome {
     let page = fs::read_to_string(lab.path("gate.md")).unwrap();
     assert!(page.contains("2 runs, all as expected"), "{page}");
 
-    // Finished runs are not repeated, but are compared with the changed expectation.
+    // Finished runs are not repeated, but their results are judged by the changed `expect`.
     let bug_unknown = GATE.replace("expect = 'wrong-total'", "");
     let resumed = gate(&lab, &bug_unknown, &["--resume"]);
     assert_eq!(resumed.code, Some(1), "{resumed}");
@@ -131,7 +131,7 @@ fn pod_journals_are_read_from_logs() -> Outcome {
     Ok(())
 }
 
-/// A pod that is evicted, along with its log, after the log has been read once.
+/// A fake cluster that evicts its pod after the pod's log is first read. The log is then lost.
 const EVICTING_KUBECTL: &str = r#"#!/bin/sh
 test -e pod && phase=Failed || phase=Running
 case "$*" in

@@ -74,7 +74,7 @@ fn main() -> std::process::ExitCode {
         starts::TESTS,
     ];
     let exit = trials::run(2 * cores, &tests);
-    // The manual's simulations and shrinking would starve the databases above of CPU time.
+    // Run these tests last. Their simulations and shrinking would starve the databases of CPU time.
     let manual = trials::run(
         cores,
         &[manual::TESTS, maelstrom::TESTS, virtual_time::TESTS],

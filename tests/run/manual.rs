@@ -5,8 +5,8 @@
 //! appear in its output, in order. Spacing and punctuation are ignored, `…` matches any text, and a
 //! number matches any number.
 //!
-//! If the figures matter, `<!-- expect: served 40..60 % -->` after the block checks them for the
-//! block's last command. Durations in such ranges are in milliseconds.
+//! To check the figures in the output of a block's last command, put a comment such as `<!--
+//! expect: served 40..60 % -->` after the block. Durations in its ranges are in milliseconds.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -145,7 +145,7 @@ fn token_matches(pattern: &str, token: &str) -> bool {
     }
 }
 
-/// Returns the first pattern that does not appear in `output` after the patterns before it.
+/// Searches `output` for the patterns in order, and returns the first pattern that is missing.
 fn first_missing<'a>(patterns: &'a [String], output: &str) -> Option<&'a String> {
     let output = tokens(output);
     let mut rest = &output[..];

@@ -1,5 +1,5 @@
-//! Collects the field names of all user-facing documents. Input fields come from the errors for
-//! unknown fields, and output fields from sample output.
+//! Collects the field names of all user-facing documents. For input, it reads the names that an
+//! "unknown field" error lists as expected. For output, it reads sample documents.
 
 use std::collections::BTreeSet;
 use std::fs;

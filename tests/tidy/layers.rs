@@ -1,4 +1,4 @@
-//! Imports run one way: between the top-level modules of a crate, and between its files.
+//! Checks that there are no import cycles between a crate's top-level modules or between its files.
 //!
 //! The test reads every `use` and every path that starts with `crate`, `self` or `super`, and
 //! follows re-exports to the defining file. It ignores test code, and a child's use of its parent.
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{none, sources};
 
-/// The top-level modules of two crates. Each may import only the modules listed before it.
+/// The top-level modules of two crates. Each module may import only the modules listed before it.
 const LAYERS: [(&str, &str); 2] = [
     (
         "checkers/src",

@@ -115,7 +115,7 @@ fn built_in_targets() -> String {
     table(header, TARGETS.iter().map(row))
 }
 
-/// Describes which models a checker supports, among the transactional or the single-object models.
+/// Describes which transactional models, or which single-object models, a checker supports.
 fn supported(checker: &ModelKind, transactional: bool) -> String {
     let (yes, no): (Vec<_>, Vec<_>) = consistency::MODELS
         .iter()

@@ -60,7 +60,7 @@ pub enum Call {
     Echo { number: i64 },
     /// Appends a message to the log `key`, and returns the message's offset.
     Send { key: i64, message: i64 },
-    /// Reads the messages that the client has not seen yet from the logs `key` and `key + 1`.
+    /// Reads from the logs `key` and `key + 1`. Returns the messages that are new to this client.
     Poll { key: i64 },
     /// Writes a watched register, and may return the write's revision.
     Put { key: i64, value: i64 },

@@ -1,4 +1,4 @@
-//! Registers under standard benchmark mixes of reads and writes.
+//! Reads and writes registers in the proportions of a standard benchmark.
 //!
 //! Based on YCSB (Cooper et al., *Benchmarking Cloud Serving Systems with YCSB*, SoCC 2010).
 //! Workloads A to F run in turn, for one second each at the default rate. Keys follow Zipf's law:

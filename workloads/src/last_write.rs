@@ -2,8 +2,8 @@
 //! the last value written.
 //!
 //! A *last writer wins* store guarantees only convergence, so reads during faults cannot show a
-//! violation. Values are unique, so each read identifies the write that it observed. The read is a
-//! violation if another successful write to the key started after that write was acknowledged.
+//! violation. Values are unique, so each read identifies the write W that it observed. The read is
+//! a violation if another successful write to the key started after W was acknowledged.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -66,7 +66,7 @@ impl Kind {
     }
 }
 
-/// Maelstrom's assumption: if a transaction reads a key and then writes it, the write is newer.
+/// Maelstrom assumes that a transaction's write to a key is newer than the value it read before.
 pub fn assumed() -> Assume {
     Assume {
         wfr_keys: true,

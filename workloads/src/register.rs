@@ -29,8 +29,8 @@ impl Default for Registers {
     }
 }
 
-/// A compare-and-set guesses the register's value from the last `CAS_GUESSES` operations on its
-/// key. This number makes both success and failure common.
+/// A compare-and-set expects the value of one of the last `CAS_GUESSES` operations on its key. With
+/// this many candidates, both success and failure are common.
 const CAS_GUESSES: u64 = 4;
 
 impl Registers {

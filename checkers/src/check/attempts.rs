@@ -31,7 +31,7 @@ struct Writes {
 pub(crate) enum Origin<'a> {
     /// A write that may have taken effect before the observation.
     Write,
-    /// Every write that started before the observation was reported as failed.
+    /// All writes of the value that began before it was observed were reported as failed.
     Refused(&'a ReportedFailure),
     /// No client had tried to write the value.
     Nobody,

@@ -59,7 +59,7 @@ pub struct Params {
     /// Whether to accept a completion without an invocation. Its start time is treated as unknown.
     pub lenient: bool,
     /// Whether the history records session order but no times. If true, every transactional model
-    /// also requires session order, to match the tools that write such histories.
+    /// also requires session order, as it does in the tools that write such histories.
     pub sessions_only: bool,
     /// Whether to report a witness for a valid history: an operation order that fits the model.
     pub witness: bool,

@@ -34,7 +34,7 @@ pub enum CommandResult {
     Unknown,
 }
 
-/// Each check's latest result and its time, by name. A failure is never overwritten.
+/// Maps each check's name to its latest result and time. A failure is never overwritten.
 #[derive(Default)]
 pub(super) struct CommandChecks(BTreeMap<String, (CommandCheck, Option<i64>)>);
 

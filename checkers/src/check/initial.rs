@@ -11,8 +11,9 @@ use crate::{Op, OpType};
 pub struct InitialValue {
     /// The value given by the user.
     stated: Option<Value>,
-    /// The default initial value, which applies only if the history never writes it. Tools that
-    /// record only session order initialize registers to zero.
+    /// The default initial value. It is zero if the history records only session order, following
+    /// the tools that produce such histories, and nil otherwise. If the history writes zero, nil is
+    /// used instead.
     usual: Value,
 }
 
@@ -25,8 +26,8 @@ impl InitialValue {
     }
 
     /// Returns the initial value, followed by any other values that a read of an unwritten register
-    /// may return. One is nil, which clients return for missing keys. Another is zero, if the user
-    /// gave no initial value. Neither is added if the history writes it.
+    /// may return. These are nil, which clients return for missing keys, and zero if the user gave
+    /// no initial value. Nil or zero is added only if the history never writes that value.
     pub fn values(&self, mut is_written: impl FnMut(&Value) -> bool) -> Vec<Value> {
         let mut held = self.stated.clone().unwrap_or_else(|| self.usual.clone());
         if self.stated.is_none() && !held.is_nil() && is_written(&held) {

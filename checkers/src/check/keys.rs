@@ -1,10 +1,10 @@
 //! Detects independent keys: does `[1 2]` mean key 1 with value 2, or is the pair itself the value?
 //!
 //! In some formats, Jepsen prints its key-value tuples as plain vectors. Operations without
-//! arguments resolve the ambiguity. If the history has keys, a read, dequeue or acquire is invoked
-//! with `[k nil]` instead of nil. With a key, a compare-and-set is `[k [old new]]` or `[k old
-//! new]`, and a transaction is `[k [micro-operations]]`. Writes and adds give no clue, since their
-//! argument may itself be a pair.
+//! arguments (read, dequeue, acquire) resolve the ambiguity: in a history with keys, they are
+//! invoked with `[k nil]` instead of nil. With a key, a compare-and-set is `[k [old new]]` or
+//! `[k old new]`, and a transaction is `[k [micro-operations]]`. Writes and adds give no clue,
+//! since their argument may itself be a pair.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -106,7 +106,7 @@ impl Checker for PerKey {
     }
 }
 
-/// Adds the key to the report's findings and `unknown` reason.
+/// Names the key in each of the report's findings, and in the reason for an `unknown` verdict.
 fn of_key(key: &Value, mut report: Report) -> Report {
     let add_key = |finding: &mut Finding| {
         finding.summary = format!("for key {key}, {}", finding.summary);

@@ -9,9 +9,9 @@ use crate::check::words::{Moment, paragraph};
 use crate::consistency::Model;
 use crate::history::Warnings;
 
-/// The `unknown` reason to report when no operation succeeded.
+/// The reason given for an `unknown` verdict when no operation succeeded.
 pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tested";
-/// The `unknown` reason to report when no successful operation observed the store.
+/// The reason given for an `unknown` verdict when no successful operation observed the store.
 pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's contents were \
                                               never observed: nothing was tested";
 /// The warning for a valid history that has no reads.
@@ -82,7 +82,7 @@ impl Finding {
         self
     }
 
-    /// Sets the proof, unless `proof` is empty. Pass sentences without capitals or final periods.
+    /// Sets the proof, unless `proof` is empty. Omit each sentence's initial capital and period.
     pub(crate) fn with_proof(mut self, proof: &[String]) -> Finding {
         self.add(
             "proof",
@@ -127,7 +127,7 @@ impl Finding {
         self.details["title"].as_str()
     }
 
-    /// The full proof, for findings whose summary omits steps.
+    /// The full proof, if the summary leaves out some of the reasoning.
     pub fn proof(&self) -> Option<&str> {
         self.details["proof"].as_str()
     }
@@ -328,8 +328,8 @@ impl Report {
     }
 }
 
-/// Merges two reports. If both have the same figure, the value from `one` is kept. If both checked
-/// the same claim, a violation found by `one` is kept; otherwise the verdict from `other` wins.
+/// Merges two reports. If a figure appears in both, the value from `one` is kept. If a claim
+/// appears in both, the verdict from `other` wins unless `one` found a violation.
 fn join(mut one: Report, other: Report) -> Report {
     let doubted = one.unknown.take();
     let mut claims = one.claims.iter();

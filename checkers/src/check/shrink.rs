@@ -4,13 +4,13 @@
 //! A unit is an operation or a transaction. Two kinds of removal keep a valid history valid:
 //! removing a whole key, and removing a unit together with all reads of the values it wrote.
 //!
-//! Shrinking starts with the units that a finding names, plus the writers of the values they read.
+//! Shrinking starts with the units named in a finding, plus the writers of the values they read.
 //! If this set does not reproduce the anomaly, the next candidate is the set of all units on the
 //! same keys. The last resort is the whole history. Units are then removed as long as the anomaly
 //! remains. If shrinking reaches one of its limits, the counterexample may not be minimal.
 //!
-//! The linearizability checker has [its own method](crate::linearizable). It makes operations
-//! optional instead, because removing one could make a correct result look wrong.
+//! The linearizability checker has [its own method](crate::linearizable). It marks operations as
+//! optional instead of removing them, because a removal could make a correct result look wrong.
 
 use std::collections::BTreeSet;
 
@@ -183,7 +183,7 @@ fn minimal_json(mut ops: Vec<u64>, keys: &[String], is_least: bool) -> Json {
     json
 }
 
-/// Returns the keys that at least two units access, sorted. Given one unit, returns all its keys.
+/// Returns the sorted keys shared by two or more units. Given one unit, returns all its keys.
 fn shared_keys(units: &[Vec<u32>]) -> Vec<u32> {
     let enough = units.len().min(2);
     let mut touches: Vec<u32> = Vec::new();

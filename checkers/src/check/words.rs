@@ -24,7 +24,7 @@ impl Moment {
     }
 }
 
-/// Converts a call to the moment at which it completed.
+/// Returns the moment at which the operation completed.
 impl From<Span> for Moment {
     fn from(span: Span) -> Moment {
         Moment {
@@ -148,7 +148,7 @@ pub(crate) fn json(value: &Value) -> Json {
 }
 
 /// The completion of a failed operation whose effect was nevertheless observed. It is displayed as
-/// "was reported as failed (error)", to follow a subject such as "the write of 3".
+/// "was reported as failed (error)". The caller supplies a subject, such as "the write of 3".
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ReportedFailure {
     pub end: Moment,

@@ -10,8 +10,8 @@
 //! - The three causal models: Bouajjani, Enea, Guerraoui & Hamza (2017).
 //!
 //! Each row inherits the forbidden anomalies of all weaker models. The atomic visibility models
-//! ignore session order, as in Cerone et al. (2015). `causal` and weaker models respect session
-//! order.
+//! ignore session order, as in Cerone et al. (2015). In contrast, `causal` and the models that it
+//! implies respect session order.
 
 use super::anomalies::Anomaly::{self, *};
 use Model::*;
@@ -69,7 +69,7 @@ pub struct ModelKind {
     /// The anomalies that this model forbids. The model also inherits the lists of weaker models.
     pub forbids: &'static [Anomaly],
     /// True if the absence of the forbidden anomalies proves that a history satisfies the model. If
-    /// false, a checker must verify the model's axioms or prove a stronger model.
+    /// false, a checker must verify the model's axioms or show that a stronger model holds.
     pub complete: bool,
 }
 

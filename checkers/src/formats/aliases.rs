@@ -59,7 +59,8 @@ pub(super) fn named<'v>(object: &'v Value, names: &[&str]) -> Option<&'v Value> 
     named.map(|(_, value)| value)
 }
 
-/// Parses the `f` field, which may be a name, a Porcupine key-value opcode, or an "is write" flag.
+/// Parses the `f` field. It may be a name, an opcode from Porcupine's key-value model, or a boolean
+/// that is true for a write.
 pub(super) fn function(f: &Value) -> Option<Cow<'static, str>> {
     const BY_NUMBER: [&str; 3] = ["get", "put", "append"];
     match f {
@@ -83,7 +84,7 @@ pub(super) fn numbered(name: &str) -> Option<i64> {
         "goroutine",
         "actor",
     ];
-    // Languages that have only floats write `3.0`.
+    // Languages that have only floats may write client 3 as `3.0`.
     let name = name.strip_suffix(".0").unwrap_or(name);
     let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
     let word = &name[..name.len() - digits.len()];

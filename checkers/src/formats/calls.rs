@@ -1,4 +1,4 @@
-//! Porcupine-style histories, in which a single object records both a call and its return:
+//! Porcupine-style histories, in which one JSON object holds both a call and its return:
 //! `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Output":"1","Return":9}`
 //!
 //! Each project picks its own field names, so the reader accepts common [`aliases`].

@@ -57,7 +57,7 @@ struct Sessions {
     scratch: Scratch,
 }
 
-/// The parser's position. `first` is true right after an opening bracket or a comma.
+/// The parser's position. The `first` fields are true right after an opening bracket or a comma.
 #[derive(Default, Clone, Copy, PartialEq)]
 enum Place {
     #[default]

@@ -108,7 +108,7 @@ impl Grammar for History {
     }
 
     fn skipped_line(&mut self) {
-        // The skipped line may have contained the opening bracket.
+        // Stop expecting an opening bracket, because it may have been on the skipped line.
         if self.opening == Opening::Unknown {
             self.opening = Opening::Bare;
         }

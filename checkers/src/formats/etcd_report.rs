@@ -38,8 +38,8 @@ const WATCH: Process = Process::Named(Cow::Borrowed("watch"));
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
 fn detect(text: &str) -> bool {
-    /// How many characters format detection inspects. Whitespace is not counted, since newer
-    /// reports are pretty-printed.
+    /// The number of characters to inspect when detecting the format. Whitespace is not counted,
+    /// since newer reports are pretty-printed.
     const BEGINNING_CHARS: usize = 100;
     let non_blank = text.chars().filter(|c| !c.is_ascii_whitespace());
     let beginning: String = non_blank.take(BEGINNING_CHARS).collect();

@@ -106,7 +106,7 @@ const fn usual_fields(end: u8) -> [PackedName; SLOTS] {
         (Field::Value, b"value"),
         (Field::Key, b"key"),
     ];
-    // An empty slot never matches: input masked with 0 cannot equal 1.
+    // An empty slot has mask 0 and expects the word 1, so no input can match it.
     let mut slots = [PackedName {
         field: Field::Index,
         length: 0,
@@ -161,7 +161,7 @@ pub(super) struct Fields<'o> {
     seen: FieldSet,
     /// Fields that were set through an alias.
     guessed: FieldSet,
-    /// If `value` is marked as a key-value tuple, the offset of the marker.
+    /// The offset of the marker that identifies `value` as a key-value tuple, if there is one.
     tuple: Option<usize>,
     packs: bool,
     others: Option<Box<Guessed>>,
@@ -315,7 +315,7 @@ impl<'o> Fields<'o> {
                 Some(time) => self.set_int(field, time, at),
                 None => Err(self.wrong(field, at)),
             },
-            // Languages that have only floats write integers as `0.0`.
+            // Languages that have only floats may write the integer 0 as `0.0`.
             (_, Value::Float(number)) if number.fract() == 0.0 => {
                 self.set_int(field, *number as i64, at)
             }

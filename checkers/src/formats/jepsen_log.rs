@@ -127,7 +127,8 @@ impl Grammar for Lines {
     }
 
     fn may_be_torn(&self, text: &str) -> bool {
-        // A truncated number or name still parses, so it may be incomplete. `nil` is the exception.
+        // A number or name at the very end may have been cut off, since it would still parse. Only
+        // `nil` is assumed to be complete.
         text.ends_with(|c: char| c.is_alphanumeric()) && !text.ends_with("nil")
     }
 }

@@ -72,7 +72,7 @@ const ERRORS: [&str; 8] = [
     "errcode",
 ];
 
-/// Functions that routinely report failure because a precondition does not hold.
+/// Conditional functions, for which failure is a normal result: the precondition did not hold.
 const CONDITIONAL: [&str; 14] = [
     "cas",
     "compareandset",

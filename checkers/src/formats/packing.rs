@@ -76,7 +76,7 @@ impl Cursor<'_> {
         let at = self.at;
         let mut into = self.scratch_packed();
         into.keywords = N::KEYWORDS;
-        // A transaction has fewer values than bytes, so checking its length enforces the limit.
+        // Each value takes at least one byte, so limiting the bytes also limits the values.
         if self.micro_ops::<N>(&mut into).is_some() && self.at - at <= OP_VALUES_MAX {
             return Some(Value::Packed(into));
         }

@@ -28,7 +28,7 @@ pub(super) fn peeked(
     Ok((head, Box::new(whole)))
 }
 
-/// Applies `edit` to each line of the input, including its newline.
+/// Applies `edit` to each line of the input. Each line is passed with its newline.
 pub(super) fn edited(
     input: Box<dyn BufRead>,
     edit: impl Fn(&str) -> Cow<'_, str> + 'static,

@@ -17,7 +17,7 @@ pub(super) struct Prefix {
     colons: usize,
 }
 
-/// The number of lines to search for the first operation, which may follow startup messages.
+/// How many lines to scan for the first operation. Startup messages may precede it.
 const LINES_BEFORE_MAX: usize = 20;
 const WORDS_MAX: usize = 12;
 const COLONS_MAX: usize = 3;

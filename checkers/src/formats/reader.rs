@@ -20,8 +20,8 @@ use super::{
 pub struct ReadOptions {
     /// If `None`, the format is detected from the start of the input.
     pub format: Option<&'static Format>,
-    /// Count unreadable lines in [`OpReader::skipped`] instead of failing. If any line is skipped,
-    /// the verdict is unknown.
+    /// Skip unreadable lines instead of failing, and count them in [`OpReader::skipped`]. If any
+    /// line is skipped, the verdict is unknown.
     pub skip_bad_lines: bool,
     /// Drop the last line if it is truncated. See [`OpReader::torn_line`].
     pub drop_torn_tail: bool,

@@ -250,8 +250,8 @@ const HIGH_BITS: u64 = LOW_BITS << 7;
 #[inline]
 pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
     let word = u64::from_le_bytes(bytes) ^ (LOW_BITS * u64::from(b'0'));
-    // The XOR maps digits to 0–9, so a byte of 10 or more is a non-digit. Set its high bit. A carry
-    // may corrupt later bytes, but only the first non-digit matters.
+    // The XOR maps digits to 0–9, so any larger byte is a non-digit. The addition sets the high bit
+    // of such bytes. Its carry may corrupt later bytes, but only the first non-digit matters.
     let others = (word.wrapping_add(LOW_BITS * (0x80 - 10)) | word) & HIGH_BITS;
     let length = others.trailing_zeros() as usize / 8;
     // Shift the last digit into the top byte, which pads the number with leading zeros.
@@ -277,7 +277,7 @@ pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     (more < 8).then(|| (first * 10i64.pow(more as u32) + second, length + more))
 }
 
-/// Sets the high bit of the first byte in `word` that equals `byte`, and of no earlier byte.
+/// Marks the first occurrence of `byte` in `word` with its high bit. Earlier bytes stay unmarked.
 #[inline]
 fn equal(word: u64, byte: u8) -> u64 {
     let zero_where_equal = word ^ (LOW_BITS * u64::from(byte));

@@ -1,7 +1,7 @@
 //! Allocations that are reused from one operation to the next.
 //!
 //! Allocating a transaction's nested lists takes as long as parsing the transaction. Callers avoid
-//! that cost by reusing one `Op` for every read.
+//! that cost by parsing every operation into the same `Op`.
 
 use std::mem;
 
@@ -62,7 +62,7 @@ impl Scratch {
     }
 
     fn recycle_list(&mut self, mut members: Vec<Value>) {
-        // Forget integers instead of dropping them: `drop` costs more than parsing an integer.
+        // Use `mem::forget` on integers, because dropping one costs more than parsing it.
         while let Some(last) = members.last() {
             let is_number = matches!(last, Value::Int(_));
             match members.pop() {

@@ -5,8 +5,8 @@ use chrono::{DateTime, NaiveDateTime};
 use crate::history::Value;
 
 /// The number of seconds in a day. A float without a unit is normally read as seconds. But some
-/// languages write nanoseconds as floats too. A whole number is therefore read as nanoseconds if it
-/// is at least this large and is not in [`DATES`].
+/// languages also write nanoseconds as floats. A float with no fractional part is therefore read as
+/// nanoseconds if it is at least `SECONDS_MAX` and lies outside [`DATES`].
 const SECONDS_MAX: f64 = 86_400.0;
 /// The range of Unix timestamps from 2010 to 2050, in seconds.
 const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;
@@ -57,7 +57,7 @@ fn text(text: &str, unit: i64) -> Option<i64> {
 }
 
 /// Converts an RFC 3339 date such as `2024-05-01T10:00:00.123+02:00` to nanoseconds since 1970. The
-/// offset and its colon are optional, and a comma may replace the decimal point.
+/// UTC offset may be missing or lack its colon, and a comma may replace the decimal point.
 fn date(text: &str) -> Option<i64> {
     if let Ok(date) = DateTime::parse_from_rfc3339(text) {
         return date.timestamp_nanos_opt();

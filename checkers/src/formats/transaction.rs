@@ -102,7 +102,7 @@ impl Transaction {
             process: Process::Client(self.session),
             f: Cow::Borrowed("txn"),
             value: match context.packs {
-                // Callers that enable packing read a committed transaction from its `ok` event.
+                // Omit the value: with packing on, callers take it from the `ok` event instead.
                 true if kind == OpType::Invoke && self.completion == Some(OpType::Ok) => Value::Nil,
                 true => self.packed(kind),
                 false => self.list(kind),

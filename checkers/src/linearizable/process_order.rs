@@ -260,7 +260,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
     }
 
     /// Places all legal reads, and all operations on keys that have only one actor left. Returns
-    /// false if such an actor's next operation is illegal, because nobody else can change the key.
+    /// false if such an actor's next operation is illegal: no other actor is left to make it legal.
     fn place_without_branching(&mut self) -> bool {
         let mut line = 0;
         let mut since = 0;
@@ -439,7 +439,8 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // The latest start of each process so far. Its next definite operation must start later.
+    // For each process, the latest start among its operations so far. The process's next definite
+    // operation must start later.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
     // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();

@@ -16,8 +16,8 @@
 //!
 //! Visited configurations are stored as 128-bit Zobrist hashes (Zobrist, 1970) of the placed set,
 //! the state and the absorbable writes. With `n` configurations, the probability of a collision is
-//! below n²/2¹²⁹. A configuration is also skipped if it equals a visited one, except that it has
-//! used up additional indefinite operations.
+//! below n²/2¹²⁹. The search also skips a configuration that differs from a visited one only in
+//! having used up more indefinite operations.
 
 mod choices;
 pub(crate) mod memory;
@@ -60,7 +60,7 @@ pub struct Search<'a, M: Model> {
     absorbs_before: u32,
     frames: Vec<Frame<M::State>>,
     choices: Vec<Placed>,
-    /// For each class, its latest entry in `choices`, as `(search node that added it, index)`.
+    /// Each class's latest entry in `choices`, as `(search node that added the entry, index)`.
     listed: Vec<(u64, u32)>,
     nodes: u64,
     /// The operation that blocks the search. `stuck_at` is the position of its completion.

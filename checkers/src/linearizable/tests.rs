@@ -320,7 +320,7 @@ fn thin_air(recording: &mut Recording) -> bool {
     true
 }
 
-/// An indefinite write of the register's current value may still hide another write.
+/// An indefinite write may hide another write, even if it writes the register's current value.
 #[test]
 fn an_indefinite_write_may_absorb() {
     let mut recording = Recording::default();
@@ -413,7 +413,7 @@ fn a_read_of_a_failed_write_shows_its_error() {
     assert!(finding.ops.contains(&3), "{:?}", finding.ops);
 }
 
-/// The finding names the failed add, although the read also returned a successful add.
+/// The read sees both a successful add and a failed add. The finding names the failed add.
 #[test]
 fn a_read_of_a_failed_add_is_reported() {
     let mut recording = Recording::default();

@@ -299,7 +299,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
 }
 
 /// Whether some value is added twice and no read returned a result. Set tests add unique values, so
-/// such a history must be a counter's.
+/// such a history must come from a counter test.
 fn adds_repeat(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
@@ -318,7 +318,8 @@ fn which_lock(seen: &Sample<'_>) -> Detected {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
     };
-    // A number in the result is a fencing token, unless it may be an echo of a numeric argument.
+    // A number in the result is a fencing token. If every acquire passes a number, however, the
+    // result may just echo that argument.
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {

@@ -21,7 +21,7 @@ pub(super) fn numbers(value: Value) -> Value {
     }
 }
 
-/// How many of the numbers that clients wrote as integers are read back as strings.
+/// Whether the integers that clients wrote are read back as strings: never, sometimes or always.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QuotedNumbers {
     /// No read returns a numeric string, or clients also write numeric strings.

@@ -218,7 +218,7 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
     pairs >= PAIRS_MIN && keys.len() * 2 <= pairs
 }
 
-/// Maps each function that returns the counter's new total to `add-and-get`.
+/// Finds the functions that return the counter's new total, and treats them as `add-and-get`.
 fn count_totals(words: &mut Words, ops: &[Op]) {
     let mut asked = std::collections::HashMap::new();
     let mut totals: Vec<&str> = Vec::new();

@@ -47,7 +47,7 @@ impl Agreement {
         }
     }
 
-    /// Finds the violations that this assumption adds to those already `found`.
+    /// Finds the violations that arise only under this assumption, beyond those already in `found`.
     pub fn violations(
         self,
         history: &History,
@@ -170,8 +170,8 @@ impl OrderCheck<'_> {
         }
     }
 
-    /// Finds violations. `written` selects the writes that a write must follow, and `read` selects
-    /// the writes that a read must see.
+    /// Finds violations. `written` defines which writes must be ordered before a write, and `read`
+    /// defines which writes a read must see.
     fn order(
         &self,
         written: Option<Visibility<'_>>,

@@ -139,8 +139,8 @@ impl check::Checker for Calls<Counters> {
     }
 }
 
-/// The adds that the claims require each read to include. Causal consistency implies monotonic
-/// reads.
+/// Determines which adds each read must include under `claims`. Causal consistency implies
+/// monotonic reads.
 fn rule(claims: &[Model]) -> Rule {
     let has = |guarantee: Model| {
         let mut claims = claims.iter();
@@ -419,7 +419,8 @@ impl Counters {
         Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
     }
 
-    /// Finds a minimal set of calls that reproduces the breach `whole[number]` and adds no breach.
+    /// Finds a minimal set of calls that reproduces the breach `whole[number]` without introducing
+    /// a new breach.
     fn minimal(
         &self,
         claim: Model,

@@ -4,8 +4,8 @@
 //! time before the first request is not part of the outage.
 //!
 //! If an outage starts before a fault, only the part after the injection counts toward the fault.
-//! Healing can also disrupt a store, so an outage that continues past healing or starts soon after
-//! it counts too, up to the start of the next fault.
+//! Healing can also disrupt a store. An outage therefore also counts toward the fault if it
+//! continues past healing or starts soon afterwards, but only until the next fault starts.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -185,7 +185,7 @@ impl Recorder {
     }
 }
 
-/// Yields `None` for the whole cluster, then the node if there is one.
+/// Yields `None`, which stands for the whole cluster, and then `node` if it is set.
 fn each(node: Option<NameId>) -> impl Iterator<Item = Option<NameId>> {
     std::iter::once(None).chain(node.map(Some))
 }

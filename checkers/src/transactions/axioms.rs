@@ -3,7 +3,8 @@
 //!
 //! The axioms need no version order; see [`isolation`]. Lists do reveal one, and the commit order
 //! must then match it. Each level is first checked with session order, which is stricter but
-//! faster. If that check fails and the model ignores session order, it is repeated without.
+//! faster. If that check fails and the model ignores session order, the level is checked again
+//! without session order.
 
 use super::Datatype;
 use super::evidence::Evidence;

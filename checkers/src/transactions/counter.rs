@@ -51,8 +51,8 @@ struct CounterRead {
     others: i128,
     /// All increments of the reading transaction, including increments after this read.
     own: Sums,
-    /// Whether the transaction's increments count as based on this read, for detecting lost
-    /// updates. True for the last read before the first increment, or else for the first read.
+    /// Whether lost-update detection treats this read as the basis of the transaction's increments.
+    /// The basis is the last read before the first increment or, if there is none, the first read.
     is_updated: bool,
 }
 
@@ -294,7 +294,8 @@ impl Counter {
         true
     }
 
-    /// Returns a few transactions that must precede or follow the reader under the order `kept`.
+    /// Returns a few transactions that must precede the reader in the required order `kept`, or
+    /// that must follow it if `before` is false.
     fn placed_by(
         &self,
         reader: TxnId,

@@ -17,7 +17,7 @@ pub(crate) struct Evidence<'h, D: Datatype> {
     pub ambiguous: Vec<Ambiguous>,
     pub dependencies: usize,
     pub phenomena: Phenomena,
-    /// The order of some versions is unknown.
+    /// Whether the order of some versions is unknown.
     pub is_open: bool,
     /// Search results for the models that the dependency graph left undecided.
     pub searched: Searched,

@@ -101,7 +101,8 @@ pub(crate) struct History<D: Datatype> {
 
 const ZERO: Code = 0;
 
-/// The limit on transactions plus micro-operations. It leaves 32-bit node ids free for waypoints.
+/// The limit on transactions plus micro-operations. The limit keeps part of the 32-bit range of
+/// node ids free for waypoints.
 const MOPS_MAX: usize = 1 << 30;
 
 impl<D: Datatype> History<D> {
@@ -147,8 +148,9 @@ impl<D: Datatype> History<D> {
     }
 
     fn begin(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
-        // Several checkers may share a history. If another one rejected the previous invocation,
-        // this call reuses its number, so drop the transaction recorded under that number.
+        // Several checkers may share a history. If another checker rejected the previous
+        // invocation, this call reuses that invocation's number. Drop the transaction that was
+        // recorded under the number.
         if call.number < self.txns.len() {
             self.forget_mops(call.number as TxnId);
             self.txns.truncate(call.number);

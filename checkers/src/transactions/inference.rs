@@ -73,11 +73,12 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub cases: Cases,
     /// Whether each transaction certainly took effect.
     pub committed: Vec<bool>,
-    /// Values that more than one writer could explain. Their keys are not checked.
+    /// Values whose writer is ambiguous. Keys that have such a value are not checked.
     pub ambiguous: Vec<Ambiguous>,
     /// For the current key, the micro-operation that wrote each value.
     pub writers: CodeMap,
-    /// For the current key, maps each value that its own transaction overwrote to the later write.
+    /// For the current key: if a transaction overwrote its own value, maps that value to the write
+    /// that replaced it.
     replaced: CodeMap,
     /// Each transaction's accesses, for the search over unknown version orders.
     pub accesses: Vec<Access>,

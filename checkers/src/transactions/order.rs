@@ -1,8 +1,8 @@
 //! Encodes session order and real-time order in a linear number of edges.
 //!
-//! Real time is a chain of auxiliary nodes (waypoints). Each completed transaction has an edge to a
-//! waypoint, and completions with no invocation between them share that waypoint. Each newly
-//! invoked transaction gets an edge from the most recent waypoint.
+//! Real time is encoded as a chain of auxiliary nodes (waypoints). Each completed transaction has
+//! an edge to a waypoint. Transactions that complete with no invocation in between share a
+//! waypoint. Each newly invoked transaction gets an edge from the most recent waypoint.
 
 use rustc_hash::FxHashMap;
 

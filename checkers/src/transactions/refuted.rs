@@ -68,7 +68,7 @@ impl<D: Datatype> History<D> {
                     .map(|forced| forced.why.clone()),
             );
         }
-        // Blame the first cycle with an `rw` edge, because that edge identifies a wrong read.
+        // Blame the first cycle that has an `rw` edge, because that edge identifies a wrong read.
         let alternatives = forced.iter().filter_map(|order| order.cycle.as_ref());
         let has_miss = |cycle: &&Vec<Explained>| cycle.iter().any(|edge| edge.step.kind == RW);
         let blamed = [&cycle].into_iter().chain(alternatives).find(has_miss);
@@ -131,7 +131,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
         }
     }
 
-    /// Converts an edge between events to a transaction edge. Returns `None` for a self-loop.
+    /// Maps an edge from the event graph to the transaction graph. Returns `None` for a self-loop.
     fn edge(&self, edge: &Tagged) -> Option<Edge> {
         let (from, to) = (self.node(edge.from), self.node(edge.to));
         if from == to {
@@ -211,7 +211,7 @@ impl<D: Datatype> Explainer<'_, '_, D> {
     }
 }
 
-/// A sentence for a cycle that assumes an order of writes, saying that no other order helps.
+/// Says that all other write orders fail too. The text follows a cycle that assumes one order.
 fn no_alternative(forced: &[ForcedOrder]) -> String {
     let mut keys: Vec<String> = Vec::new();
     for key in forced.iter().map(|order| format!("key {}", order.key)) {

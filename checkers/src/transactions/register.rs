@@ -41,7 +41,7 @@ pub(crate) struct Register {
     /// `(version, txn)` pairs, where `txn` read the version and then wrote the key.
     updates: Vec<(u32, TxnId)>,
     touches: Vec<RegisterAccess>,
-    /// Each transaction, the version that it read, and whether it wrote the key.
+    /// Tuples of `(transaction, version that it read, whether it wrote the key)`.
     accesses: Vec<(TxnId, Option<u32>, bool)>,
     orders: Orders,
 }
@@ -201,7 +201,7 @@ impl Register {
         }
     }
 
-    /// Removes all cycles from the version order. Reports a cycle if it violates an assumption.
+    /// Removes all cycles from the version order, and reports those that violate an assumption.
     fn drop_cycles(
         &mut self,
         key: u32,

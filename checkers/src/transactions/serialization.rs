@@ -47,8 +47,8 @@ pub(crate) enum ModelCheck {
     Axiom(Axiom),
 }
 
-/// Returns the check that `model` needs beyond the search for cycles, if any. Lists and sets need a
-/// search for snapshot isolation, because even their reads leave some writes unordered. Returns
+/// Returns the check that `model` needs beyond the search for cycles, if any. Even for lists and
+/// sets, snapshot isolation needs a search, because reads leave some writes unordered. Returns
 /// `None` for a real-time model if the history has no times.
 pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<ModelCheck> {
     if history.sessions_only && model.keeps_real_time() {
@@ -111,8 +111,9 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
 }
 
 /// Whether the absence of anomalies proves `model`. `is_open` means that the order of some writers
-/// is unknown. This is harmless if the model forbids all cycles or ignores anti-dependencies. The
-/// edges that such a model considers are acyclic, so any topological order of them is valid.
+/// is unknown. The unknown order does not matter if the model forbids all cycles or ignores
+/// anti-dependencies. Without anomalies, the edges that such a model considers form an acyclic
+/// graph, and any topological order of that graph satisfies the model.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
         Model::StrictSerializable

@@ -1,15 +1,15 @@
 //! Infers dependencies between transactions on sets. Follows Elle (VLDB 2020), section 3, and also
 //! uses the version order revealed by reads.
 //!
-//! Elements are unique per key, and sets only grow. Apart from each reader's own adds, the read
-//! results must therefore form a [`Chain`] of nested sets. A read outside the chain is reported as
-//! an incompatible order. A *class* consists of the elements that first appear in the same set of
-//! the chain: the reads `{1}` and `{1 2 3}` give the classes `{1}` and `{2 3}`. Committed elements
-//! that were never read form the last class.
+//! Elements are unique per key, and sets only grow. The read results, minus each reader's own adds,
+//! must therefore form a [`Chain`] of nested sets. A read outside the chain is reported as an
+//! incompatible order. A *class* consists of the elements that first appear in the same set of the
+//! chain: the reads `{1}` and `{1 2 3}` give the classes `{1}` and `{2 3}`. Committed elements that
+//! were never read form the last class.
 //!
 //! A reader follows the writers of the last class that it saw (`wr`), and precedes the writers of
 //! the next class (`rw`). The writers of each class precede the writers of the next class (`ww`).
-//! An edge may stand for a longer path through other writers, but only `ww` edges are skipped. A
+//! An edge may be a shortcut for a path through other writers, but it skips only `ww` edges. A
 //! cycle thus keeps all its anti-dependencies and never looks like a more severe anomaly. [`fan`]
 //! links only adjacent classes, so the number of edges is linear in the elements and reads.
 //!
@@ -36,7 +36,7 @@ use crate::history::sorting::{sort_by_number, sort_pairs};
 use crate::history::value::MicroF;
 use chain::Chain;
 
-/// A read, with the elements that other transactions added.
+/// A read whose result is reduced to the elements that other transactions added.
 #[derive(Debug, Clone, Copy)]
 struct SetRead {
     mop: u32,
@@ -45,7 +45,7 @@ struct SetRead {
     precedes_add: bool,
 }
 
-/// A transaction with several adds. A read that includes `first` but not `last` saw only some.
+/// A transaction with several adds. A read that has `first` but not `last` saw only part of them.
 #[derive(Debug, Clone, Copy)]
 struct MultiAdd {
     txn: TxnId,
@@ -76,8 +76,8 @@ pub(crate) struct Set {
     uncommitted: Uncommitted,
     /// Transactions with a committed add that was never read.
     unread: Vec<TxnId>,
-    /// Transactions with several adds, each with the length of the shortest prefix of the chain
-    /// that includes its `first` add.
+    /// Pairs of prefix length and transaction, for transactions with several adds. The prefix is
+    /// the shortest one in the chain that includes the transaction's `first` add.
     torn: Vec<(u32, MultiAdd)>,
     /// Writers whose order is unknown, because no read separates their adds from another writer's.
     open: Vec<TxnId>,
@@ -278,7 +278,8 @@ impl Set {
         });
     }
 
-    /// Records a transaction in `unread` if an add was never read, and in `torn` if it has several.
+    /// Records a transaction in `unread` if one of its adds was never read, and in `torn` if it has
+    /// several adds.
     fn writes(&mut self, own: &[u32], inference: &Inference<Set>) {
         let txn = inference.mop(own[0]).txn;
         if !inference.committed[txn as usize] {
@@ -314,8 +315,8 @@ impl Set {
         }
     }
 
-    /// Sorts `torn` by prefix length, then gives each entry the transaction with the largest
-    /// `whole` so far. This lets `torn_at` answer with one lookup.
+    /// Sorts `torn` by prefix length and turns it into a running maximum: each entry gets the
+    /// transaction with the largest `whole` up to that entry. `torn_at` then needs only one lookup.
     fn sort_torn(&mut self) {
         sort_by_number(&mut self.torn, |(from, _)| u64::from(*from));
         for at in 1..self.torn.len() {
@@ -409,7 +410,7 @@ impl Set {
         sources.clone_from(writers);
     }
 
-    /// Finds a transaction whose adds are only partly within the chain's first `size` elements.
+    /// Finds a transaction with some but not all of its adds in the chain's first `size` elements.
     fn torn_at(&self, size: u32) -> Option<MultiAdd> {
         let begun = self.torn.partition_point(|(from, _)| *from <= size);
         let (_, torn) = self.torn[..begun].last()?;

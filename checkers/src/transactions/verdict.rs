@@ -132,7 +132,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         }
     }
 
-    /// Returns the reason, if any, why the absence of anomalies does not prove the claims.
+    /// If the absence of anomalies is not enough to prove the claims, returns the reason.
     fn doubt(&self) -> Option<String> {
         // Check the budget first, because running out can cause any of the conditions below.
         if let Some((what, exhausted)) = self.cut_short {

@@ -205,7 +205,8 @@ impl<'a> Running<'a> {
     }
 }
 
-/// Whether a shard has unfinished runs. With an open-ended seed range, one run is enough.
+/// Whether a shard has unfinished runs. A shard with only open-ended seed ranges counts as finished
+/// once one run has ended.
 fn ended_early(part: &[Case], records: &Records) -> bool {
     let summary = Summary::of(part, records);
     !summary.complete() || !part.is_empty() && summary.ended() == 0

@@ -40,7 +40,7 @@ impl TimingOptions {
     /// detect a failure; a shorter fault would go unnoticed.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
-        // The longest time needed to inject each kind once. A duration can exceed its mean by 40%.
+        // Worst-case time to inject each kind of fault once: a duration can be 40% above its mean.
         let all = |fault: Duration, calm: Duration| {
             (fault + calm).mul_f64(1.4) * in_turn.try_into().unwrap_or(u32::MAX)
         };

@@ -14,7 +14,7 @@ use crate::shell::quote;
 use crate::targets::template::Template;
 use crate::targets::version;
 
-/// The command that ends a fault. A timer on the host runs it, unless [`Host::end`] does so first.
+/// The command that ends a fault. The host runs it on a timer, unless [`Host::end`] runs it first.
 #[derive(Debug, Clone)]
 pub struct PendingEnd {
     timer: String,
@@ -50,7 +50,7 @@ impl Host {
     }
 
     /// Runs a scheduled command now. If the command fails, the host runs it again at the scheduled
-    /// time. If the host has already run it, the status is 1.
+    /// time. If the host's timer has already run the command, returns exit status 1.
     pub fn end(&self, end: &PendingEnd, within: Duration) -> Result<Output, String> {
         let PendingEnd { timer, command } = end;
         let script = format!(

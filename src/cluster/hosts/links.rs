@@ -25,7 +25,7 @@ pub struct Table {
     in_doubt: bool,
     listing: String,
     listed_at: Option<Instant>,
-    /// Per sender, the counts from tables that were replaced. A new table counts from zero.
+    /// Each sender's counts, carried over from replaced tables because a new table starts at zero.
     earlier: BTreeMap<NodeId, LinkCounters>,
 }
 

@@ -9,7 +9,7 @@ use crate::faults::testbed::Pause;
 use crate::node::NodeId;
 use crate::shell::quote;
 
-/// Covers the waits in `fb_down`: for the store to exit after SIGTERM, and again after SIGKILL.
+/// Timeout for `fb_down`, which waits for the store to exit after SIGTERM and again after SIGKILL.
 const DOWN_WITHIN: Duration = Duration::from_secs(40);
 
 /// The changes that this run has made to a store. A flag is set before the command is sent, because

@@ -1,7 +1,8 @@
 //! The nftables table that drops packets on a host, and the counters in its listing.
 //!
-//! The rules match only packets whose IP version is in an nftables set. The set's elements have a
-//! timeout, so the kernel ends the fault even if every process of the run is gone.
+//! An nftables set serves as a timer: the rules match a packet only while its IP version is in the
+//! set, and the set's elements expire. The kernel therefore ends the fault even if every process of
+//! the run is gone.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -64,8 +65,8 @@ pub fn table(
     )
 }
 
-/// The nftables match that selects the packets to drop. A rule cannot remember an earlier random
-/// choice, so bursts have a fixed length and come at regular intervals.
+/// The nftables expression that selects the packets to drop. A rule cannot remember an earlier
+/// random choice, so bursts have a fixed length and come at regular intervals.
 fn lost(Loss { share, burst }: Loss) -> String {
     let (ppm, burst) = (u64::from(share.ppm).max(1), u64::from(burst));
     if ppm >= MILLION {

@@ -78,7 +78,7 @@ impl Shell {
     /// Runs a script in a subshell. After an error, the script may or may not have run, and the
     /// shell must not be used again.
     pub fn run(&mut self, script: &str, within: Duration) -> Result<Output, String> {
-        // If the connection breaks, a truncated line is a syntax error and does not run.
+        // If a broken connection truncates this line, it becomes a syntax error and does not run.
         self.exchange(&format!("(eval {}) </dev/null", quote(script)), within)
     }
 

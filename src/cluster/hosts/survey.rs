@@ -141,7 +141,8 @@ impl Survey {
         let named = host.name.parse().ok().or_else(by_ssh);
         let mut candidates = self.listening();
         candidates.sort_by_key(|address| Some(*address) != named);
-        // Also try the address from the host's name. Behind NAT, no interface has that address.
+        // Also try the address that the host's name resolves to. Behind NAT, it is not among the
+        // addresses of the host's interfaces.
         candidates.extend(named.filter(|named| !candidates.contains(named)));
         let mut failures = String::new();
         for address in candidates {

@@ -37,8 +37,8 @@ impl Testbed for Hosts {
         Box::pin(self.is_leader(node))
     }
 
-    /// At the end of a fault, also fails if a host did not answer or ended the fault early. The
-    /// runner then reports the fault as indeterminate.
+    /// Runs the hooks. At the end of a fault, also returns an error if a host did not answer or
+    /// ended the fault early. The runner then reports the fault as indeterminate.
     fn hooks<'a>(
         &'a self,
         moment: Moment,

@@ -60,8 +60,8 @@ pub(super) fn follow(
             };
         }
     };
-    // `let_pass` fails if the caller has exited. Its thread id may have been reused, so we may be
-    // attached to an unrelated thread. The kernel detaches that thread when ours exits.
+    // `let_pass` fails if the tracee has exited. Its id may have been reused, so we may be attached
+    // to an unrelated thread. The kernel detaches that thread when our own thread exits.
     if listener.let_pass(call).is_err() || !has_executed(&mut tracee, has_begun)? {
         return Ok(Executed::Nothing);
     }
@@ -94,9 +94,9 @@ fn is_followed(thread: i32) -> bool {
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
 /// before the new program starts.
 ///
-/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
-/// is the tree's root process before its first exec: another of our threads is waiting for the root
-/// and would mistake the stop for an exit. If all its execs fail, the root exits soon anyway.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. However, we do
+/// not interrupt the tree's root process before its first exec. Another of our threads is waiting
+/// for the root and would mistake the stop for an exit. If every exec fails, the root soon exits.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;

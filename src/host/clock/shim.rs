@@ -87,7 +87,7 @@ unsafe extern "C" {
     static faultbench_clock_time: u8;
 }
 
-/// The addresses of a process's real vDSO. They fill the start of that process's copy of the shim.
+/// Addresses in a process's real vDSO. The process's copy of the shim begins with this table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Table {
     pub vdso: u64,

@@ -11,7 +11,8 @@ const PTRACE_EVENT_STOP: i32 = 128;
 #[derive(Debug)]
 pub(super) struct Tracee {
     pid: i32,
-    /// True if our thread traces nothing else. `wait` then accepts any id, as exec may change it.
+    /// True if our thread has no other tracee. `wait` then accepts an event from any thread id,
+    /// because an exec may change the tracee's id.
     is_alone: bool,
 }
 

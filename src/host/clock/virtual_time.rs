@@ -55,7 +55,8 @@ impl Timekeeper {
         if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
             let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
         }
-        // Block SIGCHLD so that `wait_for_event` can receive it. On failure, waits merely time out.
+        // Block SIGCHLD so that `wait_for_event` can receive it. If blocking fails,
+        // `wait_for_event` merely waits until its timeout.
         let _ = SigSet::from(Signal::SIGCHLD).thread_block();
         Ok(Timekeeper {
             counter,

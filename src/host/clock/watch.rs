@@ -122,7 +122,7 @@ impl Tree {
                 continue;
             }
             if call.arguments[0] == PAGE {
-                // The dummy execve from `execution::map`, which also handles any failure.
+                // This is the dummy execve from `execution::map`. Errors are handled there.
                 let _ = listener.give(call, self.page.reader());
                 continue;
             }

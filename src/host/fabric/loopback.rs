@@ -226,7 +226,8 @@ impl Network {
             stream.write_all(b"faultbench").await?;
             std::future::pending::<io::Result<()>>().await
         };
-        // Create the timer inside the task. The caller's runtime may shut down first.
+        // Create the timer inside the task. A timer created here would belong to the caller's
+        // runtime, which may shut down before the probe ends.
         self.carriers
             .spawn(async { tokio::time::timeout(PROBE_MAX, probe).await });
         Ok(())

@@ -28,7 +28,7 @@ pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
         middle: switch,
     } = veth::connect(nodes, SWITCH_MAC)?;
     for namespace in &namespaces {
-        // Disable offloads: a packet socket would see the frames without their checksums.
+        // Disable offloads. Otherwise the packet socket would see frames without checksums.
         veth::send_as_on_a_wire(&namespace.netlink, true)?;
     }
     switch.enter_to_wire()?;

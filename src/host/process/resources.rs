@@ -45,7 +45,8 @@ fn data_bytes(pid: i32) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// Sets the soft limit, which can be raised again without privileges. `None` copies our own limit.
+/// Sets the soft limit, which can be raised again without privileges. If `bytes` is `None`, the
+/// process gets the same limit as faultbench.
 fn limit_data(pid: i32, bytes: Option<u64>) -> io::Result<()> {
     // SAFETY: an rlimit holds only integers, and the kernel accesses only `limit`.
     let result = unsafe {

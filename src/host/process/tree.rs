@@ -144,8 +144,8 @@ impl Member {
     /// it stops before it returns to user space. For example, a vfork(2) parent stays blocked while
     /// its child is stopped.
     pub(super) fn is_stopped(&self) -> bool {
-        // The first thread to handle the signal stops all other threads. A multi-threaded process
-        // must therefore have at least one stopped thread.
+        // The first thread to handle the signal stops all other threads. In a multi-threaded
+        // process, the signal has therefore taken effect only if at least one thread is stopped.
         let taken = self.stopped > 0 || self.threads == 1;
         taken && self.stopped + self.waiting == self.threads
     }

@@ -59,7 +59,8 @@ fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
     let meaning = "cannot ensure that the run stops when faultbench exits";
     prctl::set_pdeathsig(signal)
         .map_err(|errno| Refused::new("prctl(PR_SET_PDEATHSIG)", errno, meaning))?;
-    // The outer process may already be dead. Check the pipe, as getppid(2) returns 0 in PID 1.
+    // The outer process may already be dead. getppid(2) cannot tell us, because it always returns 0
+    // in PID 1, so check the pipe.
     if at_end(alive) {
         exit(1);
     }

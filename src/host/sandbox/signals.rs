@@ -6,8 +6,8 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 
 use crate::host::refused::Refused;
 
-/// These signals stop a run even if faultbench inherited them as ignored. Shells make background
-/// commands ignore SIGINT and SIGQUIT, but users still expect to be able to stop the run.
+/// These signals stop a run even if faultbench was started with them ignored. Shells make
+/// background commands ignore SIGINT and SIGQUIT, but users still expect these signals to work.
 const ALWAYS_FORWARDED: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT];
 
 /// The signals to wait for. They are blocked before the fork, so that none is lost during startup.

@@ -57,7 +57,7 @@ impl Router {
         self.request_setup(id, Setup::Init);
     }
 
-    /// Bypasses the network, so that no other message can reach a new process before `init`.
+    /// Sends a setup request. It bypasses the network, so that `init` is a process's first message.
     fn request_setup(&mut self, id: NodeId, setup: Setup) {
         let nodes = self.nodes.len();
         let mut body = match setup {

@@ -110,7 +110,7 @@ struct FailureData<'a> {
 /// A linearization point.
 #[derive(Serialize)]
 struct Point {
-    /// Identifies the linearization that this point belongs to. Its points are adjacent.
+    /// Identifies the point's linearization. The points of one linearization are stored together.
     object: u32,
     op: u32,
     at: i64,

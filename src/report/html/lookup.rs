@@ -19,12 +19,12 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// The number of calls to show for a longer run. Calls cited by findings may exceed this limit. At
-/// this limit, rendering a million-call run takes about a tenth as long as analyzing it.
+/// The number of calls to show for a longer run, unless its findings cite more calls. With this
+/// limit, rendering a million-call run takes about a tenth as long as analyzing it.
 const CHOSEN_MAX: usize = 10_000;
 /// How many events to read past a range of invocations in search of their completions.
 const TAIL_OPS: u64 = 100;
-/// Below this size, a linear scan replaces the binary search.
+/// The binary search switches to a linear scan once it has narrowed the range to this size.
 const BLOCK_BYTES: u64 = 1 << 15;
 
 /// Chooses the calls to show and reads their details from `history`.

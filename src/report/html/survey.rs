@@ -13,7 +13,7 @@ use super::harness_events::HarnessEvents;
 /// Any functions beyond this limit are counted as one group.
 pub const FUNCTIONS_MAX: usize = 8;
 
-/// The page shows the calls at the start and end of at most this many faults.
+/// For up to this many faults, the page shows the calls around the fault's start and end.
 const FAULTS_MAX: usize = 100;
 /// The history is split into this many chunks, and each chunk's slowest call is shown.
 const SLOWEST: usize = 50;

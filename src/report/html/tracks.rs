@@ -44,7 +44,7 @@ impl Tracks {
             return None;
         }
         let step = survey.end.abs_diff(survey.begin) / BINS as u64 + 1;
-        // Count in one dense table per function and outcome. Sorting a million calls is slower.
+        // Use one dense table of counts per function and outcome. Sorting the calls is slower.
         let mut tables = vec![Vec::new(); (FUNCTIONS_MAX + 1) * KINDS];
         for seen in &survey.calls {
             let table: &mut Vec<u32> =

@@ -14,7 +14,7 @@ pub struct Window {
 
 impl Window {
     /// Selects the bars in findings and the notable bars ([`Picture::telling`]), then adds their
-    /// neighbours up to `bars_max`. If there are no such bars, selects the start of the history.
+    /// neighbours up to `bars_max`. If there are neither, selects the start of the history.
     pub fn around_notable(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
         let notable = notable(picture, bars_max);

@@ -14,7 +14,7 @@ pub struct ProcessKind {
     #[serde(default)]
     pub name: String,
     pub command: Argv,
-    /// The user that the process appears to run as, for programs that refuse to run as root.
+    /// Makes the process appear to run as this user. Needed if the program refuses to run as root.
     #[serde(default)]
     pub user: Option<String>,
     /// Runs on each node before the first start, and again after the node loses its disk.

@@ -65,7 +65,7 @@ impl<W: Way> Session<W> {
         }
     }
 
-    /// Picks the next node. Assumes that it will refuse the request, until a reply shows otherwise.
+    /// Picks the next node, and marks the request as refused until a reply shows otherwise.
     fn next_node(&mut self) -> usize {
         let moves = if self.was_refused { 0 } else { self.moves };
         self.moves += 1;

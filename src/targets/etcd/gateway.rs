@@ -125,7 +125,7 @@ pub fn text(json: &Json) -> Option<String> {
     String::from_utf8(decoded).ok()
 }
 
-/// Decodes a 64-bit number. The gateway encodes numbers as strings and omits zeros.
+/// Decodes a 64-bit number. The gateway encodes numbers as strings and omits fields that are 0.
 pub fn number(json: &Json) -> Option<i64> {
     match json {
         Json::Null => Some(0),

@@ -10,8 +10,8 @@ use nix::unistd::geteuid;
 
 use super::CLIENTS;
 
-/// How many fallback directories (`faultbench-clients-N`) to try in the temporary directory. They
-/// are numbered, because a user name would not be unique: in a sandbox, every user is root.
+/// How many fallback directories (`faultbench-clients-N`) to try in the temporary directory. Naming
+/// them after the user would not make them unique, because every user is root in a sandbox.
 const FALLBACKS_MAX: usize = 64;
 
 /// Unpacks the clients if necessary, and returns their directory.

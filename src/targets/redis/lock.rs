@@ -26,7 +26,7 @@ const EXTEND: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
 const RENEWALS_PER_LEASE: u32 = 3;
 
 /// The timeout for releasing a lock that the client does not hold. It must be shorter than the
-/// operation timeout, or the runner could drop the client while it holds a different lock.
+/// operation timeout. Otherwise the runner could drop a client that still holds a different lock.
 const ASK_WITHIN: Duration = Duration::from_millis(400);
 
 /// A client's lock state. A client holds at most one lock at a time.

@@ -29,7 +29,7 @@ impl SqlError {
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
             SqlError::Declined(reason) => declined(reason),
-            // The settings worked at startup, so `Misconfigured` means the database lost state.
+            // The settings worked at startup. If they fail later, the database has lost state.
             SqlError::Refused(reason) | SqlError::Misconfigured(reason) => unavailable(reason),
             SqlError::InDoubt(reason) => in_doubt(call, reason),
         }

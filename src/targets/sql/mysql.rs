@@ -148,8 +148,8 @@ fn failed(error: &Error) -> SqlError {
     }
 }
 
-/// Classifies a statement's error, assuming that the statement may be a commit. Any unlisted code
-/// means an unknown outcome. Examples are a commit error (1180) and a server shutdown (1053).
+/// Classifies a statement's error cautiously, since the statement may be a commit. Unlisted codes,
+/// such as a commit error (1180) or a server shutdown (1053), mean an unknown outcome.
 fn classify(code: u16, reason: String) -> SqlError {
     match code {
         code if CONFLICTS.contains(&code) => SqlError::Declined(reason),

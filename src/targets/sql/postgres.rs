@@ -92,7 +92,7 @@ impl Open {
             }
         }
         if location.access.tls.is_some() {
-            // The library gets a connection that is already encrypted.
+            // Turn off the library's TLS, because we pass it an already encrypted connection.
             config.ssl_mode(SslMode::Disable);
         }
         let refused = |error: std::io::Error| {
@@ -200,7 +200,7 @@ fn severity(error: &DbError) -> Severity {
     error.parsed_severity().unwrap_or(Severity::Error)
 }
 
-/// Classifies a statement's error, assuming that the statement may be a commit.
+/// Classifies a statement's error cautiously, since the statement may be a commit.
 fn classify(code: &str, severity: Severity, reason: String) -> SqlError {
     let is_of = |classes: &[&str]| classes.iter().any(|class| code.starts_with(class));
     match severity {

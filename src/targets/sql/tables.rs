@@ -1,4 +1,4 @@
-//! The SQL schema. Each run has one workload and its own tables, so workloads can share a schema.
+//! The SQL schema. All workloads use the same table layout, but each run has its own tables.
 
 /// The names of a run's tables.
 pub struct Tables {

@@ -1,7 +1,8 @@
 //! Scenarios that bypass the vDSO: raw system calls, absolute deadlines and blocked signals.
 //!
-//! Each runs with a fake clock and panics if it sees a time that differs from `SystemTime`. The
-//! parent module checks `SystemTime`, which uses the vDSO, against the host's clock.
+//! Each scenario runs with a fake clock and panics if it sees a time that differs from
+//! `SystemTime`. `SystemTime` itself uses the vDSO, and the parent module checks it against the
+//! host's clock.
 
 use std::mem::zeroed;
 use std::ptr::null_mut;

@@ -204,7 +204,7 @@ fn apply(state: &mut Value, request: &Value) -> Value {
     json!({"txn": steps})
 }
 
-/// Waits 100 ms with each mechanism, and panics unless both clocks show at least that time.
+/// Waits 100 ms with each mechanism. Panics if either clock shows that less time has passed.
 fn wait_in_six_ways() {
     use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent};
     use nix::sys::select::{FdSet, select};
@@ -220,7 +220,7 @@ fn wait_in_six_ways() {
                 .unwrap()
         },
         || {
-            // The child's exit interrupts the wait, which must then keep its deadline.
+            // The child's exit interrupts the wait. The wait must still end at its deadline.
             let mut child = std::process::Command::new("sleep")
                 .arg("0.05")
                 .spawn()

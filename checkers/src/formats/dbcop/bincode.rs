@@ -12,7 +12,7 @@ use std::io::{self, BufRead, ErrorKind, Read, Write as _};
 
 use crate::formats::pieces::{Pieces, joined, peeked};
 
-/// The five run parameters, plus the length of the first string.
+/// The number of leading integers: five run parameters and the length of the first string.
 const HEAD_INTS: usize = 6;
 const INT_BYTES: usize = 8;
 /// Upper bounds on plausible run parameters and on the length of the database name.

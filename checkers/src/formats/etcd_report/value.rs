@@ -46,7 +46,7 @@ fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Valu
     Ok(values)
 }
 
-/// Parses a stored value. Long values are recorded as a hash instead of text.
+/// Parses a stored value. etcd's reports contain only the hash of a long value, not its text.
 fn stored(json: &mut Json<'_>) -> Parsed<Value> {
     if json.cursor.peek() != Some(b'{') {
         return json.value();

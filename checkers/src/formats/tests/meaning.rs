@@ -300,7 +300,7 @@ fn etcd_reports_have_requests_and_watches() {
         "2 ok etcd/range  [2 false [[1 [\"a\" \"1\" 2]]]]",
     ];
     assert_eq!(summaries(ETCD_SAMPLE), events);
-    // The padding spans several chunks. A second client watches the same events.
+    // Repeat the watch, as if from a second client, after padding that spans several chunks.
     let watch = ETCD_SAMPLE.lines().last().unwrap_or_default();
     let twice = format!("{ETCD_SAMPLE}{}{watch}\n", " ".repeat(100_000));
     assert_eq!(summaries(&twice).len(), events.len() + 1);

@@ -84,7 +84,7 @@ fn name() -> impl Strategy<Value = Cow<'static, str>> {
     ]
 }
 
-/// Names of non-client processes. A name that ends in a digit could be mistaken for a client's.
+/// Names of non-client processes. Excludes names that end in a digit, which could denote a client.
 fn worker() -> impl Strategy<Value = Cow<'static, str>> {
     name().prop_filter("a client", |name| {
         !name.ends_with(|c: char| c.is_ascii_digit())

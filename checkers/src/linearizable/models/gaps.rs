@@ -47,7 +47,7 @@ impl Gaps {
     }
 }
 
-/// Builds a contradiction that blames `about`. Its message is `reason`, followed by `others`.
+/// Builds a contradiction that blames `about`. The message lists `others` after `reason`.
 pub(super) fn unexplained(about: u32, others: &[u32], reason: &str) -> Contradiction {
     let mut pieces = vec![Piece::text(reason)];
     for (i, other) in others.iter().enumerate() {

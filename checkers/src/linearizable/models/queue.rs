@@ -48,8 +48,8 @@ impl Discipline for Queue {
         Ok(empty(items))
     }
 
-    /// Gives the earliest unknown dequeue to the element with the earliest deadline, and so on (see
-    /// `must_leave`). Deadlines follow enqueue order, so this preserves FIFO order.
+    /// Pairs the dequeues whose result is unknown, earliest first, with the elements in order of
+    /// deadline (see `must_leave`). Deadlines follow enqueue order, so this preserves FIFO order.
     fn assign(items: &mut Items<'_>, unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         let mut waiting = must_leave(items);
         waiting.sort_unstable();
@@ -77,9 +77,9 @@ const NAMED_MAX: usize = 4;
 const TOO_FEW: &str =
     "it skipped older elements, and unanswered dequeues cannot account for all of them; see";
 
-/// Finds the elements that a dequeue with an unknown result must have removed. An element must be
-/// gone by its *deadline*: the first completion of a dequeue that returned a newer element. Returns
-/// `(deadline, item index, that dequeue)` for each.
+/// Finds the elements that must have been removed by a dequeue whose result is unknown. An element
+/// must be gone by its *deadline*: the first completion of a dequeue that returned a newer element.
+/// Returns `(deadline, item index, dequeue that sets the deadline)` for each element.
 fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
     // `first_end[i]` is the first dequeue to complete among `items[i..]`, which are in put order.
     let mut first_end = vec![(NEVER, 0); items.items.len() + 1];

@@ -8,8 +8,8 @@ use crate::linearizable::vocabulary::{Contradiction, Piece, UNEXPLAINED};
 
 type Ops<'a> = &'a [Interval<RegisterOp>];
 
-/// Phrases for [`Contradiction::fault`]. With these phrases, the first piece of `reason` is a short
-/// clause for the summary, and the remaining pieces are the proof.
+/// Phrases for [`Contradiction::fault`]. If a contradiction uses one of them, the first piece of
+/// its `reason` is a short clause for the summary, and the remaining pieces are the proof.
 pub(crate) const STALE: &str = "is stale";
 pub(crate) const UNWRITTEN: &str = "found a value that was never written";
 pub(crate) const REPLACED_TWICE: &str = "replaced a value a second time";

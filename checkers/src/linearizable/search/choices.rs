@@ -69,7 +69,7 @@ impl<M: Model> Search<'_, M> {
         if leads { 0 } else { 3 }
     }
 
-    /// Whether a pending operation, other than `op` or a blind write, is legal in state `after`.
+    /// Whether any pending operation is legal in state `after`. Ignores `op` and blind writes.
     fn is_acted_on(&self, op: u32, first_return: u32, after: &M::State) -> bool {
         let acts = |other: u32| {
             let call = &self.ops[other as usize].op;
@@ -125,8 +125,8 @@ impl<M: Model> Search<'_, M> {
         false
     }
 
-    /// Returns the next unused operation in `self.indefinite[supply]`, skipping `ahead` of them.
-    /// Returns `None` unless that operation starts before position `before`.
+    /// Skips `ahead` unused operations in `self.indefinite[supply]` and returns the next one,
+    /// provided that it starts before position `before`.
     fn available(&self, supply: usize, ahead: usize, before: u32) -> Option<u32> {
         let supply = &self.indefinite[supply];
         let op = *supply.ops.get(supply.used + ahead)?;

@@ -231,7 +231,7 @@ impl<'h> Arbitration<'h> {
         }
     }
 
-    /// Returns the sessions with a read that is stale or contributes to a cycle.
+    /// Returns the sessions in which some read is stale or contributes to a cycle.
     pub fn contradicted(self, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let parts = components(&self.order.build(), Kinds::MAX, meter)?;
         let readers = self.readers.iter();

@@ -112,8 +112,9 @@ pub fn overwritten_reads(
     Ok(found)
 }
 
-/// Finds reads that miss a write which an operation in their causal past had read, sorted by unit.
-/// Ignores writes that the reader's own session made or read: other guarantees cover those.
+/// Finds reads that miss a write although a causally earlier operation read that write. Ignores
+/// writes that the reader's own session made or read, because other guarantees cover those. Sorts
+/// the results by unit.
 pub fn forgotten_reads(
     history: &History,
     causality: &Causality,
@@ -214,7 +215,7 @@ where
     }
 }
 
-/// Orders the write that the read returned after each session's last visible write to the key.
+/// Requires each session's last visible write to the key to precede the source of the suspect read.
 fn conflicts(history: &History, suspect: &Suspect, constraints: &mut Vec<Constraint>) {
     if suspect.read.source == INIT {
         return;

@@ -220,7 +220,8 @@ impl Clocks {
         Ok(clocks)
     }
 
-    /// Advances `past` from the clock of the session's previous unit to the clock of `unit`.
+    /// Updates `past` to the clock of `unit`. On entry, `past` must hold the clock of the session's
+    /// previous unit.
     pub fn follow(&self, history: &History, unit: UnitId, past: &mut [u32]) {
         if self.row_of[unit as usize] != NO_ROW {
             past.copy_from_slice(self.past(unit));

@@ -86,7 +86,7 @@ fn decide(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     New,
-    /// On the stack while its predecessors are placed.
+    /// The unit is on the stack, waiting for its predecessors to be placed.
     Open,
     Placed,
 }

@@ -193,7 +193,8 @@ impl LatestWrites {
         }
     }
 
-    /// Makes visible the writes that `unit` read. If `unit` is in `session`, also those it made.
+    /// Marks the writes that `unit` read as visible. If `unit` belongs to `session`, also marks the
+    /// unit's own writes.
     #[inline]
     fn reveal(&mut self, history: &History, session: u32, unit: UnitId, rank: &[u32]) {
         if history.session_of(unit) == session {
@@ -209,8 +210,9 @@ impl LatestWrites {
     }
 }
 
-/// Calls `suspect` for every read that returns a write of lower `rank` than a visible write.
-/// Visible means written by the session or read in its causal past. Takes O(reads × sessions) time.
+/// Calls `suspect` for every read whose source has a lower `rank` than some visible write. A write
+/// is visible if the session made it, or if an operation in the session's causal past read it.
+/// Takes O(reads × sessions) time.
 pub fn sweep_reads(
     history: &History,
     clocks: &Clocks,

@@ -22,7 +22,7 @@ pub(super) struct Clocks {
     rows: Vec<u32>,
 }
 
-/// For each session, finds the last unit that added one of the elements that `read` returned.
+/// Finds the units that added the elements of `read`, and keeps the last one from each session.
 pub(super) fn latest(history: &History, read: &Read) -> Vec<u32> {
     let mut units: Vec<u32> = history
         .shown(read)

@@ -43,8 +43,8 @@ impl History {
         Ok(None)
     }
 
-    /// Finds another read that contains `add` and is no longer than `read`. Returns the writer of
-    /// an element that only `read` contains, followed by the other reader.
+    /// Finds another read that contains `add` and has at most as many elements as `read`. Returns
+    /// two units: the writer of an element that only `read` contains, and the other reader.
     fn apart(&self, read: &Read, add: AddId, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         let long = self.shown(read);
         for other in self
@@ -128,8 +128,8 @@ impl Judged for History {
         (!has_reads).then(|| "no read succeeded, so no element was observed".to_owned())
     }
 
-    /// The extra units that reproduce a violation: its causal path, or those that show the
-    /// conflict.
+    /// The extra units needed to reproduce a violation: either the units on its causal path, or the
+    /// units that show the conflict.
     fn between(&self, violation: &Violation, meter: &mut Meter) -> Result<Vec<u32>, Exhausted> {
         match violation {
             Violation::Missing { read, add, why } => match why {

@@ -30,7 +30,7 @@ type BySession = FxHashMap<u32, Vec<(u32, AddId)>>;
 struct Index {
     /// For each key, the adds of each session, in order.
     added: Vec<BySession>,
-    /// For each key, the adds that each session read, with the unit that first read them.
+    /// For each key, the adds that each session read, each paired with the first unit to read it.
     shown: Vec<BySession>,
 }
 

@@ -175,7 +175,7 @@ impl Oracle<'_> {
             .collect()
     }
 
-    /// Whether each read includes all the adds that the predicate `asks` requires, in that order.
+    /// Whether each read includes the required adds in the required order, as defined by `asks`.
     fn each_closed(&self, asks: &dyn Fn(usize, usize, usize) -> bool) -> bool {
         let adds: Vec<usize> = (0..self.shapes.len())
             .filter(|at| self.is_add(*at))
@@ -211,7 +211,7 @@ impl Oracle<'_> {
         })
     }
 
-    /// Whether every session sees each pair of list elements in one order only.
+    /// Whether all reads of a session agree on the order of any two list elements.
     fn keeps_its_order(&self) -> bool {
         let reads = self.reads();
         let place = |read: usize, add: usize| self.shown[read].iter().position(|a| *a == add);

@@ -34,6 +34,6 @@ pub(super) enum Why {
     ReadBefore,
     /// The element is in the reader's past.
     Known,
-    /// Another read includes the element, although that read is no longer than this one.
+    /// Another read includes the element, although it returned no more elements than this read.
     Shorter,
 }

@@ -223,7 +223,8 @@ fn correct_counters_are_never_flagged() {
     }
 }
 
-/// A sum hides which adds it includes, so the other two guarantees cannot be tested.
+/// A sum hides which adds it includes, so violations of monotonic writes and writes-follow-reads
+/// cannot be tested here.
 #[test]
 fn read_your_writes_and_monotonic_reads_violations_are_caught() {
     counters(

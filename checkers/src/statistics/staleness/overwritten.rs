@@ -43,7 +43,8 @@ pub(super) fn stale(writes: &[Write], reads: &[Read]) -> Vec<Option<Lag>> {
     reads.iter().map(lag).collect()
 }
 
-/// Maps each value to the position of its write's completion, or to `None` if it was written twice.
+/// Maps each value to the position at which its write completed. A value that was written twice
+/// maps to `None`.
 fn finished(writes: &[Write]) -> FxHashMap<ValueId, Option<u32>> {
     let mut finished = FxHashMap::default();
     for write in writes {

@@ -63,7 +63,8 @@ pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
     (title, summary)
 }
 
-/// Names a cycle. `kinds` must start with an `RW` edge if it has one, or else with any `WW` edge.
+/// Names a cycle. If the cycle has an `RW` edge, `kinds` must start with one. Otherwise it must
+/// start with a `WW` edge, if there is one.
 fn title(kinds: &[Kinds]) -> &'static str {
     let only = |kinds: &[Kinds], mask: Kinds| kinds.iter().all(|kind| kind & mask != 0);
     match kinds {

@@ -22,7 +22,8 @@ pub struct Demands {
 /// The first and last read of a key by one transaction.
 #[derive(Clone, Copy)]
 struct Reading {
-    /// The reading transaction. Entries are never cleared, so this identifies outdated ones.
+    /// The reading transaction. Entries are never cleared, so an entry is valid only if this is the
+    /// current transaction.
     unit: UnitId,
     first: u32,
     last: u32,

@@ -15,7 +15,8 @@ use super::windows::Windows;
 use crate::graph::Node;
 use crate::graph::topology::Choose;
 
-/// How many waiting events to wake per key, earliest deadline first. The rest rarely run next.
+/// How many waiting events to wake per key, earliest deadline first. An event with a later deadline
+/// is rarely the next to run.
 const WOKEN_MAX: usize = 8;
 
 #[derive(Debug)]

@@ -17,7 +17,8 @@ pub(crate) struct Replay<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
     /// Whether each key must be replayed again.
     is_stale: Vec<bool>,
-    /// For each access, the key's latest write before it. Set at the snapshot, updated at commit.
+    /// For each access, the latest earlier write to the same key. The entry is set at the
+    /// transaction's snapshot. If the access writes, the entry is updated at the commit.
     below: Vec<u32>,
     /// The current key's events, packed as `position << 32 | access`.
     events: Vec<u64>,

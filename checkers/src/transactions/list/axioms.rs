@@ -38,7 +38,7 @@ pub(super) const VIEW: View<List> = View {
     explain,
 };
 
-/// Replaces an element's writer once the element has been added to the version order.
+/// A marker stored in place of an element's writer once the element is in the version order.
 const PLACED: TxnId = TxnId::MAX - 1;
 
 /// Converts the committed transactions to the causal checker's form, with numeric keys and values.
@@ -78,7 +78,7 @@ fn units(evidence: &Evidence<List>) -> causal::History {
             completed: u64::from(txn),
             time: None,
         };
-        // Split the session where a transaction's start or end is unknown.
+        // If a transaction's start or end is unknown, split the session at that point.
         if !row.invoked {
             recorder.end_session(row.process);
         }

@@ -23,8 +23,8 @@ struct ListLengths {
 }
 
 impl List {
-    /// Reports the first transaction that saw a shorter list than an already completed transaction
-    /// had seen or written.
+    /// Reports the first transaction that saw too short a list: before it started, a completed
+    /// transaction had already seen or written a longer one.
     pub(super) fn check_real_time(
         &self,
         key: u32,

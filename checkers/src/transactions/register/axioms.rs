@@ -89,11 +89,12 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
     recorder.finish()
 }
 
-/// The value of each version, and the version of each micro-operation. Versions are numbered in
-/// history order, for memory locality.
+/// Returns two tables: one maps versions to values, and the other maps micro-operations to
+/// versions. Versions are numbered in history order, for memory locality.
 pub(super) fn versions_of(history: &History<Register>) -> (Vec<Code>, Vec<u32>) {
     let mut versions: Vec<(u32, Code)> = Vec::new();
-    // Most values belong to one key, so `first` maps by value alone. `others` handles the rest.
+    // Most values occur under only one key, so `first` looks up a version by its value alone. If a
+    // value occurs under further keys, those versions go into `others`.
     let mut first = CodeMap::default();
     let mut others: FxHashMap<(u32, Code), u32> = FxHashMap::default();
     let number = |mop: &Mop| {

@@ -3,12 +3,13 @@
 //! A transaction can run if its reads match the current versions. It must also wait for all other
 //! readers of the versions that it overwrites. Most transactions run as soon as they can. The
 //! exception is a blind write (a write without a prior read of the key) whose value is read later,
-//! because its place in the version order must be guessed. Such transactions wait until the
-//! simulation is stuck: the next transaction to complete has not run. The search then picks a
-//! waiting transaction, and backtracks if that leads to a dead end.
+//! because its place in the version order must be guessed. Transactions with such a write wait
+//! until the simulation is stuck, which means that it has reached the completion of a transaction
+//! that has not run. The search then picks a waiting transaction, and backtracks if that leads to a
+//! dead end.
 //!
 //! Finding an order proves strict serializability far more cheaply than building the dependency
-//! graph. The search gives up early, so failure is inconclusive.
+//! graph. The search may give up early, so failing to find an order proves nothing.
 
 mod store;
 
@@ -23,7 +24,8 @@ use store::{KeyVersions, NOBODY, Store};
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 
-/// The heuristics scan at most this many entries per list. A blocker is usually among the first.
+/// The heuristics scan at most this many entries per list. If a list contains a transaction that
+/// blocks progress, that transaction is usually near the start.
 const SCAN_MAX: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
@@ -32,7 +34,7 @@ struct Decision {
     ran: usize,
     begun: usize,
     ended: usize,
-    /// The offset of this point's untried transactions in `Run::candidates`.
+    /// The offset in `Run::candidates` of the transactions still to be tried at this point.
     candidates: usize,
 }
 
@@ -237,7 +239,7 @@ impl<'h> Run<'h> {
         readers.take(SCAN_MAX).copied().filter(waits)
     }
 
-    /// Raises the priority of `txn` and the transactions that block it, after a dead end at `txn`.
+    /// After a dead end at `txn`, raises the priority of `txn` and of the transactions blocking it.
     fn blame(&mut self, txn: TxnId) {
         self.missed[txn as usize] += 1;
         for at in self.store.touches.range(txn).take(SCAN_MAX) {

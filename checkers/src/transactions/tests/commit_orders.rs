@@ -20,7 +20,7 @@ struct Order {
     lists: HashMap<i64, Vec<(usize, Vec<i64>)>>,
     /// For each transaction in the order so far, the transactions that it saw.
     seen: HashMap<usize, Vec<usize>>,
-    /// Reads that miss their own transaction's appends. Each must still be a prefix of its list.
+    /// Results that lack the reader's own appends. Each must still be a prefix of the full list.
     shown: Vec<(i64, Vec<i64>)>,
 }
 
@@ -276,7 +276,7 @@ fn stale_reads_name_the_write_that_was_seen() {
     assert_eq!(atomic, [("fractured-reads", why.to_owned())]);
 }
 
-/// A read that ends with the transaction's own appends still depends on the earlier elements.
+/// If a read ends with the reader's own appends, the earlier elements still create dependencies.
 #[test]
 fn own_appends_follow_the_prefix_that_was_read() {
     let list = |items: &[i64]| crate::testing::recording::ints(items);

@@ -204,7 +204,7 @@ fn every_anomaly_of_counters_is_named() {
     }
 }
 
-/// The sum is within bounds, but no order produces it.
+/// The sum that was read is within bounds, but no order of the transactions produces it.
 #[test]
 fn an_unreachable_sum_is_refuted() {
     let recording = calls(&[

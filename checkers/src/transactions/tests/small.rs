@@ -105,7 +105,7 @@ fn registers_start_at_nil() {
     }
 }
 
-/// There are as many commits as processes, but process 0 made both, so session order still matters.
+/// Two processes, two commits. Session order still matters, because process 0 made both commits.
 #[test]
 fn a_failed_transaction_does_not_disable_session_order() {
     let mut recording = Recording::default();

@@ -305,7 +305,7 @@ fn matches_version_order_oracle(
             Validity::Valid => possible,
             Validity::Invalid => !possible,
             Validity::Unknown => {
-                // A G-single cycle may depend on the order of two unordered versions.
+                // An unknown version order can leave open whether a G-single cycle exists.
                 let is_open = claim == ConsistentView;
                 is_open
                     || report

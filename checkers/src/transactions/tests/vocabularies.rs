@@ -28,7 +28,7 @@ fn registers(recording: &Recording) -> Recording {
     registers
 }
 
-/// Whether every append directly follows the list that its transaction read.
+/// Whether every append directly extends the list that its transaction read.
 fn reads_reveal_order(recording: &Recording) -> bool {
     let all = txns(recording);
     let mut longest: HashMap<i64, Vec<i64>> = HashMap::new();

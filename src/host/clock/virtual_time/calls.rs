@@ -56,7 +56,7 @@ const ALWAYS_TRACED: [c_long; 5] = [
 /// A kernel constant that libc does not export.
 const SYS_FUTEX_WAIT: c_long = 455;
 
-/// These calls fail with ENOSYS, as on an older kernel, so programs fall back to those in `WAITS`.
+/// These calls fail with ENOSYS, as on an older kernel. Programs then use the calls in `WAITS`.
 const HIDDEN: [c_long; 4] = [
     libc::SYS_io_uring_setup,
     libc::SYS_io_setup,

@@ -27,8 +27,8 @@ const MONOTONIC_CLOCKS: u32 = 1 << libc::CLOCK_MONOTONIC
 
 /// How far one read moves the clock.
 const READ_NS: u64 = 1_000;
-/// How far reads can move the clock past the last `advance_to` at full speed. Further reads add
-/// only 1 ns each, so a program that polls the clock cannot outrun other programs' timers.
+/// Once reads have moved the clock this far past the last `advance_to`, each further read adds only
+/// 1 ns. A program that polls the clock therefore cannot outrun other programs' timers.
 const LEAD_NS_MAX: u64 = 1_000_000;
 
 /// All fields are in nanoseconds.

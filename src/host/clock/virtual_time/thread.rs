@@ -70,8 +70,8 @@ impl Thread {
         if self.is_held() {
             return State::Blocked;
         }
-        // Neither /proc file suffices alone. `stat` shows a thread as sleeping if it was preempted
-        // in a call such as wait4(2). Reading `syscall` waits until it leaves the run queue.
+        // We need both /proc files. `stat` shows a thread as sleeping if it was preempted in a call
+        // such as wait4(2), but reading `syscall` waits until the thread leaves the run queue.
         let mut start = [0; 40];
         let length = self.syscall.read_at(&mut start, 0).unwrap_or(0);
         if start[..length].starts_with(b"running") {
@@ -123,7 +123,8 @@ impl Thread {
                 call.time_out()
             } else {
                 self.restarting = Some(deadline);
-                // Interrupt again, because the kernel restarts a call only when it handles signals.
+                // The kernel restarts a call only while it processes the thread's signals.
+                // Interrupt the thread again to force that step.
                 self.tracee.interrupt()?;
                 libc::user_regs_struct {
                     rax: RESTART_UNLESS_HANDLED as u64,

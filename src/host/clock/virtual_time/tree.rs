@@ -21,10 +21,11 @@ const BUSY_CPU_MAX: Duration = Duration::from_millis(100);
 /// The corresponding limit in real time, for a tree that is blocked on a disk or keeps forking.
 const BUSY_REAL_MAX: Duration = Duration::from_secs(5);
 
-/// A yield is a sleep of a few microseconds, as Go's runtime makes when it hands work to another
-/// thread. After each input or timer, this many yields end at once, not in the next time step.
+/// A yield is a sleep of a few microseconds. Go's runtime yields when it hands work to another
+/// thread. After each input or timer, this many yields end without waiting for the next time step.
 const PROMPT_YIELDS: u32 = 2;
-/// Further yields suggest polling, so each is extended by this much more than the previous one.
+/// A program that keeps yielding is probably polling, so each further yield lasts this much longer
+/// than the previous one.
 const YIELD_DELAY_STEP: Duration = Duration::from_millis(3);
 const YIELD_DELAY_MAX: Duration = Duration::from_millis(10);
 
@@ -120,7 +121,8 @@ impl Tree {
         self.wake();
     }
 
-    /// Ends the earliest yield, unless [`PROMPT_YIELDS`] is used up. Returns whether it ended one.
+    /// Ends the earliest yield, unless the tree has already yielded [`PROMPT_YIELDS`] times.
+    /// Returns whether a yield was ended.
     pub fn end_prompt_yield(&mut self, counter: &Counter) -> bool {
         if self.yields >= PROMPT_YIELDS || self.is_paused {
             return false;
@@ -209,8 +211,8 @@ impl Tree {
         Ok(())
     }
 
-    /// Whether every thread is blocked. One thread can wake another during the scan, so the scan
-    /// counts only if the tree used no CPU time meanwhile.
+    /// Whether every thread is blocked. One thread can wake another while we scan them, so we trust
+    /// the scan only if the tree used no CPU time during it.
     pub fn is_idle(&mut self) -> bool {
         if self.woken.is_none() || self.is_paused {
             return true;
@@ -264,7 +266,7 @@ impl Drop for Tree {
             let _ = kill(process, Signal::SIGKILL);
         }
         for process in self.processes() {
-            // List the threads from /proc, because ptrace may not have reported the newest yet.
+            // List the threads from /proc, because ptrace may not have reported new threads yet.
             let threads = fs::read_dir(format!("/proc/{process}/task"))
                 .into_iter()
                 .flatten();

@@ -187,7 +187,8 @@ impl Changed {
             for (offset, sector) in offsets.zip(content.chunks(SECTOR_BYTES)) {
                 let end = offset + sector.len() as u64;
                 let kept = surviving.durable.min(end).saturating_sub(offset) as usize;
-                // Sectors are atomic: if the appended part survived, the overwritten part did too.
+                // A sector may contain both overwritten and appended data. Sector writes are
+                // atomic, so if the appended data survived, the overwrite survived too.
                 let has_more = kept < SECTOR_BYTES && length > surviving.durable;
                 let may_be_new = is_in_place && end <= now;
                 if kept == 0 || may_be_new && (surviving.is_new || has_more || rng.random()) {

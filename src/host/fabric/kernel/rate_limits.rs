@@ -96,7 +96,7 @@ impl RateLimits {
     }
 }
 
-/// The link's HTB class. Classes belong to the receiver's port, so the sender alone identifies one.
+/// The link's HTB class. Each receiver has its own classes, so the id depends only on the sender.
 pub(super) fn class(link: Link) -> u32 {
     netlink::class(link.from.0 as u16 + 1)
 }

@@ -121,8 +121,9 @@ impl Rules {
     }
 }
 
-/// Builds the match for packet loss. The match drops fixed-size runs of packets, and adjacent runs
-/// merge, so each run is shorter than `loss.burst`. Its length is rounded to a power of two.
+/// Builds the netfilter match for packet loss. It drops packets in blocks of a fixed size. Adjacent
+/// dropped blocks form one longer burst, so a block must be shorter than `loss.burst`. The block
+/// size is rounded to a power of two.
 fn chance(loss: Loss) -> Step<'static> {
     let share = loss.share.fraction();
     let row = f64::from(loss.burst) * (1.0 - share);

@@ -1,8 +1,8 @@
 //! A gate is the proxy listener for one link and destination port.
 //!
-//! We connect to the server before accepting the node's connection. If the server refuses, we can
-//! then refuse the node too. While the link is cut, the node's SYNs are dropped. A retransmitted
-//! SYN succeeds after the link heals.
+//! We connect to the server before accepting the client node's connection. If the server refuses
+//! our connection, we can then refuse the client's too. While the link is cut, the client's SYNs
+//! are dropped. A retransmitted SYN succeeds after the link heals.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

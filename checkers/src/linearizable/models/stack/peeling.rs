@@ -52,7 +52,8 @@ struct Stays {
     /// The start of each element's push, until the element becomes a candidate for the bottom.
     /// Stored as `NEVER - start`, so that the maximum is the earliest start.
     push_start: RangeMax,
-    /// The end of each candidate's pop. A candidate was pushed early enough to be at the bottom.
+    /// The end of each candidate's pop. A candidate is an element that was pushed early enough to
+    /// be at the bottom.
     pop_finish: RangeMax,
 }
 

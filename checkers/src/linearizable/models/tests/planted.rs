@@ -10,7 +10,7 @@ use crate::{OpType, Process};
 
 /// The number of events per history. A much longer history would repeat elements.
 const EVENTS: usize = 40;
-/// The search's step limit. Reaching it is acceptable if a direct method decides the history.
+/// The step limit of the search. The search may hit it only if a direct method gives the verdict.
 const STEPS_MAX: u64 = 5000;
 
 /// Generates valid histories and appends an impossible sequence of operations.

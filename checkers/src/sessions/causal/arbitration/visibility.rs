@@ -15,7 +15,7 @@ pub enum Visibility<'c> {
     Own,
     /// The session's own writes, the writes it has read, and earlier writes by the same writers.
     Sessions,
-    /// The session's own writes, and every write that some unit in the causal past has read.
+    /// The session's own writes, and every write that was read by a unit in the causal past.
     ReadBefore(&'c Clocks),
     /// All writes in the causal past.
     Past(&'c Clocks),

@@ -27,7 +27,8 @@ const NO_WRITER: Writer = Writer {
     is_shared: false,
 };
 
-/// The latest write to a key by `unit`. Slots are not cleared, so those of other units are stale.
+/// The latest write to a key by `unit`. Slots are never cleared, so a slot is valid only if `unit`
+/// is the unit being processed.
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     unit: u32,

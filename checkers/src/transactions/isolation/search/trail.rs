@@ -35,7 +35,8 @@ impl Search<'_, '_> {
             while let Some(found) = conflict {
                 meter.step(held.max(self.bytes()))?;
                 let level = self.level_of_all(&found.literals);
-                // Ignore the result: `found` is still a conflict at this level and is handled next.
+                // Ignore any conflict that `back_to` returns. `found` is still a conflict at this
+                // level, and the code below handles it.
                 self.back_to(level, meter)?;
                 if level == 0 {
                     return Ok(false);

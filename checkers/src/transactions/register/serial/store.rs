@@ -15,7 +15,7 @@ pub struct KeyVersions {
     pub left: u32,
 }
 
-/// The writer of an initial version.
+/// The placeholder in `Store::writers` for an initial version, which no transaction wrote.
 pub const NOBODY: TxnId = TxnId::MAX;
 
 pub struct Store {
