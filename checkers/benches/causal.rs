@@ -13,23 +13,12 @@ use faultbench_checkers::history::Span;
 use faultbench_checkers::sessions::agreement::Agreement;
 use faultbench_checkers::sessions::causal::history::{Access, Outcome, Recorder};
 use faultbench_checkers::sessions::{self, GUARANTEES};
+use faultbench_checkers::testing::synthetic::Random;
 use faultbench_checkers::transactions::isolation::{self, Level};
 
 const SESSIONS: u64 = 100;
 const KEYS: u64 = 10_000;
 const SEED: u64 = 17;
-
-/// xorshift64 (Marsaglia, 2003).
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % bound
-    }
-}
 
 /// Records a serial execution, assigning each transaction to a random session.
 fn record(units: u64, accesses: usize) -> Recorder {

@@ -10,6 +10,7 @@ use std::io::{BufRead, BufReader};
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::formats::{self, ReadOptions};
+use faultbench_checkers::testing::synthetic::Random;
 use faultbench_checkers::{Op, OpType, Process, Value};
 
 const ROUNDS: usize = 5;
@@ -134,18 +135,6 @@ fn cpu_time() -> Option<Duration> {
 /// Throughput in MB/s (10^6 bytes).
 fn rate(bytes: &[u8], time: Duration) -> f64 {
     bytes.len() as f64 / 1e6 / time.as_secs_f64()
-}
-
-/// Marsaglia's xorshift generator, written out here to avoid a dependency.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % bound
-    }
 }
 
 /// Generates `invoke`/`ok` pairs. `call` supplies each argument and result.

@@ -15,6 +15,7 @@ use faultbench_checkers::check::Params;
 use faultbench_checkers::check::budget::Budget;
 use faultbench_checkers::formats::{ReadOptions, open};
 use faultbench_checkers::registry::model_named;
+use faultbench_checkers::testing::synthetic::Random;
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -86,7 +87,7 @@ const MICRO_OPS_MAX: u64 = 6;
 /// Generates list-append transactions as Jepsen EDN. Each takes effect at its invocation.
 struct Lists {
     left: u64,
-    random: u64,
+    random: Random,
     index: u64,
     next_key: u64,
     /// For each active key: its ID, its number of appends so far, and its list as text.
@@ -101,7 +102,7 @@ impl Lists {
     fn new(left: u64) -> Lists {
         Lists {
             left,
-            random: SEED,
+            random: Random(SEED),
             index: 0,
             next_key: KEYS,
             keys: (0..KEYS).map(|key| (key, 0, String::new())).collect(),
@@ -111,20 +112,12 @@ impl Lists {
         }
     }
 
-    /// Marsaglia's xorshift.
-    fn below(&mut self, bound: u64) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        self.random % bound
-    }
-
     /// Writes at most one event. Returns false at the end of the history.
     fn event(&mut self) -> bool {
         if self.left == 0 && self.running.iter().all(Option::is_none) {
             return false;
         }
-        let process = self.below(PROCESSES) as usize;
+        let process = self.random.below(PROCESSES) as usize;
         let (kind, value) = match self.running[process].take() {
             Some(done) => ("ok", done),
             None if self.left == 0 => return true,
@@ -148,10 +141,10 @@ impl Lists {
     /// Generates a transaction and returns its invocation and completion values.
     fn transaction(&mut self) -> (String, String) {
         let (mut asked, mut done) = (String::new(), String::new());
-        for number in 0..=self.below(MICRO_OPS_MAX) {
+        for number in 0..=self.random.below(MICRO_OPS_MAX) {
             let blank = if number == 0 { "" } else { " " };
-            let at = self.below(KEYS) as usize;
-            let reads = self.below(2) == 0;
+            let at = self.random.below(KEYS) as usize;
+            let reads = self.random.below(2) == 0;
             let next_key = self.next_key;
             let (key, appends, list) = &mut self.keys[at];
             if reads {

@@ -11,8 +11,8 @@ pub use registers::RegisterLoad;
 
 use crate::{Op, OpType, Process, Value};
 
-/// SplitMix64 (Steele, Lea & Flood, 2014).
-struct Random(u64);
+/// A SplitMix64 generator (Steele, Lea & Flood, 2014), created from its seed.
+pub struct Random(pub u64);
 
 impl Random {
     fn next(&mut self) -> u64 {
@@ -23,7 +23,7 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    fn below(&mut self, bound: u64) -> u64 {
+    pub fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound.max(1)
     }
 
