@@ -4,8 +4,9 @@ use std::env;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
@@ -20,14 +21,14 @@ impl RunLog {
     /// Redirects further output to a new file.
     pub fn switch_to(&self, path: &Path) -> io::Result<()> {
         let file = File::create(path)?;
-        *self.0.lock().expect("no holder of this lock panics") = Some(file);
+        *self.0.lock() = Some(file);
         Ok(())
     }
 }
 
 impl Write for RunLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut *self.0.lock().expect("no holder of this lock panics") {
+        match &mut *self.0.lock() {
             Some(file) => file.write(bytes),
             None => Ok(bytes.len()),
         }

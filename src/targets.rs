@@ -40,11 +40,12 @@ use std::convert::Infallible;
 use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub use faultbench_checkers::history::json;
 use faultbench_workloads::{Call, Outcome};
+use parking_lot::Mutex;
 
 use crate::names;
 use crate::node::NodeId;
@@ -164,7 +165,7 @@ impl TargetKind {
     /// Parses the description. The result is cached, because a gate loads it for every case.
     fn describe(&self) -> Result<Description, String> {
         static READ: Mutex<BTreeMap<&str, Description>> = Mutex::new(BTreeMap::new());
-        let mut read = READ.lock().expect("no holder of this lock panics");
+        let mut read = READ.lock();
         if let Some(description) = read.get(self.name) {
             return Ok(description.clone());
         }

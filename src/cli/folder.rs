@@ -1,8 +1,9 @@
 //! Checks many histories at once.
 
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
 
 use super::input::open;
 use crate::analysis::{Analysis, AnalysisError, Request, analyse};
@@ -21,14 +22,12 @@ pub fn judge_all(histories: &[PathBuf], mut request: Request) -> Exit {
                 while let Some(history) = histories.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let row = row(history, &request);
                     outln!("{}", folder::line(&row));
-                    rows.lock()
-                        .expect("no holder of this lock panics")
-                        .push(row);
+                    rows.lock().push(row);
                 }
             });
         }
     });
-    let rows = rows.into_inner().expect("no holder of this lock panics");
+    let rows = rows.into_inner();
     out!("{}", folder::table(&rows));
     let exits = rows.iter().map(|row| row.exit);
     exits.fold(Exit::Valid, Exit::worse)

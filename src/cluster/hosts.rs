@@ -18,11 +18,12 @@ mod testbed;
 
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use faultbench_workloads::Workload;
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::network::CLIENT_LOG;
 use super::nodes::Nodes;
@@ -147,7 +148,7 @@ impl Hosts {
 
 /// Takes a lock without stalling the clients, even if the lock's holder is waiting for a host.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    tokio::task::block_in_place(|| mutex.lock().expect("no holder of this lock panics"))
+    tokio::task::block_in_place(|| mutex.lock())
 }
 
 impl Nodes for Hosts {

@@ -3,9 +3,10 @@
 use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
@@ -62,7 +63,7 @@ impl Member {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no holder of this lock panics")
+        self.state.lock()
     }
 
     /// Sends SIGTERM, then SIGKILL if the node has not exited after `within`. Releases the mutex

@@ -1,9 +1,10 @@
 //! Faults that a target file defines with commands. A fault counts as observed only if the output
 //! of its `evidence` command changes.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::evidence::{Evidence, Injection};
@@ -22,7 +23,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 pub(super) fn family(name: &str) -> &'static Family {
     const MODES: &[Mode] = &[Mode::unnamed(Strength::Commands)];
     static FAMILIES: Mutex<Vec<&Family>> = Mutex::new(Vec::new());
-    let mut families = FAMILIES.lock().expect("no holder of this lock panics");
+    let mut families = FAMILIES.lock();
     if let Some(family) = families.iter().find(|family| family.name == name) {
         return family;
     }

@@ -39,11 +39,12 @@ mod watch;
 #[cfg(not(target_arch = "x86_64"))]
 mod elsewhere;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use nix::sys::time::TimeValLike;
 use nix::time::{ClockId, clock_gettime};
+use parking_lot::Mutex;
 
 #[cfg(not(target_arch = "x86_64"))]
 use elsewhere::Image;
@@ -121,13 +122,13 @@ impl Clock {
 
     /// How far the clock is currently ahead of the host's.
     pub fn offset_ns(&self) -> i64 {
-        let line = self.line.lock().unwrap_or_else(PoisonError::into_inner);
+        let line = self.line.lock();
         let host_ns = host_ns();
         line.at(host_ns) - host_ns
     }
 
     fn change(&self, to: impl FnOnce(i64, &Line) -> Line) {
-        let mut line = self.line.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut line = self.line.lock();
         *line = to(host_ns(), &line);
         self.page.write(&line);
     }

@@ -13,10 +13,11 @@ mod unsynced;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use fuser::{BackgroundSession, Config, MountOption, Session, SessionACL};
 use nix::unistd::syncfs;
+use parking_lot::{Mutex, MutexGuard};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
@@ -98,7 +99,7 @@ impl Disk {
     }
 
     fn session(&self) -> MutexGuard<'_, Option<BackgroundSession>> {
-        self.session.lock().expect("no holder of this lock panics")
+        self.session.lock()
     }
 
     /// Call this before starting the node, because an unmounted disk looks like an empty directory.
@@ -109,7 +110,7 @@ impl Disk {
     /// Makes the disk's entire contents durable.
     pub fn sync_all(&self) -> io::Result<()> {
         syncfs(&File::open(&self.mountpoint)?)?;
-        let mut unsynced = self.unsynced.lock().expect("no holder of this lock panics");
+        let mut unsynced = self.unsynced.lock();
         unsynced.all_synced();
         Ok(())
     }
@@ -127,7 +128,7 @@ impl Disk {
             self.attach()?;
             return Err(error);
         }
-        let mut unsynced = self.unsynced.lock().expect("no holder of this lock panics");
+        let mut unsynced = self.unsynced.lock();
         let mut tear = tear.map(ChaCha8Rng::seed_from_u64);
         let forgotten = unsynced.forget(tear.as_mut())?;
         drop(unsynced);

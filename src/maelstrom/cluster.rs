@@ -4,9 +4,9 @@
 //! below waits only if all nodes are idle. Otherwise, the loop advances the clock at the pace of
 //! real time.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, timeout_at};
 
@@ -56,16 +56,12 @@ impl Cluster {
     /// Locks the router, and schedules a round to act on any changes.
     pub fn router(&self) -> MutexGuard<'_, Router> {
         self.changed.notify_one();
-        self.lock()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Router> {
-        self.router.lock().unwrap_or_else(PoisonError::into_inner)
+        self.router.lock()
     }
 
     /// Waits until every node has answered its setup requests.
     pub async fn until_ready(&self) {
-        while !self.lock().nodes.iter().all(Node::is_ready) {
+        while !self.router.lock().nodes.iter().all(Node::is_ready) {
             tokio::time::sleep(TICK).await;
         }
     }
@@ -90,7 +86,7 @@ impl Cluster {
 
     /// Delivers due messages, lets the nodes run, and collects their output.
     fn round(&self, pace: &mut Pace) -> Result<Next, Abort> {
-        let router = &mut *self.lock();
+        let router = &mut *self.router.lock();
         router.abort.clone().map_or(Ok(()), Err)?;
         let (now, begun) = (self.start.elapsed(), std::time::Instant::now());
         if let Some(time) = &mut router.time {

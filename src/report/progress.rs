@@ -1,11 +1,11 @@
 //! Progress of a run on standard error: a bar on a terminal, plain lines elsewhere.
 
 use std::io::IsTerminal;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use faultbench_checkers::history::events::Phase;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use parking_lot::Mutex;
 
 use crate::runner::{LoadSoFar, Progress};
 
@@ -87,7 +87,7 @@ impl Progress for Plain {
     }
 
     fn load(&self, load: LoadSoFar) {
-        let mut shown = self.shown.lock().expect("no holder of this lock panics");
+        let mut shown = self.shown.lock();
         if load.elapsed >= *shown + PLAIN_EVERY {
             *shown = load.elapsed;
             errln!("  {}", figures(load));

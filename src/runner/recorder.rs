@@ -8,13 +8,14 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::{Call, Failure, Outcome};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::node::NodeId;
@@ -153,11 +154,7 @@ impl Recorder {
     fn stop_writer(&self) {
         self.shared.lock().closing = true;
         self.shared.closed.notify_one();
-        let writer = self
-            .writer
-            .lock()
-            .expect("no holder of this lock panics")
-            .take();
+        let writer = self.writer.lock().take();
         if let Some(writer) = writer {
             writer.join().expect("the recorder's writer does not panic");
         }
@@ -172,7 +169,7 @@ impl Drop for Recorder {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, PendingLines> {
-        self.pending.lock().expect("no holder of this lock panics")
+        self.pending.lock()
     }
 
     fn write_until_closed(&self, mut file: File) {
@@ -180,11 +177,7 @@ impl Shared {
         loop {
             let mut lines = self.lock();
             if !lines.closing {
-                lines = self
-                    .closed
-                    .wait_timeout(lines, FLUSH_EVERY)
-                    .expect("no holder of this lock panics")
-                    .0;
+                self.closed.wait_for(&mut lines, FLUSH_EVERY);
             }
             let closing = lines.closing;
             std::mem::swap(&mut lines.bytes, &mut batch);

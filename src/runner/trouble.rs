@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use faultbench_workloads::Call;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use tokio::time::Instant;
@@ -50,7 +50,7 @@ impl ClientTrouble {
 
     /// Records that a client exited without responding.
     pub fn ended(&self, call: &Call, node: NodeId) {
-        let mut ended = lock(&self.ended);
+        let mut ended = self.ended.lock();
         let (times, last) = ended.entry(call.f()).or_insert((0, node));
         *times += 1;
         *last = node;
@@ -68,7 +68,7 @@ impl ClientTrouble {
     /// Whether a failing client of this node may be compared with a new client now. Allows at most
     /// one comparison per node per `every`.
     pub fn may_compare(&self, node: NodeId, every: Duration) -> bool {
-        let mut compared = lock(&self.compared);
+        let mut compared = self.compared.lock();
         let is_due = compared
             .get(&node)
             .is_none_or(|last| last.elapsed() >= every);
@@ -80,20 +80,20 @@ impl ClientTrouble {
 
     /// Allows the node's next comparison to happen immediately.
     pub fn compare_at_once(&self, node: NodeId) {
-        lock(&self.compared).remove(&node);
+        self.compared.lock().remove(&node);
     }
 
     /// Records a client that kept failing although a new client succeeded.
     pub fn stuck(&self, node: NodeId) {
-        *lock(&self.stuck).entry(node).or_default() += 1;
+        *self.stuck.lock().entry(node).or_default() += 1;
     }
 
     pub fn all_stuck(&self) -> Vec<(NodeId, u64)> {
-        lock(&self.stuck).clone().into_iter().collect()
+        self.stuck.lock().clone().into_iter().collect()
     }
 
     pub fn all_ended(&self, system: &dyn System) -> Vec<Ended> {
-        let ended = lock(&self.ended);
+        let ended = self.ended.lock();
         let of = |(f, (times, node)): (&&'static str, &(u64, NodeId))| Ended {
             f,
             times: *times,
@@ -101,8 +101,4 @@ impl ClientTrouble {
         };
         ended.iter().map(of).collect()
     }
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

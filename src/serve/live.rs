@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 use faultbench_checkers::formats::{Format, ReadOptions};
 use faultbench_checkers::history::Pairing;
+use parking_lot::Mutex;
 
 use crate::names::counted;
 use crate::report::html::survey::Survey;
@@ -34,7 +34,7 @@ impl Live {
     pub fn page(&self, run: &Path) -> io::Result<String> {
         let dir = RunDir::open(run);
         let survey = {
-            let mut runs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut runs = self.0.lock();
             if runs.len() >= RUNS_MAX && !runs.contains_key(run) {
                 runs.clear();
             }

@@ -6,10 +6,10 @@
 
 use std::io;
 use std::sync::atomic::Ordering;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use faultbench_stores::simulation::{self, Boxed, End};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -100,10 +100,6 @@ impl Wires {
         })
     }
 
-    fn links(&self) -> MutexGuard<'_, Links> {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn index(&self, link: Link) -> usize {
         link.from.0 * self.nodes + link.to.0
     }
@@ -111,23 +107,23 @@ impl Wires {
     /// Applies conditions to links. Fails if a condition cannot be simulated.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         check(conditions)?;
-        let imposed = self.links().conditions.impose(links, conditions);
+        let imposed = self.links.lock().conditions.impose(links, conditions);
         self.changed.notify_waiters();
         Ok(imposed)
     }
 
     pub fn lift(&self, imposed: Imposed) {
-        self.links().conditions.lift(imposed);
+        self.links.lock().conditions.lift(imposed);
         self.changed.notify_waiters();
     }
 
     pub fn lift_all(&self) {
-        self.links().conditions.lift_all();
+        self.links.lock().conditions.lift_all();
         self.changed.notify_waiters();
     }
 
     pub fn is_cut(&self, link: Link) -> bool {
-        self.links().conditions.of(link).cut
+        self.links.lock().conditions.of(link).cut
     }
 
     pub fn counters(&self, link: Link) -> LinkCounters {
@@ -142,7 +138,7 @@ impl Wires {
     fn judge(&self, link: Link, bytes: usize) -> Delivery {
         let index = self.index(link);
         let live = &self.counters[index];
-        let mut links = self.links();
+        let mut links = self.links.lock();
         let Links {
             conditions,
             chances,

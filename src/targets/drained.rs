@@ -1,11 +1,12 @@
 //! Helpers for dequeue and drain operations.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
 use faultbench_workloads::ints;
+use parking_lot::Mutex;
 
 /// Shorter than the operation timeout, so that a slow dequeue can be recorded as failed. Such a
 /// dequeue has no effect, because unacknowledged messages return to the queue.
@@ -24,15 +25,11 @@ pub struct Drained(Arc<Mutex<BTreeSet<i64>>>);
 
 impl Drained {
     pub fn add(&self, elements: impl IntoIterator<Item = i64>) {
-        self.lock().extend(elements);
+        self.0.lock().extend(elements);
     }
 
     pub fn take_all(&self) -> Value {
-        let all = std::mem::take(&mut *self.lock());
+        let all = std::mem::take(&mut *self.0.lock());
         ints(&all.into_iter().collect::<Vec<_>>())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<i64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,8 +1,8 @@
 //! Determines the leader from the status that each node reports.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::node::{NodeId, names};
@@ -42,7 +42,7 @@ pub struct MemberNames(Mutex<HashMap<String, NodeId>>);
 impl MemberNames {
     /// Records that `node` is called `own_name`, then looks up the node called `leader`.
     pub fn resolve(&self, node: NodeId, own_name: &str, leader: Option<&str>) -> Option<NodeId> {
-        let mut names = self.0.lock().ok()?;
+        let mut names = self.0.lock();
         names.insert(own_name.to_owned(), node);
         names.get(leader?).copied()
     }

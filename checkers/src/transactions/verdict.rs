@@ -203,7 +203,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
 }
 
 /// For each anomaly, lists the shortest cycle first, since it is easiest to follow. A `ww` edge
-/// counts twice, because it cannot be seen in the store's answers.
+/// counts as two steps, because users cannot see it in the store's answers.
 fn easiest_first(all: &[Witness]) -> Vec<&Witness> {
     let mut witnesses = Vec::from_iter(all);
     sort_by_number(&mut witnesses, |witness| {

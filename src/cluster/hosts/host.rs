@@ -1,9 +1,9 @@
 //! Runs commands on one host. Every command and its answer go to the run's log.
 
 use std::fmt;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
 use super::lock;

@@ -12,11 +12,12 @@ use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use fuser::{FileAttr, FileHandle, INodeNo, Owner};
 use nix::fcntl::{AT_FDCWD, AtFlags};
 use nix::unistd::{Gid, Uid, fchownat};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::health::{FileOp, Health};
 use super::names::Names;
@@ -48,11 +49,11 @@ impl Files {
     }
 
     fn names(&self) -> MutexGuard<'_, Names> {
-        self.names.lock().expect("no holder of this lock panics")
+        self.names.lock()
     }
 
     fn unsynced(&self) -> MutexGuard<'_, Unsynced> {
-        self.unsynced.lock().expect("no holder of this lock panics")
+        self.unsynced.lock()
     }
 
     fn path(&self, ino: INodeNo) -> io::Result<PathBuf> {
@@ -85,7 +86,7 @@ impl Files {
     }
 
     fn keep_open(&self, file: File) -> FileHandle {
-        let mut open = self.open.lock().expect("no holder of this lock panics");
+        let mut open = self.open.lock();
         open.opened += 1;
         let handle = open.opened;
         open.files.insert(handle, Arc::new(file));
@@ -93,14 +94,14 @@ impl Files {
     }
 
     fn close(&self, handle: FileHandle) -> io::Result<()> {
-        let mut open = self.open.lock().expect("no holder of this lock panics");
+        let mut open = self.open.lock();
         let file = open.files.remove(&handle.0);
         drop(open);
         file.map_or(Ok(()), |file| self.unsynced().closed(&file))
     }
 
     fn file(&self, handle: FileHandle) -> io::Result<Arc<File>> {
-        let open = self.open.lock().expect("no holder of this lock panics");
+        let open = self.open.lock();
         let file = open.files.get(&handle.0).cloned();
         file.ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
     }
@@ -110,7 +111,7 @@ impl Files {
         if let Ok(path) = self.path(ino) {
             return attributes(&fs::symlink_metadata(path)?);
         }
-        let open = self.open.lock().expect("no holder of this lock panics");
+        let open = self.open.lock();
         let mut metadata = open.files.values().filter_map(|file| file.metadata().ok());
         let found = metadata.find(|metadata| metadata.ino() == ino.0);
         attributes(&found.ok_or(io::ErrorKind::NotFound)?)

@@ -2,7 +2,8 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard};
+
+use parking_lot::Mutex;
 
 use crate::trouble::DiskFault;
 
@@ -25,11 +26,11 @@ pub enum FileOp {
 
 impl Health {
     pub fn set(&self, trouble: Option<DiskFault>) {
-        *self.now() = trouble;
+        *self.trouble.lock() = trouble;
     }
 
     pub fn is_good(&self) -> bool {
-        self.now().is_none()
+        self.trouble.lock().is_none()
     }
 
     /// The number of file operations affected by faults so far.
@@ -37,14 +38,10 @@ impl Health {
         self.met.load(Ordering::Relaxed)
     }
 
-    fn now(&self) -> MutexGuard<'_, Option<DiskFault>> {
-        self.trouble.lock().expect("no holder of this lock panics")
-    }
-
     /// Applies the active fault before an operation. Returns the injected error, or `Ok(false)` if
     /// the operation should silently do nothing.
     pub fn pass(&self, ask: FileOp) -> io::Result<bool> {
-        let trouble = *self.now();
+        let trouble = *self.trouble.lock();
         let Some(trouble) = trouble else {
             return Ok(true);
         };

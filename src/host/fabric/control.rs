@@ -1,9 +1,9 @@
 //! Passes updates to the forwarding thread without blocking it.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::capture::Capture;
 use crate::host::refused::Refused;
@@ -40,7 +40,7 @@ impl Control {
     }
 
     pub(super) fn impositions(&self) -> MutexGuard<'_, ActiveConditions> {
-        lock(&self.impositions)
+        self.impositions.lock()
     }
 
     /// Changes all links atomically. Once this call returns, the change applies to all new packets.
@@ -51,12 +51,12 @@ impl Control {
     }
 
     pub(super) fn start_capture(&self, capture: Capture) {
-        *lock(&self.capture) = Some(capture);
+        *self.capture.lock() = Some(capture);
         self.notify();
     }
 
     pub(super) fn take_capture(&self) -> Option<Capture> {
-        lock(&self.capture).take()
+        self.capture.lock().take()
     }
 
     pub(super) fn stop(&self) {
@@ -73,9 +73,4 @@ impl Control {
         // The write fails only if the counter is full, in which case the thread wakes anyway.
         let _ = self.wake.write(1);
     }
-}
-
-/// Ignores poisoning, because the guarded data is never left inconsistent.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,9 +8,9 @@
 mod rate_limits;
 mod rules;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use super::control::{Control, lock};
+use super::control::Control;
 use super::link::{Links, port_address};
 use super::netlink::{self, Batch};
 use super::netns::Namespace;
@@ -20,6 +20,7 @@ use crate::link::Link;
 use crate::link::conditions::Conditions;
 use crate::link::counters::LinkCounters;
 use crate::link::impositions::ActiveConditions;
+use parking_lot::Mutex;
 use rate_limits::RateLimits;
 use rules::Rules;
 
@@ -71,7 +72,7 @@ impl Kernel {
 
     pub(super) fn apply(&self) -> Result<(), Refused> {
         // Lock before reading the conditions, so that an older update cannot overwrite a newer one.
-        let mut router = lock(&self.router);
+        let mut router = self.router.lock();
         let impositions = self.control.impositions();
         self.update_offloads(&mut router.offload_disabled, &impositions)?;
         router.rules.install(&impositions)?;
@@ -107,7 +108,7 @@ impl Kernel {
 
     /// The link's counters, which advance only while the link has conditions.
     pub(super) fn counters(&self, link: Link) -> LinkCounters {
-        let router = lock(&self.router);
+        let router = self.router.lock();
         let counted = router.rules.counted(link).and_then(|counted| {
             let passed = router.rate_limits.passed(link)?;
             Ok(LinkCounters {

@@ -15,10 +15,11 @@ mod lane;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
@@ -26,7 +27,7 @@ use tokio::sync::watch;
 pub use diversion::Diversion;
 pub(in crate::host) use diversion::Diverted;
 
-use super::control::{Control, lock};
+use super::control::Control;
 use super::link::{Links, Port};
 use super::{DISCARD_PORT, HUB_OCTET};
 use crate::host::refused::Refused;
@@ -175,7 +176,7 @@ impl Network {
     }
 
     fn gate(self: &Arc<Network>, id: GateId) -> io::Result<Arc<ProxyListener>> {
-        let mut gates = lock(&self.gates);
+        let mut gates = self.gates.lock();
         if let Some(gate) = gates.get(&id) {
             return Ok(Arc::clone(gate));
         }
@@ -204,7 +205,7 @@ impl Network {
 
     /// Applies changed conditions to all gates and proxied connections.
     pub(super) fn apply(&self) -> io::Result<()> {
-        let gates = lock(&self.gates);
+        let gates = self.gates.lock();
         let applied = gates.values().map(|gate| gate.apply(self));
         // Update every gate, even if one fails.
         let applied: Vec<io::Result<()>> = applied.collect();
@@ -213,7 +214,7 @@ impl Network {
     }
 
     pub(super) fn count(&self) {
-        let gates = lock(&self.gates);
+        let gates = self.gates.lock();
         gates.values().for_each(|gate| gate.count(self));
     }
 

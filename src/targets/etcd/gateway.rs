@@ -65,7 +65,7 @@ impl Gateway {
         let Some(login) = &access.login else {
             return self.post(path, request).await;
         };
-        let tokens = || login.tokens.lock().expect("no holder of this lock panics");
+        let tokens = || login.tokens.lock();
         self.http.authorization = tokens().get(&self.server).cloned();
         if self.http.authorization.is_none() {
             let credentials = json!({ "name": login.user, "password": login.password });

@@ -9,12 +9,12 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use libc::{SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF, sock_filter};
 use nix::errno::Errno;
+use parking_lot::Mutex;
 
-use super::super::control::lock;
 use super::Network;
 use crate::host::bpf::{end, jump, load};
 use crate::host::listener::{self, Call, Installer, Listener};
@@ -84,11 +84,11 @@ impl Diversion {
             return Ok(());
         }
         let socket = fs::read_link(format!("/proc/{}/fd/{fd}", call.thread))?;
-        let is_new = !lock(&self.led).contains(&socket);
+        let is_new = !self.led.lock().contains(&socket);
         let to = address.value();
         let led = self.network.redirect(self.node, to, is_new)?;
         if led != to {
-            lock(&self.led).insert(socket);
+            self.led.lock().insert(socket);
             address.set(led);
             memory.write_all_at(&address.bytes[..address.length], place)?;
         }

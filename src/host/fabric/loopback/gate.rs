@@ -9,8 +9,8 @@ use std::future::poll_fn;
 use std::io;
 use std::net::{self, Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsFd, AsRawFd};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -20,9 +20,9 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{
     AddressFamily, Backlog, SockFlag, SockType, SockaddrIn, bind, connect, listen, socket,
 };
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::super::control::lock;
 use super::super::link::Port;
 use super::{Blocked, DISCARD_PORT, NET_PORT, Network, lane};
 use crate::link::Link;
@@ -92,7 +92,7 @@ impl ProxyListener {
     /// Closes or opens the gate according to the link's conditions in both directions.
     pub(super) fn apply(&self, network: &Network) -> io::Result<()> {
         self.count(network);
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let listener = &self.listener;
         match (network.blocked(self.id.link), &mut state.shut) {
             (Some(by), Some(shut)) => shut.by = by,
@@ -112,7 +112,7 @@ impl ProxyListener {
 
     /// Adds newly dropped packets to the link's counters.
     pub(super) fn count(&self, network: &Network) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let Ok(dropped) = dropped(&self.listener) else {
             return;
         };
@@ -128,7 +128,7 @@ impl ProxyListener {
     /// Connects to the server ahead of an incoming connection. Fails if the server refuses.
     pub(super) fn expect(&self, network: &Network) -> io::Result<()> {
         let server = self.reach(network)?;
-        lock(&self.expecting).push_back(server);
+        self.expecting.lock().push_back(server);
         Ok(())
     }
 
@@ -137,7 +137,7 @@ impl ProxyListener {
         let filler = network.address(Port::Hub);
         loop {
             // While the gate is closed, accept nothing, so that the backlog stays full.
-            let accept = poll_fn(|context| match lock(&self.state).shut {
+            let accept = poll_fn(|context| match self.state.lock().shut {
                 Some(_) => Poll::Pending,
                 None => self.listener.poll_accept(context),
             });
@@ -168,7 +168,7 @@ impl ProxyListener {
 
     /// Takes the oldest connection opened by `expect` that the server has not closed.
     fn expected(&self) -> Option<net::TcpStream> {
-        let mut expecting = lock(&self.expecting);
+        let mut expecting = self.expecting.lock();
         loop {
             let server = expecting.pop_front()?;
             match server.peek(&mut [0]) {
