@@ -9,8 +9,8 @@ use super::style::DIM;
 use crate::results::Results;
 use crate::runner::faults::FaultRecord;
 
-/// The maximum number of faults to list unless `-v` is given. Faults with no observed effect are
-/// picked first. The remaining places go to the faults with the longest outages.
+/// The maximum number of faults to list unless `-v` is given. The first places go to faults during the
+/// finding's wrong answer, then to faults with no observed effect, then to the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
 /// One line on availability and latency, followed by staleness statistics.
@@ -54,7 +54,10 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
 pub fn faults(results: &Results, all: bool) -> Vec<(String, String)> {
     let mut shown: Vec<&FaultRecord> = results.faults.iter().collect();
     if !all && shown.len() > FAULTS_SHOWN {
-        shown.sort_by_key(|fault| Reverse((!fault.observed(), outage_ns(results, fault))));
+        shown.sort_by_key(|fault| {
+            let in_finding = overlaps_wrong_answer(results, fault);
+            Reverse((in_finding, !fault.observed(), outage_ns(results, fault)))
+        });
         shown.truncate(FAULTS_SHOWN);
         shown.sort_by_key(|fault| fault.id);
     }
@@ -65,7 +68,7 @@ pub fn faults(results: &Results, all: bool) -> Vec<(String, String)> {
     let mut lines: Vec<(String, String)> = shown.iter().map(line).collect();
     let more = results.faults.len() - shown.len();
     if more > 0 {
-        let text = format!("… and {more} more faults with shorter outages; -v shows all");
+        let text = format!("… and {more} more faults; -v shows all");
         lines.push((String::new(), text));
     }
     lines
@@ -93,6 +96,12 @@ fn line(results: &Results, fault: &FaultRecord, all: bool) -> String {
         text += &format!("  {DIM}{}{DIM:#}", fault.evidence.reason());
     }
     text
+}
+
+fn overlaps_wrong_answer(results: &Results, fault: &FaultRecord) -> bool {
+    let first = results.explanations.iter().take(1);
+    let mut calls = first.flat_map(|finding| &finding.operations);
+    calls.any(|op| op.wrong && fault.begin_ns <= op.end_ns && op.begin_ns <= fault.end_ns)
 }
 
 fn outage_ns(results: &Results, fault: &FaultRecord) -> u64 {

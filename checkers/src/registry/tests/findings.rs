@@ -89,8 +89,8 @@ const CASES: &[Case] = &[
             (3, "txn", r#"[["r",7,null], ["r",8,2]]"#),
         ],
         title: "Long fork",
-        summary: "T3 and T4 disagree on which of two commits came first. T3 saw T1 but did not see \
-                  T2 yet, while T4 saw T2 but did not see T1 yet",
+        summary: "two readers disagree on which of the writers T1 and T2 committed first: reader \
+                  T3 saw T1 but did not see T2, while reader T4 saw T2 but did not see T1",
         wrong: &[5, 7],
     },
     Case {
@@ -104,8 +104,8 @@ const CASES: &[Case] = &[
             (4, "txn", r#"[["r",8,[2,3]]]"#),
         ],
         title: "Long fork",
-        summary: "T3 and T4 disagree on which of two commits came first. T3 saw T1 but did not see \
-                  T2 yet, while T4 wrote after T2 but did not see T1 yet",
+        summary: "two readers disagree on which of the writers T1 and T2 committed first: reader \
+                  T3 saw T1 but did not see T2, while reader T4 wrote after T2 but did not see T1",
         wrong: &[5, 7],
     },
     Case {

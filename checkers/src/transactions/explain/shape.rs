@@ -35,12 +35,13 @@ pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
             let view = |seen: &Explained, missed: &Explained| {
                 let (reader, first, second) = (&seen.to, &seen.from, &missed.to);
                 let verb = if seen.step.kind == WR { "saw" } else { "wrote after" };
-                format!("{reader} {verb} {first} but did not see {second} yet")
+                format!("reader {reader} {verb} {first} but did not see {second}")
             };
             format!(
-                "{} and {} disagree on which of two commits came first. {}, while {}",
-                edges[0].from,
-                edges[2].from,
+                "two readers disagree on which of the writers {} and {} committed first: {}, while \
+                 {}",
+                edges[3].from,
+                edges[1].from,
                 view(edges[3], edges[0]),
                 view(edges[1], edges[2])
             )
