@@ -66,7 +66,7 @@ impl Request {
         Ok(Request {
             asked: Asked {
                 model,
-                // Do not detect the unit: in virtual time, very fast calls can suggest a wrong one.
+                // Set the time unit: in virtual time, very fast calls can mislead unit detection.
                 time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },

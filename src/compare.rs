@@ -203,7 +203,8 @@ impl Service<'_> {
         }
     }
 
-    /// Records an invocation. Returns the time from which the call's weight is measured.
+    /// Records an invocation. Returns the start of the interval that the call represents in the
+    /// availability figures.
     fn begin(&mut self, op: &Op, process: i64) -> i64 {
         let time = op.time.unwrap_or_default();
         self.clients.begin(process, time, node_index(op))

@@ -16,7 +16,7 @@ use crate::analysis::Analysis;
 use crate::glossary;
 use crate::runner::faults::FaultRecord;
 
-/// Per finding, we look up at most this many cited events, plus this many wrong answers.
+/// The maximum number of cited events to look up per finding. Wrong answers get the same limit.
 const EVENTS_MAX: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,7 +130,8 @@ impl Explanation {
     }
 }
 
-/// Copies the operations, replacing each one's node with the node that its answer is about, if any.
+/// Copies the operations. If an operation's answer is about a node, such as the leader it names,
+/// the copy is attributed to that node.
 fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
     // A finding from a failed check command has a time but no operations.
     if finding.details["check"].is_string() {
@@ -148,7 +149,7 @@ fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
     subjects
 }
 
-/// Pairs each of the finding's remarks on this operation with the call that it describes.
+/// Returns the finding's remarks about `operation`, as `(call described, remark)` pairs.
 fn notes(operation: &Operation, finding: &Finding) -> Vec<(String, String)> {
     let [first, last] = operation.indices;
     let mut notes: Vec<(String, String)> = Vec::new();

@@ -61,8 +61,8 @@ impl Signature {
     }
 }
 
-/// Creates a fixture from a run. `path` is where the caller will save the history. `watch` receives
-/// the number of remaining operations. Fails if the run has no violation.
+/// Creates a fixture from a run. `path` is where the caller will save the history. `watch` is told
+/// how many operations remain as the history shrinks. Fails if the run has no violation.
 pub fn make(
     run: &RunDir,
     setting: &Setting,
@@ -124,7 +124,7 @@ pub fn make(
     })
 }
 
-/// Takes the first finding of each anomaly, and collects the events in it and its minimal example.
+/// Collects the events of each anomaly's first finding, including those of its minimal example.
 fn named(report: &Report) -> BTreeSet<u64> {
     let mut seen = HashSet::new();
     let first = report

@@ -168,8 +168,8 @@ fn run_with_messages(
     Ok((results, session.entries))
 }
 
-/// Reruns a shrunk plan and adds its messages to the report of the original `run`. Also returns the
-/// messages as text.
+/// Reruns a shrunk plan and adds the messages from that rerun to the report of the original `run`.
+/// Also returns the messages as text.
 pub fn show_smallest(plan: &Plan, run: &Path) -> Result<String, String> {
     let store = run.join("shrinking");
     let (limits, log) = (Limits::default(), RunLog::default());

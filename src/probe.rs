@@ -64,7 +64,7 @@ pub fn read(results: &Results) -> Result<Probed, String> {
     })
 }
 
-/// Reading stops at this phase, because the rest of the run has no new kinds of calls.
+/// The history is read only up to this phase, because later phases have no new kinds of calls.
 const HEAL: Option<&str> = Some("heal");
 
 /// Records an event. If a call was retried, only the last attempt is kept.

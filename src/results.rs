@@ -65,7 +65,7 @@ pub struct VirtualRun {
     pub kernel_seed: u64,
     /// The SHA-256 of `history.jsonl`.
     pub history: String,
-    /// The programs that the kernel interrupted because they made no system call for too long.
+    /// The programs that the kernel interrupted because they ran too long without a system call.
     pub preempted: BTreeSet<String>,
     /// Whether a second run gave the same history; `None` without `--twice`.
     pub repeatable: Option<bool>,
@@ -95,8 +95,8 @@ pub struct Messages {
     pub between_servers: u64,
     /// `between_servers` divided by the number of client operations.
     pub per_op: f64,
-    /// If true, latencies measure the time from an element's acknowledgment until all reads return
-    /// it. If false, they are the response times of the slowest kind of operation.
+    /// If true, a latency is the time from an element's acknowledgment until all reads return the
+    /// element. If false, the latencies are the response times of the slowest kind of operation.
     pub is_stable_latency: bool,
     pub latency_median_ms: Option<u64>,
     pub latency_max_ms: Option<u64>,

@@ -299,7 +299,7 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
                 None => break,
             },
             due = ticks.tick() => {
-                // A late tick counts as a stall, unless progress output delayed it.
+                // A late tick means that the runner stalled. Exclude time spent printing progress.
                 facts.standstill = facts.standstill.max(due.max(reported).elapsed());
                 context.progress.load(LoadSoFar {
                     elapsed: start.elapsed(),

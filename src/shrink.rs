@@ -56,8 +56,8 @@ pub struct Smallest {
     pub is_least: bool,
 }
 
-/// Shrinks the first failing plan in `starts`. Returns `None` if the trial stops before any plan
-/// fails.
+/// Shrinks the first failing plan in `starts`. Returns `None` if no plan fails before `trial` stops
+/// the search.
 ///
 /// The last plan in `starts` is the original. The earlier plans are guesses at a smaller plan, for
 /// example just the calls that a finding cites. A correct guess skips most of the search.
@@ -83,7 +83,7 @@ pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
 
 /// Search state. Each step returns `None` once the trial stops the search.
 struct Search<'a> {
-    /// The smallest plan that failed so far.
+    /// The smallest failing plan found so far.
     best: Plan,
     /// Hashes of the plans that passed. The search does not retry these plans.
     rejected: HashSet<u64>,

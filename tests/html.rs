@@ -144,8 +144,8 @@ fn drawn(page: &Path, acts: &str) -> Option<String> {
     Some(std::fs::read_to_string(dom).expect("a document"))
 }
 
-/// Keys and values contain markup. The page selects the failing call on load, so this also tests
-/// the details card.
+/// The history's keys and values contain markup. When the page loads, it selects the failing call,
+/// so the test also covers the card that shows a call's details.
 #[test]
 fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
     let dir = TempDir::new().expect("a directory");

@@ -115,7 +115,7 @@ fn main() {
 const LAST_READS: i64 = 2000;
 
 /// Generates an invalid history that is expensive to refute. Its final reads keep cycling through
-/// all values, and too few writes have an unknown outcome to explain that many changes.
+/// all values. Only indefinite writes could explain those changes, and there are too few of them.
 fn exhausting(load: &RegisterLoad) -> Vec<Op> {
     let mut history = load.history();
     let values = i64::from(load.values.unwrap_or(1));

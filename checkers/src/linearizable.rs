@@ -55,7 +55,8 @@ pub struct Linearizable<V: Vocabulary> {
     sequential: bool,
     /// In a sequential check, also require each key's writes to follow real-time order.
     writes_in_time: bool,
-    /// A cheaper checker for a model weaker than sequential. Dropped if it rejects an event.
+    /// A cheaper checker for a model weaker than sequential consistency. Set to `None` if that
+    /// checker rejects an event.
     follows: Option<Box<dyn Checker>>,
 }
 

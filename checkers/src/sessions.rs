@@ -116,7 +116,7 @@ pub fn judge(
 }
 
 /// Returns the guarantees that must be checked against one common write order. The list is empty if
-/// one of the claims already covers that check.
+/// checking one of the claimed models already verifies such an order.
 fn joint_guarantees(claims: &[Model]) -> Vec<Model> {
     let is_claimed = |guarantee: &Model| {
         let mut claims = claims.iter();

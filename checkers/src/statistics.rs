@@ -64,7 +64,7 @@ pub struct Statistics {
     pub faults_skipped: u64,
     /// The number of completions that had no invocation.
     pub unmatched: u64,
-    /// Nemesis and harness events that were ignored because they had no time.
+    /// Nemesis and harness events that were ignored because they had no timestamp.
     pub events_untimed: u64,
 }
 

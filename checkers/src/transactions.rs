@@ -58,7 +58,7 @@ pub const FUNCTIONS: &[&str] = &["txn"];
 pub(crate) trait Datatype: Default + 'static {
     /// The model's name in the registry.
     const MODEL: &'static str;
-    /// The name of the objects in messages.
+    /// What messages call the objects, such as "registers".
     const OBJECTS: &'static str;
     /// The micro-operation that changes an object.
     const WRITE: MicroF;
@@ -182,8 +182,8 @@ impl<D: Datatype> Transactions<D> {
         }
     }
 
-    /// Determines the initial value. Read results that mean "never written", such as nil, are
-    /// replaced with that value.
+    /// Determines the initial value, and substitutes it for any result that means "never written",
+    /// such as nil.
     fn settle_initial(&mut self) {
         let history = &mut self.history;
         let is_written = |value: &Value| {

@@ -17,8 +17,8 @@ use crate::names;
 
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 pub const ANSWER_BYTES_MAX: u64 = 16 << 20;
-/// How long after the end of the time budget the model program may still be called. Normally, the
-/// search stops by itself before this grace period ends.
+/// A grace period after the time budget, during which the model program may still be called.
+/// Normally, the search stops by itself before this period ends.
 const OVERTIME: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize)]

@@ -7,7 +7,7 @@ use std::io::{self, Read};
 /// The percentage of available memory that a history may use. The rest is reserved for the checker.
 pub const MEMORY_PERCENT_MAX: u64 = 75;
 
-/// The number of reads between memory checks.
+/// Memory use is checked once per this many calls to `read`.
 const READS: u32 = 16;
 
 /// A reader that fails once the process uses too much memory.

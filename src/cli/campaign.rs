@@ -21,7 +21,7 @@ use crate::verdict::Exit;
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.35;
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
-/// Client programs get a longer timeout than the default, because each timeout restarts them.
+/// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
 const PAGE: &str = "report.html";
 

@@ -47,7 +47,7 @@ use links::Table;
 use processes::Store;
 use survey::Survey;
 
-/// `Hosts::lifetime` is the duration of the plan's longest fault plus this margin.
+/// The margin added to the duration of the plan's longest fault to get `Hosts::lifetime`.
 const LIFETIME_MARGIN: Duration = Duration::from_secs(15);
 
 /// The hosts of one run. All vectors are indexed by node.

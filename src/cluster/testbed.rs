@@ -153,7 +153,7 @@ impl Testbed for Cluster {
     }
 
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
-        // Record exits first, since a memory fault affects whether they count as crashes.
+        // Record exits first, because whether an exit is a crash depends on the memory fault.
         self.watch();
         self.members[node.0].lock().refuse_memory(node, refuse)
     }

@@ -26,7 +26,7 @@ use crate::store::RunDir;
 /// A guest is killed if its clock stands still for this much real time.
 pub const STALL_MAX: Duration = Duration::from_secs(300);
 const POLL_EVERY: Duration = Duration::from_millis(50);
-/// The only environment variables passed to the guest, so that runs do not depend on the shell.
+/// The guest inherits only these environment variables, so that runs do not depend on the shell.
 const INHERITED: [&str; 5] = ["HOME", "JAVA_HOME", "LD_LIBRARY_PATH", "PATH", "PYTHONPATH"];
 const KERNEL_LOG: &str = "kernel.log";
 /// The number of lines of the kernel's log to quote in an error.

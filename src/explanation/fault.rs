@@ -179,7 +179,7 @@ impl Context<'_> {
         }
     }
 
-    /// Connects a fault to the operations, if the fault's name does not make the connection clear.
+    /// Explains how a fault relates to the operations, unless the fault's name makes that clear.
     fn note(&self, window: &FaultWindow, operations: &[Operation]) -> Option<String> {
         let wrong = operations.iter().rfind(|op| op.wrong)?;
         if window.family == "clock" && window.end.is_some() && window.end < wrong.end_ns {
@@ -197,7 +197,7 @@ impl Context<'_> {
         if is_active && is_partition && !self.isolates(window, Some(node)) {
             note += &format!(" {node} could still reach a majority.");
         }
-        // Report a leader change only if it happened after the fault began and before the call did.
+        // Report only leader changes between the start of the fault and the start of the call.
         let first = self.leader_at(window.begin.min(begin));
         note += &match self.leader_at(begin) {
             None => String::new(),

@@ -159,8 +159,8 @@ impl NodeChoice {
             (Victims::Some(count), Scope::Links) => some(all.clone(), count(all.len()), rng),
             (Victims::Some(count), Scope::Nodes) => {
                 let count = count(all.len());
-                // The planner cannot know which nodes a fault like `kill:leader` has stopped.
-                // Require `count > stopped`, so that at least one chosen node is running.
+                // The planner cannot know which nodes a fault like `kill:leader` has stopped. If we
+                // choose more nodes than such faults stop, at least one chosen node is running.
                 let stopped = in_place.stopped_by_role();
                 let running = in_place.running();
                 let enough = running.len() >= count + stopped && count > stopped;

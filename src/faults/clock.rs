@@ -191,7 +191,7 @@ impl SkewedClocks {
                     if is_skewed(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
                         read.push(offset)
                     } else {
-                        // Healing an overlapping clock fault may have reset this clock.
+                        // This clock may have been reset when an overlapping clock fault healed.
                         unseen.push(format!("{offset} (less than half of the injected skew)"))
                     }
                     processes += seen.processes;

@@ -103,7 +103,8 @@ impl Action for DiskAction {
     }
 }
 
-/// `before` holds, for each node, the number of file operations that earlier faults had hit.
+/// Ends the fault. `before` holds each node's count of affected file operations from before this
+/// fault began.
 async fn heal(testbed: Arc<dyn Testbed>, before: Vec<(NodeId, u64)>) -> Evidence {
     let mut hit = 0;
     for (node, before) in before {

@@ -21,7 +21,7 @@ pub trait Injected: Send {
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence>;
 }
 
-/// An active fault that stops no node. `heal` does not start until the fault ends.
+/// Builds an active fault that leaves all nodes running. `heal` runs only when the fault ends.
 pub(super) fn active(
     what: String,
     heal: impl Future<Output = Evidence> + Send + 'static,

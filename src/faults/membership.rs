@@ -117,7 +117,7 @@ pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
     nodes
 }
 
-/// Removes running members, then kills them.
+/// Removes each node from the cluster while it is still running, and then kills it.
 pub async fn leave(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
     let mut changes = Vec::new();
     for &node in nodes {

@@ -34,7 +34,7 @@ fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     Ok(active(what, heal(Arc::clone(testbed), limits)))
 }
 
-/// Removes each node's limit, given in bytes, and restarts nodes that exited.
+/// Removes each node's memory limit and restarts the nodes that exited. `limits` are in bytes.
 async fn heal(testbed: Arc<dyn Testbed>, limits: Vec<(NodeId, u64)>) -> Evidence {
     let mut observed = Vec::new();
     for (node, limit) in limits {

@@ -18,7 +18,7 @@ const LINK_FAULT: Family = Family {
     strikes: Scope::Links,
     modes: &[],
     bearable: true,
-    // None of these choices requires an active partition.
+    // These defaults leave out the node choices that require an active partition.
     usual: &["all", "one", "halves", "leader", "one-way"],
 };
 

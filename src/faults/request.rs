@@ -183,8 +183,8 @@ impl Request {
                 usual.filter_map(|name| choice_named(name)).collect()
             }
         };
-        // The defaults always include a choice that needs no leader, so this filter can empty the
-        // list only if the user asked for a role.
+        // Only an explicit request for a role can leave the list empty, because the defaults always
+        // include a choice that needs no leader.
         choices.retain(|choice| !(leaderless && choice.needs_leader()));
         if choices.is_empty() {
             return Err(format!("{self} needs a target that reports its leader"));
@@ -233,7 +233,7 @@ impl Mode {
         }
     }
 
-    /// The mode's action, if the mode takes no strength.
+    /// The mode's action, or `None` if the mode takes a strength parameter.
     fn only(&self, family: &'static Family) -> Option<Arc<dyn Action>> {
         match self.strength {
             Strength::Only(action) => Some(action()),

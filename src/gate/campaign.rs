@@ -85,7 +85,7 @@ impl Matrix {
         }
     }
 
-    /// All combinations, most promising first. `common` holds the arguments of every run.
+    /// All combinations, most promising first. `common` holds the arguments that all runs share.
     pub fn combinations(&self, common: &[String], seeds: &[u64]) -> Vec<Combination> {
         let mut ranked = Vec::new();
         for (f, fault) in self.faults.iter().enumerate() {

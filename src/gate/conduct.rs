@@ -16,7 +16,7 @@ use crate::verdict::Exit;
 /// Time limit for shrinking the plan of one new violation.
 const SHRINKING_MAX: Duration = Duration::from_secs(180);
 
-/// For a case with no last seed, keep at most this many runs with the same unexpected result.
+/// If a case's seed range is open-ended, keep at most this many runs per kind of unexpected result.
 const KEPT_OF_A_KIND_MAX: usize = 3;
 
 pub struct Ran {
@@ -26,7 +26,7 @@ pub struct Ran {
 }
 
 pub enum GateEvent<'a> {
-    /// A run finished. If `again` is true, the run finished earlier and was read from a journal.
+    /// A run finished. `again` is true if the result is an earlier one, loaded from a journal.
     Run { run: &'a RunOutcome, again: bool },
     /// All runs of a case finished.
     Case(&'a CaseOutcome),
@@ -72,7 +72,7 @@ impl GateRun<'_> {
         Ok(Summary::of(cases, &self.records))
     }
 
-    /// Runs the cases with a finite seed list. Returns whether to continue.
+    /// Runs every case whose seed list is finite. Returns whether to continue.
     fn limited(
         &mut self,
         cases: &[Case],

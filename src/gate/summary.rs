@@ -61,8 +61,8 @@ impl RunOutcome {
 impl CaseOutcome {
     pub fn of(case: &Case, records: &Records) -> CaseOutcome {
         let records = records.of(case);
-        // An open-ended case needs at least one run. If the case is split across shards, that run
-        // may be in another shard.
+        // A case without a fixed number of seeds needs at least one run. If the case is split
+        // across shards, that run may be in another shard.
         let least = usize::from(!case.is_part);
         let planned = case.seeds.count().unwrap_or(records.len().max(least));
         let cut_short = records.len() < planned || case.is_part;

@@ -28,14 +28,14 @@ pub(super) struct Call {
     pub arguments: [u64; 6],
 }
 
-/// Installs the filter in a tree's root process, between fork and exec.
+/// Installs the seccomp filter in the root of a process tree, between fork and exec.
 pub(super) struct Installer {
     pub program: Vec<sock_filter>,
     /// The child's end of a [`channel`].
     pub parent: RawFd,
 }
 
-/// Creates a socket pair for the child to send us its listener. Our end is returned first.
+/// Creates the socket pair over which the child sends us its listener: `(our end, child's end)`.
 pub(super) fn channel(meaning: &str) -> Result<(OwnedFd, OwnedFd), Refused> {
     let flags = SockFlag::SOCK_CLOEXEC;
     socketpair(AddressFamily::Unix, SockType::Stream, None, flags)
@@ -163,7 +163,7 @@ impl Listener {
             }
             // SAFETY: zero is valid for this all-integer structure, and the ioctl requires it.
             let mut call: Padded = unsafe { std::mem::zeroed() };
-            // This fails if the caller has died or was interrupted by a signal.
+            // The ioctl fails if the intercepted thread has died or was interrupted by a signal.
             if self
                 .control(libc::SECCOMP_IOCTL_NOTIF_RECV, &mut call)
                 .is_ok()

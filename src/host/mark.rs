@@ -30,8 +30,8 @@ fn is_living_child(process: &Path) -> bool {
     lives && field(process, 1) == Some(std::process::id().to_string())
 }
 
-/// Whether the process is in the session of `leader`. Setting the process title can overwrite a
-/// process's environment, and with it the mark. This check still finds such a process.
+/// Whether the process is in the session of `leader`. This check finds even a process that has lost
+/// the mark, which can happen when setting the process title overwrites the environment.
 pub fn is_in_session(process: &Path, leader: i32) -> bool {
     field(process, 3) == Some(leader.to_string())
 }
@@ -68,8 +68,8 @@ impl Mark {
         words.any(|word| word == wanted.as_bytes())
     }
 
-    /// Kills marked processes until none is left or the timeout expires. Also kills all our
-    /// children, including adopted orphans, because a child's mark is visible only after its exec.
+    /// Kills marked processes until none is left or the timeout expires. A child shows no mark
+    /// until it calls exec, so this also kills all our children, including adopted orphans.
     pub fn kill_all(&self) {
         let start = Instant::now();
         while self.kill_once() && start.elapsed() < GONE_WITHIN {

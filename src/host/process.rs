@@ -330,7 +330,7 @@ impl Process {
     }
 
     /// Repeatedly scans the tree and signals its processes. Returns once every process has reacted
-    /// and a scan finds no new ones. Stopped processes cannot fork, so no child escapes a pause.
+    /// and a scan finds no new processes. No child escapes a pause: stopped processes cannot fork.
     fn signal_and_observe(
         &mut self,
         signal: Signal,
@@ -373,7 +373,7 @@ impl Process {
         let (result, ended) = unsafe {
             let mut info: libc::siginfo_t = std::mem::zeroed();
             let result = libc::waitid(libc::P_PID, self.child.id(), &raw mut info, flags);
-            // waitid also reports ptrace stops while the clock is being installed.
+            // While the fake clock is being installed, waitid can also return a ptrace stop.
             let ends = [libc::CLD_EXITED, libc::CLD_KILLED, libc::CLD_DUMPED];
             (result, ends.contains(&info.si_code))
         };
@@ -421,7 +421,7 @@ impl Process {
             .map_err(|error| self.system(error))
     }
 
-    /// Sleeps until the next scan. On timeout, fails with the observed process states.
+    /// Sleeps until the next scan. Once time is up, returns an error that lists the `seen` states.
     fn check_time(
         &self,
         signal: Signal,

@@ -57,7 +57,7 @@ pub struct Loss {
     pub burst: u16,
 }
 
-/// [`Conditions::milder`] stops doubling a rate limit here, because runs never reach this rate.
+/// [`Conditions::milder`] stops doubling a rate limit at this value, which traffic never reaches.
 const FAST_BITS_PER_S: u64 = 1_000_000_000;
 
 impl Conditions {

@@ -63,7 +63,7 @@ counters! {
     delayed_packets,
     /// The total wait of the delayed packets.
     delayed_us,
-    /// Packets delayed by a rate limit on the kernel fabric, which cannot measure the delay.
+    /// Packets that a rate limit delayed on the kernel fabric. The length of the delay is unknown.
     busy_packets,
     /// Packets that arrived twice.
     duplicated_packets,

@@ -77,7 +77,8 @@ impl Client for Connection {
         })
     }
 
-    /// Always true, so that a failing client is never replaced: nodes may keep per-client state.
+    /// Always true, which stops a failing client from being replaced. Replacement is unsafe because
+    /// nodes may keep per-client state.
     fn has_seen_more(&self) -> bool {
         true
     }

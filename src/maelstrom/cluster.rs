@@ -38,7 +38,7 @@ enum Next {
 
 #[derive(Default)]
 struct Pace {
-    /// The time at which fast-forwarding stopped, both in real time and on the run's clock.
+    /// When fast-forwarding stopped, as `(real time, time on the run's clock)`.
     following: Option<(std::time::Instant, Duration)>,
     /// Real time spent on busy nodes, not counting their startup.
     busy: Duration,

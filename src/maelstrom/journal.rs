@@ -30,7 +30,7 @@ pub struct Entry {
     pub to: Address,
     pub label: String,
     pub sent: Moment,
-    /// Each arrival, with the reason if the message was dropped. A duplicate arrives twice.
+    /// Each arrival's time and, if it was dropped, the reason. A duplicated message arrives twice.
     pub arrivals: Vec<(Moment, Option<&'static str>)>,
 }
 

@@ -1,4 +1,4 @@
-//! Messages in flight. Unlike with TCP, nodes see lost, duplicated and reordered messages.
+//! Messages in flight. Unlike TCP, this network can lose, duplicate and reorder messages.
 //!
 //! As in Maelstrom, latency applies between servers (nodes and services), but faults apply only
 //! between nodes. A partition drops messages when they arrive, not when they are sent.

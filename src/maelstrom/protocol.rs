@@ -86,7 +86,7 @@ pub struct Message {
     pub has_id: bool,
 }
 
-/// Why a line of a node's output cannot be delivered. Each text is printed after the node's name.
+/// Why a node's output line cannot be delivered. The reason is printed after the node's name.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Undeliverable {
     Malformed(String),

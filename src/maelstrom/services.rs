@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use super::protocol::{Address, KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED, Service};
 use crate::seed::Seed;
 
-/// `seq-kv` serves states that lag by at most this many writes.
+/// A read from `seq-kv` may be stale by at most this many writes.
 const STALE_WRITES_MAX: u64 = 31;
 /// The chance that the `lww-kv` replicas synchronize a key before serving a request for it.
 const MERGE_CHANCE: f64 = 0.25;

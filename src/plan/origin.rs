@@ -29,7 +29,7 @@ pub struct AssignedClient {
 }
 
 impl Plan {
-    /// Swaps the plan's original leader with `leader`.
+    /// Makes `leader` and the original leader trade places in all operations and faults.
     #[must_use]
     pub fn led_by(mut self, leader: NodeId) -> Plan {
         let origin = self.setting.origin.as_mut();

@@ -237,8 +237,8 @@ mod tests {
         ));
     }
 
-    /// No fault may stop a node that is already stopped, or target the leader if there is no
-    /// quorum.
+    /// No fault may stop a node that is already stopped. No fault may target the leader while there
+    /// is no quorum.
     #[test]
     fn overlapping_faults_can_all_happen() {
         let rhythm = FaultTiming {

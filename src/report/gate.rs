@@ -60,7 +60,7 @@ pub fn summary(summary: &Summary) -> String {
     out
 }
 
-/// Prints each kind of unexpected result once, with a command for the lowest affected seed.
+/// Prints each kind of unexpected result once, with a command that reruns its lowest seed.
 pub(super) fn surprises(out: &mut String, case: &CaseOutcome) {
     for class in classes(&case.runs) {
         let record = &class.first.record;

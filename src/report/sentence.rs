@@ -111,7 +111,7 @@ fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
     }
 }
 
-/// The end of a run's sentence: the models that still hold and the first finding.
+/// The end of a run's one-sentence summary: the models that still hold, then the first finding.
 pub fn evidence(results: &Results) -> String {
     match &results.report {
         Some(report) if results.verdict.exit() == Exit::Safety => {
@@ -121,7 +121,7 @@ pub fn evidence(results: &Results) -> String {
     }
 }
 
-/// A run's sentence without the first finding, for reports that show the findings below.
+/// A run's verdict line without the first finding, for reports that list findings separately.
 pub(super) fn headline(results: &Results) -> &str {
     let finding = results
         .report
@@ -245,7 +245,7 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
         return format!("{run}without faults{cut_short}");
     }
     let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
-    // A violation may occur outside every fault, so do not say "under". The finding says when.
+    // A violation may occur while no fault is active, so avoid "under". The finding has the timing.
     let count = if exit == Exit::Safety {
         format!("in a run with {}", counted(observed, "fault"))
     } else {

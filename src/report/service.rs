@@ -85,7 +85,7 @@ fn line(results: &Results, fault: &FaultRecord, all: bool) -> String {
         let outages = &statistics.outages[at];
         text += &format!("; longest outage {}", outage::longest(outages));
         if let Some((before, after)) = statistics.takeover(at)
-            // If the fault's description already calls `after` the leader, the election came first.
+            // Skip this if the fault's description shows that `after` was already the leader.
             && !fault.what.contains(&format!("the leader ({after})"))
         {
             text += &format!("; {after} took over from {before}");

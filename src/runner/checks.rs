@@ -20,8 +20,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How long a check may keep failing on a new cluster, whose replicas may still be catching up.
 const FIRST_PASS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Requires each check to pass before the load starts. This catches mistakes in the check itself.
-/// They would otherwise look like violations, because many programs exit with 1 after any error.
+/// Requires each check to pass before the load starts. Otherwise a mistake in the check itself
+/// would look like a violation, because many programs exit with 1 after any error.
 pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
     for check in context.system.checks() {
         // Do not compare the nodes' output yet, because the store is still empty.
@@ -59,8 +59,8 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
     tasks
 }
 
-/// Runs each check on the healed cluster. If the nodes disagree, retries until the recovery
-/// deadline. Returns an error message for each broken check.
+/// Runs each check on the healed cluster. If the nodes disagree or the result is unknown, retries
+/// until the recovery deadline. Returns an error message for each broken check.
 pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let within = context.plan.setting.recovery_deadline();
     let checks = context.system.checks();

@@ -2,8 +2,8 @@
 //!
 //! Events are numbered and timestamped under one lock, so line order matches time order. Whole
 //! lines are written every [`FLUSH_EVERY`]. Written lines survive a SIGKILL of the controller, but
-//! not a power failure of the host. If the controller dies, buffered lines are lost. This is safe
-//! because the nodes die too, so no later operation can observe an unrecorded operation.
+//! not a power failure of the host. If the controller dies, buffered lines are lost. The loss is
+//! harmless: the nodes die too, so no later operation can observe an unrecorded operation.
 
 use std::fs::File;
 use std::io::{self, Write};

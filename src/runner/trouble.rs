@@ -19,7 +19,7 @@ pub struct ClientTrouble {
     broken: SetOnce<String>,
     /// For each operation name (`f`), the number of client exits and the node of the latest exit.
     ended: Mutex<BTreeMap<&'static str, (u64, NodeId)>>,
-    /// Whether any client has responded with its stdin still open, which proves that it flushes.
+    /// Whether any client has responded before its stdin closed, and so must be flushing stdout.
     answered: AtomicBool,
     /// Per node, the last time that a failing client was compared with a new client.
     compared: Mutex<HashMap<NodeId, Instant>>,
@@ -65,8 +65,8 @@ impl ClientTrouble {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Whether a failing client of this node may be compared with a new client now. Allows at most
-    /// one comparison per node per `every`.
+    /// Whether a failing client of this node may be compared with a new client now. Comparisons on
+    /// the same node must be at least `every` apart.
     pub fn may_compare(&self, node: NodeId, every: Duration) -> bool {
         let mut compared = self.compared.lock();
         let is_due = compared

@@ -26,7 +26,7 @@ pub struct Worker {
     client: Box<dyn Client>,
     /// No fault has been injected yet, so a missing response is blamed on the client.
     fresh: bool,
-    /// How long to wait for a late response after a timeout. Then the client's stdin is closed to
+    /// After a timeout, how long to wait for a late response before closing the client's stdin to
     /// test for unflushed output. Zero until the client first appears to hold back a response.
     grace: Duration,
     /// Set while the client's calls keep failing.
@@ -265,9 +265,9 @@ impl Worker {
         }
     }
 
-    /// If the client still holds a lock after its last call, keeps the client alive. Otherwise the
-    /// lease would expire without a release in the history, and the next acquire would look like a
-    /// violation.
+    /// Keeps the client alive if it still holds a lock after its last call. If the client were
+    /// dropped, its lease would expire without a `release` in the history, and the next `acquire`
+    /// would look like a violation.
     pub async fn keep_lock(mut self) {
         while self.holds.is_some() && self.until(Instant::now() + RETRY_PAUSE).await {}
     }

@@ -25,7 +25,7 @@ pub fn of(run: PathBuf) -> Body {
     tokio::task::spawn_blocking(move || {
         let packed = pack(&run, Pieces(sender.clone()));
         if let Err(error) = packed {
-            // Tell the client that the archive is truncated, unless the client has disconnected.
+            // Tell the client that the archive is truncated. Sending fails if the client is gone.
             let _ = sender.blocking_send(Err(error));
         }
     });

@@ -1,4 +1,4 @@
-//! Builds an example that lists the calls, answers and faults in a failing run of a shrunk plan.
+//! Builds an example from a failing run of a shrunk plan: a list of its calls, answers and faults.
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::registry::Words;
@@ -10,7 +10,7 @@ use crate::explanation::operations::{self, Operation};
 /// The maximum number of calls to show in addition to the finding's calls.
 pub const CALLS_MAX: usize = 60;
 
-/// Extends a finding's list of operations with the run's faults and its other planned calls.
+/// Adds the run's faults and remaining planned calls to the operations that a finding lists.
 pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
     let starts = |op: &Op, phase: Phase| {
         op.process == Process::Named(HARNESS.into()) && field(op, "phase") == Some(phase.name())

@@ -8,13 +8,13 @@
 pub const OFTEN: f64 = 0.95;
 /// The reproduction rate of a plan that should be dropped.
 pub const SELDOM: f64 = 0.5;
-/// The probability of mistaking one rate for the other.
+/// The probability that the test picks the wrong hypothesis.
 pub const ERROR: f64 = 0.1;
 
 /// The state of the test for one plan.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Odds {
-    /// The log-likelihood ratio of [`OFTEN`] to [`SELDOM`].
+    /// The log-likelihood ratio between the two reproduction rates, [`OFTEN`] and [`SELDOM`].
     log_ratio: f64,
 }
 
@@ -64,7 +64,7 @@ mod tests {
         assert_eq!(odds.answer(), Some(false));
     }
 
-    /// Allows some slack, because Wald's bounds are approximate: a single run can overshoot them.
+    /// The test allows slack, because Wald's bounds are approximate: one run can overshoot them.
     #[test]
     fn error_rate_is_within_bounds() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);

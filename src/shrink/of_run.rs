@@ -83,7 +83,7 @@ pub fn shrink(
         let problem = format!("{run} is still running or is already being shrunk");
         return Err(ShrinkError::Unfit(problem));
     }
-    // Continue even if locking fails. Concurrent searches could then interfere with each other.
+    // Continue even if locking fails, although concurrent searches could then interfere.
     let _held = run.hold();
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;

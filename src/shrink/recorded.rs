@@ -190,9 +190,9 @@ impl Recorded {
         }
     }
 
-    /// Selects all calls on the finding's keys, since reproducing it may take writes that it does
-    /// not cite. The selection starts shortly before the finding, or before the first overlapping
-    /// fault if that fault began earlier.
+    /// Selects all calls on the finding's keys, because a reproduction may need writes that the
+    /// finding does not cite. The selection starts shortly before the finding or the first
+    /// overlapping fault, whichever began earlier.
     fn on_its_keys(&self, excerpt: &Excerpt) -> Excerpt {
         let key = |n: &usize| self.plan.ops[*n].call.key();
         let keys: Vec<_> = excerpt.calls.iter().map(key).collect();
@@ -242,7 +242,7 @@ impl Recorded {
         let mut ops: Vec<_> = excerpt.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
         let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
-        // A removed fault may have changed the leader, so record who led as the small plan begins.
+        // A removed fault may have changed the leader, so record who leads when `small` starts.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
             origin.leader = self.leader_at(starts.min().unwrap_or(excerpt.begin));
@@ -324,8 +324,8 @@ mod tests {
     use crate::plan::Setting;
     use crate::plan::tests::setting;
 
-    /// Three adds are planned. The second races with the partition and is lost; the third never
-    /// runs.
+    /// Three `add` calls are planned. The second call races with the partition, and its element is
+    /// lost. The third call never runs.
     const HISTORY: &str = r#"
 {"index":0,"time":1000000000,"type":"info","process":"harness","f":"phase","value":{"phase":"load"}}
 {"index":1,"time":1001000000,"type":"info","process":"harness","f":"leader","value":{"node":"n2","leads":true}}

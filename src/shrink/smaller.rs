@@ -110,7 +110,8 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
     events_us.extend(plan.ops.iter().map(|op| op.at_us));
     events_us.sort_unstable();
     let (mut before_us, mut gap_max_us, mut cut_us) = (0, 0, 0);
-    // Compute how far back in time to move each event. Use whole milliseconds, as fault times do.
+    // Compute how far back in time to move each event. Round down, because fault times are in whole
+    // milliseconds.
     let cuts = events_us.iter().map(|at_us| {
         let idle_us = (at_us - before_us).saturating_sub(gap_max_us);
         cut_us += idle_us / 1000 * 1000;
@@ -123,7 +124,7 @@ pub fn without_idling(plan: &Plan, gap_ms: u64) -> Plan {
     })
 }
 
-/// Adds a gap between calls and the moments at which faults start or end, to prevent races.
+/// Prevents races by spacing the calls away from the start and end of each fault.
 pub fn with_room(plan: &Plan) -> Plan {
     let faults_us = fault_times_us(plan).map(|at_us| (at_us, false));
     let calls_us = plan.ops.iter().map(|op| (op.at_us, true));

@@ -32,7 +32,7 @@ fn generated(seed: u64, workload: &str) -> Plan {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(256))]
 
-    /// The plan fails whenever it contains the chosen elements and faults.
+    /// In this test, a plan counts as failing if it contains all the chosen elements and faults.
     #[test]
     fn keeps_only_required_calls_and_faults(
         elements in prop::sample::subsequence((0..160).collect::<Vec<usize>>(), 1..6),

@@ -296,7 +296,7 @@ impl Figures {
 /// Reads the setting at the start of a run's plan file, and skips the rest of the file.
 pub fn setting(dir: &RunDir) -> Option<Setting> {
     let plan = BufReader::new(File::open(dir.plan()).ok()?);
-    // The setting is indented, so the first line that starts with a brace is its last.
+    // The setting's contents are indented, so the first line that starts with `}` ends the setting.
     let lines = plan.lines().map_while(Result::ok);
     let text: String = lines.take_while(|line| !line.starts_with('}')).collect();
     let setting = text.strip_prefix("{\"setting\": ")?.to_owned() + "}";

@@ -8,8 +8,8 @@ use faultbench_checkers::Value;
 use faultbench_workloads::ints;
 use parking_lot::Mutex;
 
-/// Shorter than the operation timeout, so that a slow dequeue can be recorded as failed. Such a
-/// dequeue has no effect, because unacknowledged messages return to the queue.
+/// Shorter than the operation timeout, so that a slow dequeue can be recorded as failed. An
+/// abandoned dequeue has no effect, because unacknowledged messages return to the queue.
 const DEQUEUE_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// Runs a dequeue or a drain with a timeout.

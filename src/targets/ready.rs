@@ -12,7 +12,7 @@ macro_rules! embed {
     };
 }
 
-/// The files that built-in targets find in `{dir}`.
+/// The embedded files that are available to built-in targets under `{dir}`.
 pub const CLIENTS: Files = embed!(
     "ready/",
     "consul_client.py",

@@ -69,8 +69,8 @@ impl ClientLocation {
         SocketAddr::from((address, self.access.port))
     }
 
-    /// Extends a time limit for connecting if the target uses TLS or a login. Both add round trips,
-    /// and password hashing is slow by design.
+    /// Extends a connection timeout if the target uses TLS or a login. Both add round trips, and
+    /// password hashing is slow by design.
     pub fn with_handshake(&self, limit: Duration) -> Duration {
         let is_plain = self.access.tls.is_none() && self.access.login.is_none();
         if is_plain { limit } else { limit + HANDSHAKE_WITHIN }

@@ -46,7 +46,7 @@ pub fn check_built(client: &ClientKind) -> Result<(), String> {
     }
 }
 
-/// Opens a connection with a timeout. The timeout lets the server start a process for the client.
+/// Opens a connection. The timeout is long enough for the server to start a process for the client.
 #[cfg(feature = "databases")]
 async fn open_in_time(
     location: &ClientLocation,

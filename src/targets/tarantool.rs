@@ -21,8 +21,8 @@ use wire::{Problem, Wire};
 /// Helper functions prepended to every script.
 const FUNCTIONS: &str = include_str!("tarantool/functions.lua");
 
-/// Reserved keys for the counter and a marker. With `reads=confirmed`, each read also writes the
-/// marker, which makes the read wait for a majority.
+/// Keys reserved for the counter and for a dummy write. With `reads=confirmed`, each read also
+/// writes to `MARK`, so that the read must wait for a majority.
 const COUNTER: i64 = -1;
 const MARK: i64 = -2;
 

@@ -9,8 +9,8 @@ use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
 
-/// The share of scheduled calls that clients must make while no fault is active. On a busy machine,
-/// brief stalls cost less than 10% of calls. If more are missed, clients are too few or too slow.
+/// The share of scheduled calls that clients must make while no fault is active. Stalls on a busy
+/// machine cost under 10% of calls, so a larger loss means that clients are too few or too slow.
 const PACE_KEPT_MIN: f64 = 0.9;
 
 /// The client is blamed after this many exits. One or two exits could be caused by a fault.

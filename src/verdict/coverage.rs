@@ -47,8 +47,8 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
         }
     }
     let faults = findings.facts.map_or(&[][..], |facts| &facts.faults);
-    // Individual faults may have no effect, so require one observed fault per requested kind. A
-    // random mix requests no particular kind, so any observed fault is enough.
+    // A single fault may have no effect, so require only one observed fault of each requested kind.
+    // A random mix requests no particular kind, so any observed fault is enough.
     let observed = faults.iter().filter(|fault| fault.observed());
     let kinds: HashSet<&str> = observed.clone().map(|fault| fault.kind.as_str()).collect();
     if findings.setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
@@ -186,7 +186,7 @@ impl<'a> Kind<'a> {
         .or_else(|| self.unasked())
     }
 
-    /// Requires that clients called both sides during at least one partition of this kind.
+    /// Reports a problem if, in every partition of this kind, one side received no client calls.
     fn unasked(&self) -> Option<String> {
         let mut one_sided = Vec::new();
         for fault in &self.faults {
@@ -220,8 +220,8 @@ impl<'a> Kind<'a> {
 }
 
 /// Requires that the store served a call during at least one fault that left a majority connected.
-/// One such fault proves that failover works. An outage during the other faults may just mean that
-/// an election was slow.
+/// Service during one such fault proves that failover works. An outage during the other faults may
+/// just mean that an election was slow.
 fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
     let calls = || kinds.iter().flat_map(Kind::with_a_majority);
     let asked: u64 = calls().map(|calls| calls.invoked).sum();

@@ -70,7 +70,7 @@ fn power_cut() -> i32 {
     let forgotten = on.disk.cut_power(None).unwrap();
     assert_eq!(run("cat *"), "synced");
     assert_eq!((forgotten.files, forgotten.names), (2, 2));
-    // Replace a file as databases do. It is durable once the directory is synced.
+    // Replace a file the way databases do. Syncing the directory makes the replacement durable.
     run("printf whole >tmp; sync tmp; mv tmp log; sync .");
     assert_eq!(on.disk.cut_power(None).unwrap(), Forgotten::NOTHING);
     assert_eq!(run("cat *"), "whole");

@@ -201,7 +201,7 @@ fn strays_are_counted(fabric: &Fabric) {
     for address in [[10, 77, 0, 99], [10, 77, 0, 255]] {
         lost.send_to(b"?", (Ipv4Addr::from(address), PORT)).unwrap();
     }
-    // A node's packets stay in order, so when the next one arrives, the strays have been counted.
+    // A node's packets stay in order, so once this last packet arrives, all strays are counted.
     let two = udp(fabric, N2);
     lost.send_to(b"!", (fabric.address(N2), PORT)).unwrap();
     assert!(arrives(&two, DELIVERED_MAX));

@@ -130,7 +130,7 @@ fn program_for_all() -> &'static Path {
     })
 }
 
-/// The copy lives in a temporary directory, which `clean` removes.
+/// The copy made by `program_for_all`. It lives in a temporary directory, which `clean` removes.
 static PROGRAM_FOR_ALL: OnceLock<PathBuf> = OnceLock::new();
 
 /// Runs a scenario and asserts that it exits with 0.

@@ -27,7 +27,7 @@ const N2: NodeId = NodeId(1);
 const LINK: Link = Link { from: N1, to: N2 };
 const BACK: Link = Link { from: N2, to: N1 };
 
-/// The variable that holds the address for `dial`, and the exit code of `dial` on ECONNREFUSED.
+/// `dial` reads its address from the variable `TO`, and exits with the code below on ECONNREFUSED.
 const TO: &str = "FAULTBENCH_TEST_TO";
 const EXIT_CONNECTION_REFUSED: i32 = 3;
 

@@ -144,7 +144,7 @@ fn daemon_of_another_user() -> Outcome {
     harness::succeeds("daemon-of-another-user", As::Oneself)
 }
 
-/// A shell sleeps uninterruptibly between vfork and its child's exec. Pausing must work even then.
+/// Pausing must work even on a shell that is blocked in vfork, waiting for its child to exec.
 fn restless() -> i32 {
     harness::enter();
     let mut process = shell("while :; do /bin/true; done").start().unwrap();

@@ -113,7 +113,8 @@ fn signals_reach_the_controller() -> Outcome {
     Ok(())
 }
 
-/// Starts a run with SIGHUP, SIGINT, SIGTERM and SIGQUIT ignored. Only SIGHUP may stay ignored.
+/// Starts a run from a shell that ignores SIGHUP, SIGINT, SIGTERM and SIGQUIT. The run must still
+/// react to all of these signals except SIGHUP.
 fn signals_reach_a_run_in_the_background() -> Outcome {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT] {
         let played = scenario("await-signal", As::Oneself);
@@ -268,7 +269,7 @@ fn threads() -> i32 {
 fn cluster(choice: FabricChoice) -> i32 {
     harness::enter();
     let fabric = harness::built(Fabric::build_on(3, 0, choice));
-    // Every namespace-based fabric supports these conditions. They add state that could leak.
+    // Conditions add state that could leak. Every namespace-based fabric supports these two.
     let conditions = "loss=1%,rate=10mbit".parse().unwrap();
     fabric.always(&conditions).unwrap();
     let _nodes: Vec<_> = NodeId::all(3)
@@ -351,7 +352,8 @@ fn leaves_nothing(cluster: &str, part: Part, who: As) -> Outcome {
     let run = leftovers::descendants(outer_pid);
     assert!(run.len() >= 3 + 3 * 3, "{run:?}");
     let made: BTreeSet<_> = &leftovers::namespaces_of(&run) - &own;
-    // Root sees at least six namespaces: PID, mount, and a network for each node and the hub.
+    // Root sees at least six namespaces: one PID, one mount, and one network namespace for each
+    // node and for the hub.
     assert!(made.len() >= 6 || !harness::is_root(), "{made:?}");
     // No outside process may hold these namespaces, or they would outlive the run. Check before the
     // kill, because the kernel reuses the numbers of freed namespaces.

@@ -272,7 +272,7 @@ fn elle_clis_verdicts_agree() -> Outcome {
     let folder = folder("")?;
     let dir = folder.join("elle-cli/histories/elle");
     for (file, model, expected) in [
-        // Elle accepts this because it does not check that the 3 was ever written.
+        // A read returns 3, which was never written. Elle accepts the history anyway.
         ("rw-register.edn", "rw-register", Validity::Invalid),
         ("rw-register.json", "rw-register", Validity::Invalid),
         ("paper-example.edn", "list-append", Validity::Invalid),

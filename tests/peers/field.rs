@@ -18,8 +18,8 @@ fn check(history: &Path) -> (Option<i32>, serde_json::Value) {
     (output.status.code(), document)
 }
 
-/// Whether our verdict may differ from the authors' verdict. It may if no operation succeeded, or
-/// if the authors distinguished `"1"` from `1`.
+/// Whether our verdict may differ from the authors' verdict. A difference is allowed if no
+/// operation succeeded, or if the authors distinguished `"1"` from `1`.
 fn may_differ(code: Option<i32>, document: &serde_json::Value) -> bool {
     let notes = document["notes"].as_array().into_iter().flatten();
     let mut notes = notes.filter_map(|note| note.as_str());

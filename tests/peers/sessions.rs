@@ -62,7 +62,7 @@ fn isolation_agrees_with_isovista_and_awdit() -> Outcome {
     for (name, expected) in cases {
         assert_eq!(judged(&folder.join(name)), expected, "{name}");
     }
-    // The file is labeled as violating causality, with no verdict for weaker levels.
+    // This file's label says only that it violates causality, so skip the weaker levels.
     let yaml = judged(&folder.join("dbcop-old-yaml/non_cc.yaml"));
     assert_eq!(yaml[2..], [Invalid, Invalid, Invalid]);
     let mut files = 0;
@@ -348,8 +348,8 @@ fn kafka_agrees_with_jepsen() -> Outcome {
     Ok(())
 }
 
-/// Jepsen's causal-reverse corresponds to the `comments` model. Two of its cases are omitted
-/// because a process has two pending operations, which faultbench rejects.
+/// Jepsen's `causal-reverse` checker corresponds to the `comments` model. We omit two of Jepsen's
+/// test cases, because faultbench rejects a process with two pending operations.
 fn comments_agrees_with_jepsens_causal_reverse() -> Outcome {
     let folder = folder("peer-tests/jepsen-checkers")?;
     for (number, expected) in [

@@ -13,7 +13,7 @@ use crate::trials::{Skipped, skip};
 const FUNCTIONS: &str = include_str!("site.sh");
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Lines of a target file. All Redis clients use n1, so the other nodes are bystanders.
+/// Lines of a target file. With `REDIS`, all clients use n1, and the other nodes get no requests.
 pub const ETCD: &str = "client = { built-in = 'etcd' }";
 pub const REDIS: &str = "client = { redis = 'redis://{first}:{port}' }";
 pub const NSENTER: &str = "shell = ['on', '{host}', 'sh']";

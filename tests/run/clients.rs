@@ -70,7 +70,7 @@ done
 
 fn a_finding_names_the_node_that_the_client_reports() -> Outcome {
     let lab = Lab::new()?;
-    // The client of n1 reports that n2 answers its reads. Every read lacks the first element.
+    // The client of n1 claims that its reads are served by n2. Every read lacks the first element.
     let client = HONEST.replace(
         "paste -sd, \"$1/set\")]",
         r#"sed 1d "$1/set" | paste -sd,)],\"node\":\"n2\""#,

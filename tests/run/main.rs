@@ -54,7 +54,7 @@ fn main() -> std::process::ExitCode {
     {
         maelstrom::node::serve(mode);
     }
-    // Runs mostly wait, so two tests can share a core.
+    // A test spends most of its time waiting, so two tests can share a core.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [

@@ -123,7 +123,7 @@ fn run(lab: &Lab, steps: Vec<Step>) -> Outcome {
 }
 
 /// Splits text into words, numbers, ranges and `…`. Converts durations to milliseconds and drops
-/// plural endings, because both the unit and the ending depend on the figure.
+/// plural endings, because units and plurals vary with the measured value.
 fn tokens(text: &str) -> Vec<String> {
     let mut tokens: Vec<String> = Vec::new();
     for word in text.split(|c: char| !c.is_alphanumeric() && !".…".contains(c)) {

@@ -161,7 +161,7 @@ fn lets_go(lab: &Lab, target: &str, seed: &str) -> bool {
     let mut ops = history
         .lines()
         .map(|line| serde_json::from_str(line).unwrap());
-    // No node can respond during the pause, so the release must come from the client.
+    // Paused nodes cannot respond, so a release during the pause was reported by the client itself.
     ops.any(|op: serde_json::Value| {
         let time = op["time"].as_i64().unwrap();
         op["f"] == "release" && op["type"] == "ok" && begin + 500_000_000 < time && time < end

@@ -1,5 +1,5 @@
 //! A harness for tests that may skip themselves at run time, because they lack a database, a
-//! privilege or external data. Cargo's own harness would count them as passed.
+//! privilege or external data. Cargo's own harness would count skipped tests as passed.
 
 use std::process::ExitCode;
 

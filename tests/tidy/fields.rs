@@ -27,7 +27,7 @@ pub fn all(found: &mut BTreeSet<String>) {
     printed(found);
 }
 
-/// Adds the names that an error lists as expected.
+/// Adds to `found` the names that follow the word "expected" in `error`.
 fn expected(place: &str, error: impl ToString, found: &mut BTreeSet<String>) {
     let error = error.to_string();
     let (_, names) = error.rsplit_once("expected ").expect("a list of names");

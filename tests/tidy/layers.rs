@@ -1,7 +1,7 @@
 //! Checks that there are no import cycles between a crate's top-level modules or between its files.
 //!
 //! The test reads every `use` and every path that starts with `crate`, `self` or `super`, and
-//! follows re-exports to the defining file. It ignores test code, and a child's use of its parent.
+//! follows re-exports to the defining file. It ignores test code and imports from a parent module.
 
 use std::collections::{BTreeMap, BTreeSet};
 

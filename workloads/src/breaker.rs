@@ -8,7 +8,7 @@ use proptest::strategy::BoxedStrategy;
 use crate::call::Call;
 use crate::workload::{Claim, Workload};
 
-/// Writes to a few registers that are never read.
+/// A workload that writes to a few registers and never reads them.
 #[derive(Debug, Clone)]
 pub struct Breakers;
 

@@ -20,7 +20,7 @@ pub enum Call {
     Cas { key: i64, old: i64, new: i64 },
     /// Adds an element to the set.
     Add { element: i64 },
-    /// Adds an element to the set. The element may become visible later.
+    /// Adds an element to the set. The element need not be visible immediately.
     Broadcast { element: i64 },
     /// Reads the whole set.
     ReadSet,

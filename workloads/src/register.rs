@@ -29,8 +29,8 @@ impl Default for Registers {
     }
 }
 
-/// A compare-and-set expects the value of one of the last `CAS_GUESSES` operations on its key. With
-/// this many candidates, both success and failure are common.
+/// A compare-and-set takes its expected value from one of the last `CAS_GUESSES` operations on its
+/// key. With this many candidates, both success and failure are common.
 const CAS_GUESSES: u64 = 4;
 
 impl Registers {

@@ -3,8 +3,8 @@
 //! Based on Jepsen's `set` and `set-full` tests. Elements are unique, and intermediate reads show
 //! when an element was lost.
 //!
-//! If adds are recorded as `broadcast`, as in Jepsen's Maelstrom, only eventual consistency is
-//! required: reads may miss an element for a while.
+//! If `add` calls are recorded as `broadcast`, as in Jepsen's Maelstrom, only eventual consistency
+//! is required: reads may miss an element for a while.
 
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -22,7 +22,7 @@ impl Workload for UniqueIds {
         vec![Call::Generate]
     }
 
-    /// Also the final call on every node. A node that lost its state will return a duplicate.
+    /// The probe is also each node's final call. A node that lost its state returns a duplicate id.
     fn probe(&self) -> Call {
         Call::Generate
     }

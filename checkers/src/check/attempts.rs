@@ -31,7 +31,7 @@ struct Writes {
 pub(crate) enum Origin<'a> {
     /// A write that may have taken effect before the observation.
     Write,
-    /// All writes of the value that began before it was observed were reported as failed.
+    /// Some writes of the value began before the observation, but all were reported as failed.
     Refused(&'a ReportedFailure),
     /// No client had tried to write the value.
     Nobody,

@@ -11,9 +11,9 @@ use crate::{Op, OpType};
 pub struct InitialValue {
     /// The value given by the user.
     stated: Option<Value>,
-    /// The default initial value. It is zero if the history records only session order, following
-    /// the tools that produce such histories, and nil otherwise. If the history writes zero, nil is
-    /// used instead.
+    /// The default initial value, normally nil. If the history records only session order, the
+    /// default is zero, as in the tools that produce such histories. A history that writes zero
+    /// falls back to nil.
     usual: Value,
 }
 
@@ -42,8 +42,8 @@ impl InitialValue {
     }
 }
 
-/// Infers each register's initial value: the first value that was read before any client tried to
-/// write it. Returns `(key, value)` pairs. The key is nil if there is only one register.
+/// Infers each register's initial value from the first read of a value that no client had yet tried
+/// to write. Returns `(key, value)` pairs. The key is nil if there is only one register.
 pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
     let mut written: HashSet<String> = HashSet::new();
     let mut known: HashSet<String> = HashSet::new();

@@ -9,7 +9,7 @@ use crate::history::CallId;
 use crate::history::intern::Interner;
 use crate::{Op, Value};
 
-/// The `unknown` reason to report when the transactions have no dependencies.
+/// The reason given for an `unknown` verdict if the transactions have no dependencies.
 pub(crate) const NO_DEPENDENCY: &str =
     "no transaction read or replaced another's write: nothing was tested";
 

@@ -82,7 +82,8 @@ impl Finding {
         self
     }
 
-    /// Sets the proof, unless `proof` is empty. Omit each sentence's initial capital and period.
+    /// Sets the proof, unless `proof` is empty. Pass each sentence without an initial capital or a
+    /// final period, because this method adds both.
     pub(crate) fn with_proof(mut self, proof: &[String]) -> Finding {
         self.add(
             "proof",

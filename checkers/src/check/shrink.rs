@@ -141,7 +141,7 @@ impl Minimal {
             steps: whole.steps.min(STEPS_MAX),
             ..*whole
         };
-        // Check the time limit here, because a small search may never read the clock.
+        // Check the time limit here, because a short search may finish without checking it.
         let in_time = |kept: &[u32]| {
             let meter = budget.meter();
             meter.check_clock().ok().filter(|()| meter.may_shrink())?;

@@ -95,7 +95,7 @@ pub enum Anomaly {
 pub struct AnomalyKind {
     pub anomaly: Anomaly,
     pub name: &'static str,
-    /// The anomalies that are always present when this one is.
+    /// The anomalies that always accompany this anomaly.
     pub implies: &'static [Anomaly],
 }
 

@@ -66,7 +66,7 @@ pub struct ModelKind {
     pub aliases: &'static [&'static str],
     /// The models directly below this model in the lattice.
     pub weaker: &'static [Model],
-    /// The anomalies that this model forbids. The model also inherits the lists of weaker models.
+    /// The anomalies that this model forbids, in addition to those that weaker models forbid.
     pub forbids: &'static [Anomaly],
     /// True if the absence of the forbidden anomalies proves that a history satisfies the model. If
     /// false, a checker must verify the model's axioms or show that a stronger model holds.
@@ -193,7 +193,7 @@ pub const MODELS: &[ModelKind] = &[
         "parallel-snapshot-isolation",
         &["PSI"],
         &[TransactionalCausal, UpdateAtomic],
-        // Every cycle must have at least two anti-dependencies (Cerone & Gotsman 2016, section 5).
+        // Allows only cycles with two or more anti-dependencies (Cerone & Gotsman 2016, section 5).
         &[Internal, G1a, GSingle],
     )),
     incomplete(row(

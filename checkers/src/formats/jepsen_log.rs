@@ -127,8 +127,8 @@ impl Grammar for Lines {
     }
 
     fn may_be_torn(&self, text: &str) -> bool {
-        // A number or name at the very end may have been cut off, since it would still parse. Only
-        // `nil` is assumed to be complete.
+        // A truncated number or name would still parse, so treat one at the very end as possibly
+        // cut off. Only `nil` is assumed to be complete.
         text.ends_with(|c: char| c.is_alphanumeric()) && !text.ends_with("nil")
     }
 }

@@ -183,7 +183,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Consumes `null` and returns true if it is the next token.
+    /// If the next token is `null`, consumes it and returns true.
     fn is_null(&mut self) -> Parsed<bool> {
         let is_null = self.cursor.peek() == Some(b'n');
         if is_null {

@@ -128,7 +128,7 @@ impl Grammar for Text {
             match line(text, after, context) {
                 Ok(line) => next = line,
                 Err(fault) if fault.incomplete && !context.at_end => return Err(fault),
-                // A bad line ends the transaction. It is reported on the next call.
+                // A bad line ends the transaction. The next call reports the bad line.
                 Err(_) => break,
             }
             next.length += after - used;

@@ -277,7 +277,7 @@ pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
     (more < 8).then(|| (first * 10i64.pow(more as u32) + second, length + more))
 }
 
-/// Marks the first occurrence of `byte` in `word` with its high bit. Earlier bytes stay unmarked.
+/// Returns a mask with the high bit set at the first `byte` in `word`. Earlier high bits are clear.
 #[inline]
 fn equal(word: u64, byte: u8) -> u64 {
     let zero_where_equal = word ^ (LOW_BITS * u64::from(byte));

@@ -121,7 +121,7 @@ impl<'g> CycleSearch<'g> {
                     continue;
                 }
                 let next_by_rw = rule.nonadjacent && after(kind, by_rw);
-                // The closing edge and `first` also count as consecutive edges.
+                // The cycle wraps around, so its last edge and `first` are consecutive too.
                 if to == first.from && !(next_by_rw && first.kind == RW) {
                     return Ok(Some(self.path(first, state, kind)));
                 }

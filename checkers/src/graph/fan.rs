@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::{GraphBuilder, Kinds, Node, THROUGH};
 
-/// Up to this many pairs, direct edges are cheaper than waypoints.
+/// The maximum number of source-target pairs for which direct edges are cheaper than waypoints.
 const DIRECT_PAIRS_MAX: usize = 16;
 
 /// Connects each source to all targets, using that source's edge kind. Targets must be distinct.

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::{GraphBuilder, Kinds, Node, THROUGH};
 use crate::check::budget::{Exhausted, Meter};
 
-/// Sources and targets are `(value, node)` pairs.
+/// Connects each source to all targets with a smaller value. Both are `(value, node)` pairs.
 pub(crate) fn below(
     builder: &mut GraphBuilder,
     sources: &[(i128, Node)],

@@ -344,8 +344,8 @@ impl Topology {
         way
     }
 
-    /// Moves the ancestors of `to` before the descendants of `from`. Only nodes positioned between
-    /// `from` and `to` move. The descendants must already be in `ahead`.
+    /// Reorders nodes so that the ancestors of `to` precede the descendants of `from`. Only nodes
+    /// positioned between `from` and `to` move. The descendants must already be in `ahead`.
     fn move_between(&mut self, from: Node, to: Node, meter: &mut Meter) -> Result<(), Exhausted> {
         let first = self.place(from);
         self.searches += 1;

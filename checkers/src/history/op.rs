@@ -134,7 +134,7 @@ impl OpError {
         }
     }
 
-    /// An error about the event's value. The problem reads "`lead` VALUE".
+    /// An error about the event's value. The problem is described as `lead` followed by the value.
     pub(crate) fn of_value(op: &Op, lead: &str, expected: &str) -> OpError {
         OpError::new(op, format!("{lead} {}", op.value), expected)
     }

@@ -196,7 +196,7 @@ impl Bank {
             .filter(|(_, balance)| balance.is_some_and(|b| b < 0))
             .map(|(account, _)| *account)
             .collect();
-        // Skip the total if accounts are missing or unexpected: those are reported instead.
+        // If accounts are missing or unexpected, report those accounts and do not check the total.
         let is_whole = missing.is_empty() && unexpected.is_empty();
         if is_whole {
             self.judge_total(op, call, balances);

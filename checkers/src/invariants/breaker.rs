@@ -35,8 +35,8 @@ const STUCK: &str = "stuck-breaker";
 /// How long a breaker may keep rejecting calls after its cool-down ends. The margin allows for
 /// breakers that only read the clock periodically.
 const MARGIN_NS: i64 = 200_000_000;
-/// An open breaker must reject writes immediately. Once the node has answered a query that began
-/// after a write, the write must complete within this time or it counts as hung.
+/// An open breaker must reject writes immediately. This timeout starts when the node answers a
+/// query that began after the write. A write that outlasts the timeout counts as hung.
 const AT_ONCE_NS: i64 = 500_000_000;
 
 /// A successful `breaker` query returns `{:rest_ms n :states [[state since] …]}`, with the current
@@ -56,7 +56,7 @@ pub struct Breaker {
 #[derive(Default)]
 struct Node {
     seen: Option<KnownState>,
-    /// For each pending write, when the node first answered a query that began after the write.
+    /// Maps each pending write to the moment when the node first answered a later query.
     waiting: BTreeMap<usize, Option<Moment>>,
     /// For each anomaly, the first write that contradicts the state in `seen`.
     suspects: BTreeMap<&'static str, Suspect>,
@@ -72,7 +72,7 @@ struct KnownState {
     at: Moment,
 }
 
-/// A write whose outcome is correct only if the breaker changed state.
+/// A write whose outcome is wrong unless the breaker has changed state since it was last seen.
 #[derive(Clone, Copy)]
 struct Suspect {
     begin: Moment,
@@ -167,8 +167,8 @@ fn skipped(name: &str, from: State, to: State, at: Moment) -> Finding {
     Finding::new(SKIPPED_STATE, summary, &[at], details).with_title("Skipped breaker state")
 }
 
-/// Creates the finding for a write that ran while the breaker's state was unchanged. `last` is the
-/// answer that confirmed the state after the write.
+/// Creates the finding for a write that ran while the breaker's state was unchanged. `last`
+/// identifies the breaker query that showed the same state after the write.
 fn write_finding(
     anomaly: &'static str,
     name: &str,

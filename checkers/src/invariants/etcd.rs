@@ -6,7 +6,7 @@
 //!
 //! - every answer matches the answer of a single server at that revision;
 //! - every watched change comes from a request with that revision, or from an unanswered request;
-//! - no answer has an older revision than one that a client saw before the request began.
+//! - each answer's revision is at least as new as any that a client saw before the request began.
 //!
 //! The check takes O(n log n) for n requests and changes. Reads at a past revision are exempt from
 //! the last rule, because a lagging server may answer them locally.

@@ -7,8 +7,8 @@
 //! The anomalies are:
 //! - an offset with two values (`inconsistent-offsets`), or a value at two offsets (`duplicate`);
 //! - an acknowledged message that was never polled, though a later message was (`lost-write`);
-//! - a polled message that was never sent (`thin-air-read`), whose send failed (`G1a`), or that the
-//!   polling transaction itself had sent but not yet committed (`precommitted-read`);
+//! - a poll that returns a message that was never sent (`thin-air-read`), a message whose send
+//!   failed (`G1a`), or its own transaction's uncommitted message (`precommitted-read`);
 //! - a consumer that goes back (`nonmonotonic-poll`) or skips a message (`poll-skip`), with the
 //!   prefix `int-` if that happens within one operation;
 //! - a producer whose messages are reordered (`nonmonotonic-send`);

@@ -39,7 +39,8 @@ pub struct LockSafety {
     fenced: u64,
     /// Whether any lock was granted twice, or was refused while another process held it.
     was_contended: bool,
-    /// Maps the acquire of each overlapped hold to the start of its release, if there was one.
+    /// For each hold that another hold overlapped, the start of its release, if it was released.
+    /// Keyed by the index of the hold's acquire.
     releases: FxHashMap<u64, Option<Moment>>,
     found: Kept<&'static str, Finding>,
 }

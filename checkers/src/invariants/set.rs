@@ -1,9 +1,9 @@
 //! A grow-only set: every added element must appear in all later reads.
 //!
-//! Based on Jepsen's `set-full` checker. An element is *known* once its add is acknowledged or a
+//! Based on Jepsen's `set-full` checker. An element is *known* once its `add` is acknowledged or a
 //! read returns it. Every read that starts later must contain the element. A known element is
 //! *lost* if it disappears permanently, and *stale* if it is missing only temporarily. For a
-//! linearizable set, a single [order] of all adds must also explain the reads.
+//! linearizable set, a single [order] of all `add` operations must also explain the reads.
 
 mod elements;
 mod explain;

@@ -23,8 +23,8 @@ pub const FUNCTIONS: &[&str] = &["write", "watch"];
 
 const EVENTS: &str = "a list of events [revision value]";
 
-/// Checks the event streams of one register per key. A successful `write` returns its value or the
-/// pair `[value revision]`. A `watch` returns the events it saw, even if it ended in an error.
+/// Checks watch event streams. Each key is one register. A successful `write` returns its value or
+/// the pair `[value revision]`. A `watch` returns the events it saw, even if it ended in an error.
 #[derive(Default)]
 pub struct Watch {
     keys: Interner,
@@ -182,7 +182,8 @@ impl Watch {
         }
     }
 
-    /// Builds a finding. `events` is `[offending]` or `[contradicted, offending]`.
+    /// Builds a finding. The last of `events` is the offending event. If there are two events, the
+    /// first is the event that it contradicts.
     fn finding(
         &self,
         anomaly: &'static str,

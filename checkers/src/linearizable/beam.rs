@@ -53,8 +53,8 @@ struct Beam<'a, M: Model> {
     candidates: Vec<Candidate<M::State>>,
 }
 
-/// Looks for a linearization using `width` candidates. `ops` must be sorted by start. A
-/// linearization may exist even if the result is `None`.
+/// Looks for a linearization, keeping up to `width` candidates. `ops` must be sorted by start. The
+/// search is incomplete, so `None` does not prove that no linearization exists.
 pub(crate) fn linearization<M: Model>(
     model: &M,
     ops: &[Interval<M::Op>],
@@ -250,7 +250,7 @@ impl<'a, M: Model> Beam<'a, M> {
         Ok(())
     }
 
-    /// Whether an operation observed, or can observe, the blind write between `before` and `next`.
+    /// Whether any operation saw, or can see, the blind write that turned `before` into `next`.
     fn is_acted_on(&self, before: &Candidate<M::State>, next: &Candidate<M::State>) -> bool {
         let has_read = before.pending.count_ones() > next.pending.count_ones() + 1;
         let mut others = each(next.pending & !self.writes);

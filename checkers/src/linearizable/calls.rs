@@ -64,7 +64,7 @@ impl<V: Vocabulary> Calls<V> {
             return Err(OpError::new(op, "the history is too long", expected));
         }
         if op.kind == OpType::Invoke {
-            // A call that another checker rejected has the same number as this one. Drop it.
+            // If another checker rejected a call, its number is reused. Drop the rejected call.
             self.calls.truncate(call.number);
             return self.begin(call, op);
         }

@@ -81,9 +81,9 @@ pub fn check(object: &str, specification: Box<dyn Specification>, params: &Param
     Check::new(&[], params, Box::new(checker))
 }
 
-/// If this many operations succeeded and the model rejects nothing, the model is assumed broken.
+/// A model that rejects nothing is assumed broken if at least this many operations succeeded.
 const REFUSAL_NEEDED_FROM_OPS: u64 = 30;
-/// The test of whether a model rejects anything samples this many operations and states.
+/// How many operations and states to sample when testing whether a model rejects anything.
 const REFUSAL_SAMPLE: usize = 64;
 /// Estimated memory for each byte of a state's JSON text, and for each cached step.
 const BYTES_PER_JSON_BYTE: u64 = 32;

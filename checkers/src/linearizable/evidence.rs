@@ -283,9 +283,9 @@ impl Explainer<'_> {
             .collect()
     }
 
-    /// Reports how far an unfinished search got. The details include `key`, `operations` and
-    /// `longest_linearized_prefix`. `configurations` counts the visited configurations, `operation`
-    /// is where the search stalled, and `reason` is a human-readable summary.
+    /// Reports how far an unfinished search got. The details include `key`, `operations`,
+    /// `longest_linearized_prefix`, `configurations` (the number visited) and `operation` (where
+    /// the search stalled). `reason` is a human-readable summary.
     pub fn unfinished(
         &self,
         exhausted: Exhausted,

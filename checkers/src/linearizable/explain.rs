@@ -13,7 +13,8 @@ use crate::linearizable::refused;
 use crate::linearizable::search::Search;
 use crate::linearizable::trial::has_order;
 
-/// The step limit of the search that lists the states in which a known violation occurred.
+/// Once a violation is known, a search lists the object's possible states at that point. This is
+/// the step limit of that search.
 const STEPS_MAX: u64 = 1 << 20;
 /// The memory limit of the same search, which stores every state that it visits.
 const BYTES_MAX: u64 = 32 << 20;
@@ -97,7 +98,7 @@ fn search(object: &Numbered, ops: &[Interval<OpId>], meter: &mut Meter<'_>) -> O
 }
 
 /// Finds a minimal set of operations that shows the violation. `story` is an optional first guess.
-/// `try_steps` computes the step limit for a shrink attempt from the number of operations.
+/// Given a number of operations, `try_steps` returns the step limit for one shrink attempt.
 pub(crate) fn core(
     object: &Numbered,
     ops: &[Interval<OpId>],

@@ -7,7 +7,7 @@
 
 use crate::linearizable::model::{Interval, Model, NEVER};
 
-/// The maximum number of pending operations. Above this limit, the search is faster.
+/// The maximum number of pending operations. With more, the full search beats the greedy method.
 const PENDING_MAX: usize = 64;
 
 /// Looks for a linearization, but may miss a valid order. `ops` must be sorted by start.

@@ -45,8 +45,8 @@ struct Shrink<'a, O, P, I> {
     allowed: usize,
 }
 
-/// Finds a [`Core`] among the operations that complete by position `before`, or `None` if the
-/// budget runs out. `story` is a first guess. At most `allowed` operations are examined in total.
+/// Finds a [`Core`] among the operations that complete by position `before`. `story` is a first
+/// guess. Examines at most `allowed` operations in total. Returns `None` if the budget runs out.
 pub(crate) fn core<O: Clone>(
     ops: &[Interval<O>],
     before: u32,
@@ -125,7 +125,8 @@ where
         if !(self.is_impossible)(&tried) {
             return Some(false);
         }
-        // Forget the pruned operations: later attempts release more, and would prune them too.
+        // Forget the pruned operations. Later attempts only release more operations, so the same
+        // ones would be pruned again.
         let mut rest = tried.iter().peekable();
         let ops = self.ops;
         self.left.retain(|i| {

@@ -2,7 +2,7 @@
 //!
 //! # Writing a custom model
 //!
-//! [`Specification`](super::custom::Specification) is the simplest way. [`Model`] is faster:
+//! Implement [`Specification`](super::custom::Specification) for simplicity or [`Model`] for speed:
 //!
 //! ```
 //! use faultbench_checkers::check::budget::Budget;

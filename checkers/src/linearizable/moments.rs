@@ -1,5 +1,5 @@
-//! Compact storage for event indices and timestamps. Most histories have consecutive indices, and
-//! some have no timestamps.
+//! Compact storage for event indices and timestamps. It saves memory when indices are consecutive,
+//! as in most histories, and when there are no timestamps.
 
 use crate::Op;
 use crate::check::words::Moment;
@@ -45,7 +45,7 @@ impl Moments {
     }
 }
 
-/// Returns the index at position `at`, given that indices count up from `index` at position `from`.
+/// The index at position `at`, if position `from` has `index` and the indices are consecutive.
 fn index_at(from: usize, index: u64, at: usize) -> u64 {
     index.wrapping_add((at - from) as u64)
 }

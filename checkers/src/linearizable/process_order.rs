@@ -439,8 +439,8 @@ pub(crate) fn replays_in_process_order<M: Model>(
     taken: Option<&[u32]>,
 ) -> bool {
     let mut states: FxHashMap<u32, M::State> = FxHashMap::default();
-    // For each process, the latest start among its operations so far. The process's next definite
-    // operation must start later.
+    // For each process, the latest start time of any operation placed so far. The next definite
+    // operation of that process must start later.
     let mut last: FxHashMap<u32, u32> = FxHashMap::default();
     // The latest start of a write to each key.
     let mut begun: FxHashMap<u32, u32> = FxHashMap::default();

@@ -8,11 +8,11 @@ use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::numbered::OpId;
 use crate::linearizable::trial::has_order;
 
-/// Step limit per search. All operations but one are optional, so an order is found quickly.
+/// Step limit per search. Only one operation is mandatory, so a search finds an order quickly.
 const STEPS_MAX: u64 = 1000;
 
-/// Finds a minimal set of failed calls whose effects would explain the result of the operation
-/// `about`. Returns an empty list if there is no such set or the budget runs out.
+/// Finds a minimal set of failed calls that, had they taken effect, would explain the result of
+/// operation `about`. Returns an empty list if there is no such set or the budget runs out.
 pub(crate) fn explaining_calls(found: &Operations<'_>, about: u32, meter: &Meter<'_>) -> Vec<u32> {
     let about = found.ops[about as usize];
     let mut refused = found.refused.clone();
@@ -23,7 +23,7 @@ pub(crate) fn explaining_calls(found: &Operations<'_>, about: u32, meter: &Meter
     for op in others.iter_mut().filter(|op| op.start != about.start) {
         op.finish = NEVER;
     }
-    // Merges the operations with the failed calls, and drops those that cannot affect `about`.
+    // Merges `others` with the failed calls, then drops every entry that cannot affect `about`.
     let with = |others: &[Interval<OpId>], refused: &[(u32, Interval<OpId>)]| {
         let refused = refused.iter().map(|(_, op)| op);
         let all = others.iter().chain(refused).copied();

@@ -4,7 +4,7 @@
 //! carries `[old new]`. A read of nil counts as a read of the initial value, unless a client wrote
 //! nil. If no initial value is given, zero is treated like nil.
 //!
-//! In Knossos histories, a read of nil means that the result was lost, so it matches any value.
+//! In Knossos histories, nil means that a read's result was lost, so the read matches any value.
 //! [`Params::nil_read_is_unknown`] selects that behaviour.
 
 pub(super) mod conflict;
@@ -93,8 +93,8 @@ pub(crate) struct Registers {
     nil_read_is_unknown: bool,
     values: Interner,
     init: ValueId,
-    /// Reading one of these values counts as reading the initial value. A value leaves the list
-    /// once a client tries to write it.
+    /// Reading one of these values counts as reading the initial value. A value is removed from
+    /// `blank` as soon as a client tries to write that value.
     blank: Vec<ValueId>,
 }
 
@@ -282,7 +282,7 @@ fn unwritten(ops: &[Interval<RegisterOp>], init: ValueId) -> Option<u32> {
 ///
 /// This is safe: in any linearization, such a value is overwritten before the next read. If the new
 /// value of an indefinite compare-and-set was observed, the operation may have taken effect, so its
-/// old value counts as observed too. The same goes for chains of compare-and-sets.
+/// old value counts as observed too. This rule applies repeatedly along chains of compare-and-sets.
 pub fn drop_unobserved(ops: &mut Vec<Interval<RegisterOp>>) {
     if !ops.iter().any(|op| op.is_indefinite()) {
         return;

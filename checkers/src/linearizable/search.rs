@@ -269,8 +269,8 @@ impl<'a, M: Model> Search<'a, M> {
         self.memory.insert(key, used)
     }
 
-    /// The absorbable write with the latest start. It stands for all absorbable writes in the hash,
-    /// because every pending blind write that started earlier is absorbable too.
+    /// The absorbable write with the latest start. The hash needs only this write to identify all
+    /// absorbable writes, because every pending blind write that started earlier is absorbable too.
     fn last_absorbable(&self) -> Option<u32> {
         let mut last = None;
         let mut cursor = self.events.first();
@@ -378,7 +378,7 @@ impl<'a, M: Model> Search<'a, M> {
     }
 }
 
-/// Converts steps to a linearization, moving each absorbed write before the write that hides it.
+/// Converts steps to a linearization. Each absorbed write goes before the write that overwrites it.
 pub(crate) fn in_order<M: Model>(
     model: &M,
     ops: &[Interval<M::Op>],

@@ -40,8 +40,8 @@ enum Answer {
     Unknown(Exhausted, Stuck),
 }
 
-/// Checks all keys together. `outcomes` says which keys are linearizable. `follows` is an optional
-/// checker for a weaker model.
+/// Checks all keys together. `outcomes` says which keys are linearizable. `follows` optionally
+/// checks a weaker model, whose violation also rules out sequential consistency.
 pub(crate) fn conclude(
     judge: &Judge<'_>,
     outcomes: &[SearchResult],
@@ -74,7 +74,8 @@ pub(crate) fn conclude(
     search(judge, &keys, &doubtful, report);
 }
 
-/// Searches the `doubtful` keys (not known to be linearizable) singly, then all keys together.
+/// Searches each `doubtful` key on its own, and then all keys together. A key is doubtful if it is
+/// not known to be linearizable.
 fn search(judge: &Judge<'_>, keys: &[u32], doubtful: &[u32], report: &mut Report) {
     let mut alone = judge.on_all_threads(doubtful, |key| JointSearch::of(judge, &[*key]).decide());
     let mut wrong: Vec<(u32, &Stuck)> = Vec::new();

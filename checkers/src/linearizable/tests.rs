@@ -196,7 +196,7 @@ fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool,
     Ok(expected)
 }
 
-/// Runs `default` cases, unless `PROPTEST_CASES` is set.
+/// Sets the number of test cases to `PROPTEST_CASES`, or to `default` if that variable is unset.
 pub(super) fn cases(default: u32) -> ProptestConfig {
     let from_env = ProptestConfig::default().cases;
     let is_set = std::env::var_os("PROPTEST_CASES").is_some();
@@ -320,7 +320,7 @@ fn thin_air(recording: &mut Recording) -> bool {
     true
 }
 
-/// An indefinite write may hide another write, even if it writes the register's current value.
+/// Even an indefinite write of the register's current value may hide another write.
 #[test]
 fn an_indefinite_write_may_absorb() {
     let mut recording = Recording::default();

@@ -5,7 +5,7 @@ use crate::linearizable::model::{Decision, Interval};
 use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::search::Search;
 
-/// Whether the operations are linearizable, or `None` if `steps` is not enough to decide.
+/// Whether the operations are linearizable, or `None` if deciding takes more than `steps` steps.
 pub(crate) fn has_order(
     object: &Numbered,
     ops: &[Interval<OpId>],

@@ -24,7 +24,7 @@ pub enum Judged {
     Objects,
     /// Linearizability, sequential consistency, causal models and session guarantees.
     Registers,
-    /// Like `Registers`, plus consistent prefix. Session guarantees apply if the set only grows.
+    /// Like `Registers`, plus consistent prefix. Session guarantees need a grow-only set.
     Sets,
     /// Like `Sets`, but sequential consistency is unsupported.
     GrowingSets,

@@ -162,7 +162,7 @@ pub(super) fn all_as_txn(seen: &Sample<'_>) -> Vec<(String, MappedFunction)> {
     renamed.map(|f| ((*f).to_owned(), txn)).collect()
 }
 
-/// Picks `list-append` for a read-only history if any read returns a list, else `rw-register`.
+/// Picks a read-only history's model: `list-append` if any read returns a list, else `rw-register`.
 fn reads_alone(seen: &Sample<'_>) -> &'static str {
     let mut micro_ops = seen
         .ops
@@ -298,8 +298,8 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
     })
 }
 
-/// Whether some value is added twice and no read returned a result. Set tests add unique values, so
-/// such a history must come from a counter test.
+/// Whether some value is added twice and no read returned a result. Such a history must come from a
+/// counter test, because tests of sets never add a value twice.
 fn adds_repeat(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
@@ -318,8 +318,8 @@ fn which_lock(seen: &Sample<'_>) -> Detected {
         let acquires = seen.ops.iter().filter(|op| op.f == "acquire");
         acquires.filter(move |op| op.kind == kind)
     };
-    // A number in the result is a fencing token. If every acquire passes a number, however, the
-    // result may just echo that argument.
+    // A number in the result is normally a fencing token. But if every acquire takes a number as
+    // its argument, the result may just echo that argument.
     if of(OpType::Ok).any(|op| locks::token(&op.value).is_some())
         && of(OpType::Invoke).any(|op| op.value.as_int().is_none())
     {
@@ -338,7 +338,7 @@ fn rows(seen: &Sample<'_>) -> Detected {
     let has_equal = |rows: &&[Value]| rows.windows(2).any(|pair| pair[0] == pair[1]);
     let written = seen.ops.iter().filter(|op| op.f != "read");
     if written.clone().any(|op| op.value.as_items().is_some()) && !seen.has("insert") {
-        // Lists are both written and read, so they are ordinary register values.
+        // Clients write whole lists as well as read them, so each list is just a register value.
         return Detected::of("cas-register");
     }
     if shown.iter().any(has_equal) {

@@ -72,7 +72,7 @@ impl ModelKind {
         is_keyed || self.name == "counter-bounds"
     }
 
-    /// Whether all values are numbers, so that any pair must be `[key value]`.
+    /// Whether the model's values are always numbers. If so, a pair can only mean `[key value]`.
     pub(super) fn takes_numbers(&self) -> bool {
         let names = ["counter", "counter-bounds", "priority-queue", "semaphore"];
         names.contains(&self.name)
@@ -112,7 +112,7 @@ pub static CUSTOM: ModelKind = ModelKind {
     build: |_| Box::new(NoModel),
 };
 
-/// All models. A `const` would compile another copy of the checkers wherever it is used.
+/// All models. This is a `static` because each use of a `const` would compile the checkers again.
 pub static MODELS: &[ModelKind] = &[
     ModelKind {
         name: "bank",

@@ -119,8 +119,8 @@ impl Setting {
         }
         let mut used = procedures.iter().map(|by| self.is_used(kind, *by));
         match self {
-            // Every checker must support this setting. A checker that ignored it would mistake the
-            // order of events in the file for real-time order.
+            // All selected checkers must support this setting. A checker that ignored it would
+            // mistake the order of events in the file for real-time order.
             Setting::SessionsOnly => used.all(|is_used| is_used),
             _ => used.any(|is_used| is_used),
         }

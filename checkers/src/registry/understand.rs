@@ -73,7 +73,7 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     Ok(understood)
 }
 
-/// Interprets a history whose clients are numbered.
+/// Interprets a history that identifies its clients by number rather than by name.
 fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let hint = keys::are_keyed(ops).filter(|_| asked.independent.is_none());
     let separated = match asked.independent.or(hint) {
@@ -199,7 +199,7 @@ fn are_pairs(ops: &[Op]) -> bool {
 
 /// Guesses that values are `[key value]` pairs if their first elements often repeat.
 fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
-    /// The minimum sample size. In a smaller sample, first elements may repeat by chance.
+    /// The minimum number of pairs. With fewer, the pairs' first elements may repeat by chance.
     const PAIRS_MIN: usize = 4;
     if model.takes_numbers() || !model.has_keys() {
         return model.takes_numbers() && are_pairs(ops);

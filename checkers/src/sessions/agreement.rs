@@ -47,7 +47,7 @@ impl Agreement {
         }
     }
 
-    /// Finds the violations that arise only under this assumption, beyond those already in `found`.
+    /// Finds the additional violations that this assumption implies, excluding those in `found`.
     pub fn violations(
         self,
         history: &History,
@@ -170,8 +170,8 @@ impl OrderCheck<'_> {
         }
     }
 
-    /// Finds violations. `written` defines which writes must be ordered before a write, and `read`
-    /// defines which writes a read must see.
+    /// Finds violations. The `written` parameter selects the writes that must precede each write.
+    /// The `read` parameter selects the writes that each read must see.
     fn order(
         &self,
         written: Option<Visibility<'_>>,

@@ -145,7 +145,7 @@ impl<T> Units<T> {
         self.open.remove(&process);
     }
 
-    /// Builds a history of the units marked in `counts`. Also returns their indices in `all`.
+    /// Builds a history of the units whose `counts` flag is set. Also returns their `all` indices.
     pub fn numbered<D>(&self, counts: &[bool], data: D) -> (SessionHistory<D>, Vec<u32>) {
         let units = self.all.iter().zip(0..);
         let counted = units.filter(|(_, at)| counts[*at as usize]);

@@ -11,7 +11,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn sessions(&self) -> usize;
 
-    /// The name of the report's figure for ambiguous values, and their count.
+    /// The label for ambiguous values in the report, and the number of such values.
     fn ambiguous(&self) -> (&'static str, u64);
 
     /// The number of impossible reads, and findings for the first few.
@@ -19,7 +19,7 @@ pub(crate) trait Judged: Shrinkable + Sized {
 
     fn explain(&self, claim: Model, violation: &Self::Violation) -> Finding;
 
-    /// The reason, if any, why `claim` is unproven even if no violation is found.
+    /// If the absence of violations does not prove `claim`, returns the reason.
     fn doubt(&self, claim: Model) -> Option<String>;
 
     /// The extra units needed to reproduce the violation, beyond the units listed in its finding.
@@ -140,7 +140,7 @@ impl<H: Judged> Judge<'_, H> {
         report
     }
 
-    /// Builds up to `FINDINGS_MAX` findings and minimizes the first `FINDINGS_SHRUNK_MAX`.
+    /// Builds up to `FINDINGS_MAX` findings and minimizes the first `FINDINGS_SHRUNK_MAX` of them.
     fn explain(&self, claims: &[Model], found: &[H::Violation]) -> Vec<Finding> {
         let (history, budget) = (self.history, self.budget);
         let first = found.iter().take(Report::FINDINGS_MAX);
@@ -176,7 +176,7 @@ impl<H: Judged> Judge<'_, H> {
     }
 }
 
-/// The anomaly for claims that hold separately but not together.
+/// The anomaly reported when the claimed models hold separately but not together.
 const TOGETHER: &str = "no-common-order";
 
 /// Formats the claims as an English list, such as `a, b and c`.

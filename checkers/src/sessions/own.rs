@@ -19,7 +19,7 @@ use crate::sessions::causal::history::{History, INIT, Read, UnitId};
 pub struct Broken {
     pub read_your_writes: Vec<Overwritten>,
     pub monotonic_reads: Vec<Overwritten>,
-    /// Checked only in sessions that satisfy the other two guarantees.
+    /// Checked only in sessions that satisfy read-your-writes and monotonic reads.
     pub monotonic_writes: Vec<Overwritten>,
 }
 
@@ -136,8 +136,8 @@ impl SessionView<'_> {
         then > 0 && raised[then - 1].1 >= self.history.position(source)
     }
 
-    /// Finds a newer write that the session read earlier. Reading `a`, `b` and `a` again is a
-    /// violation no matter which write is newer.
+    /// Finds a write that the session read earlier and that is newer than the source of `read`.
+    /// Reading `a`, then `b`, then `a` again is a violation no matter which write is newer.
     fn newer_read(&self, read: &Read) -> Option<UnitId> {
         let last = self.read_of_key.get(&read.key).copied();
         if read.source == INIT {

@@ -17,11 +17,11 @@ use crate::sessions::causal::oracle::{self, Relation};
 use crate::sessions::causal::tests::{history, holds, shapes};
 use crate::testing::recording::{Recording, anomalies};
 
-/// Computes the writes that each unit must see, by fixpoints over all pairs of units.
+/// Computes the writes that each unit must see, by iterating over all unit pairs to a fixpoint.
 struct Naive<'a> {
     history: &'a History,
     causality: Relation,
-    /// For each session, the order of units that the session can observe.
+    /// For each session, the causal order computed from only that session's reads.
     own: Vec<Relation>,
 }
 

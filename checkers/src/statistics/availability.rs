@@ -19,7 +19,7 @@ use crate::{Op, OpType, Value};
 pub struct Availability {
     pub served: u64,
     pub invoked: u64,
-    /// Nanoseconds summed over all clients, or 0 if the history has no times.
+    /// The total time of all clients in nanoseconds, or 0 if the history has no timestamps.
     pub client_ns: u64,
     /// The part of `client_ns` that belongs to served operations.
     pub served_ns: u64,
@@ -97,12 +97,12 @@ pub struct ClientTime {
     /// The time of each process's last completion.
     answered: ByInt<Option<i64>>,
     /// For each node, the times at which its client processes stopped after an unknown outcome. The
-    /// process that replaces one of them starts counting client time at that moment.
+    /// client time of a replacement process begins when its predecessor stopped.
     retired: Vec<Vec<i64>>,
 }
 
 impl ClientTime {
-    /// Returns the start of the client time for a new operation.
+    /// Returns when a new operation's client time starts: normally at the previous completion.
     pub fn begin(&mut self, process: i64, time: i64, node: Option<NameId>) -> i64 {
         let idle_since = self.answered.get(process);
         let since = idle_since.or_else(|| self.retired_at(node).pop());

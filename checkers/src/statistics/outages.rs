@@ -4,8 +4,8 @@
 //! time before the first request is not part of the outage.
 //!
 //! If an outage starts before a fault, only the part after the injection counts toward the fault.
-//! Healing can also disrupt a store. An outage therefore also counts toward the fault if it
-//! continues past healing or starts soon afterwards, but only until the next fault starts.
+//! Healing can also disrupt a store, so an outage still counts toward the fault if it continues
+//! past healing or starts soon afterwards. The measurement stops when the next fault starts.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

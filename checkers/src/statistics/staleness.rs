@@ -37,8 +37,8 @@ pub struct Staleness {
     pub nodes: Vec<Stale>,
     /// One entry per injected fault, covering the reads that started while the fault was active.
     pub faults: Vec<Stale>,
-    /// The number of reads whose staleness is unknown, because the value that they returned was
-    /// written more than once or never.
+    /// The number of reads whose staleness is unknown, because they returned a value that was never
+    /// written or was written more than once.
     pub untold: u64,
     pub convergence: Convergence,
 }

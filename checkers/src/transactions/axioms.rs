@@ -1,10 +1,10 @@
 //! Checks register and list transactions against the axioms of three weak isolation levels:
 //! monotonic atomic view, read atomic and causal consistency.
 //!
-//! The axioms need no version order; see [`isolation`]. Lists do reveal one, and the commit order
-//! must then match it. Each level is first checked with session order, which is stricter but
-//! faster. If that check fails and the model ignores session order, the level is checked again
-//! without session order.
+//! The axioms need no version order; see [`isolation`]. For lists, reads reveal the version order,
+//! and the commit order must match it. Each level is first checked with session order, which is
+//! stricter but faster. If that check fails and the model ignores session order, the level is
+//! checked again without session order.
 
 use super::Datatype;
 use super::evidence::Evidence;
@@ -35,7 +35,7 @@ pub(crate) struct View<D: Datatype> {
     pub units: fn(&Evidence<D>) -> causal::History,
     /// True if the view works without dependency inference and detects impossible reads itself.
     pub stands_alone: bool,
-    /// The sorted version order constraints, if reads reveal them.
+    /// Returns the constraints on the version order, sorted, if the reads reveal any.
     pub versions: fn(&Evidence<D>, &causal::History, &mut Meter) -> Versions,
     pub explain: fn(&History<D>, &causal::History, Anomaly, &Violation) -> Finding,
 }
@@ -72,7 +72,7 @@ pub(crate) fn axiom(model: Model, sessions_only: bool) -> Option<Axiom> {
     })
 }
 
-/// The transactions in the form that the causal checker uses, where they are called *units*.
+/// The transactions, converted for the causal checker, which calls them *units*.
 pub(crate) struct Units<D: Datatype> {
     view: View<D>,
     /// The units with session order. `apart` has the same units without session order.

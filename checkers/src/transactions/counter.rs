@@ -52,7 +52,8 @@ struct CounterRead {
     /// All increments of the reading transaction, including increments after this read.
     own: Sums,
     /// Whether lost-update detection treats this read as the basis of the transaction's increments.
-    /// The basis is the last read before the first increment or, if there is none, the first read.
+    /// The basis is the last read before the first increment. If no read precedes that increment,
+    /// the basis is the first read.
     is_updated: bool,
 }
 
@@ -225,7 +226,7 @@ fn wrong(
         Anomaly::NonserializableProcess
     };
     let (anomaly, why) = match (kept, is_less) {
-        // The transaction changed the counter before this read, and the read may have missed that.
+        // The read may have missed an earlier increment by its own transaction.
         (RequiredOrder::Nothing, _) if seen.base != history.initial_amount() => {
             (Anomaly::Internal, "all increments ever attempted")
         }
@@ -294,8 +295,8 @@ impl Counter {
         true
     }
 
-    /// Returns a few transactions that must precede the reader in the required order `kept`, or
-    /// that must follow it if `before` is false.
+    /// Returns a few transactions that the order `kept` places before the reader (if `before` is
+    /// true) or after the reader (if `before` is false).
     fn placed_by(
         &self,
         reader: TxnId,
@@ -351,11 +352,11 @@ impl Counter {
                     .map(|(amounts, txn)| (sign * amounts[side], *txn))
                     .collect::<Vec<(i128, Node)>>()
             };
-            // If the result is unreachable without an increment, the read must have seen it.
+            // If the result is impossible without some increment, the read saw that increment.
             let mut readers = rooms.iter().map(|(room, txn)| (room[side], *txn)).collect();
             let builder = &mut inference.builder;
             below(builder, &writers(1, &incs), &mut readers, WR, meter)?;
-            // If including an increment would overshoot the result, the read must have missed it.
+            // If counting an increment would overshoot the result, the read missed that increment.
             let readers = rooms.iter().map(|(room, txn)| (-room[1 - side], *txn));
             let readers: Vec<(i128, Node)> = readers.collect();
             below(builder, &readers, &mut writers(-1, &incs), RW, meter)?;

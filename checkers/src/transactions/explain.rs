@@ -184,7 +184,7 @@ impl<D: Datatype> History<D> {
             .with_labels(self.completions(labels.numbered()))
     }
 
-    /// Marks each read of the cycle with the write that it saw or missed.
+    /// Annotates each read in the cycle with the write that the read saw or missed.
     pub fn with_read_notes(&self, finding: Finding, cycle: &[Explained]) -> Finding {
         cycle.iter().fold(finding, |finding, edge| {
             let (reader, text) = match edge.step.kind {

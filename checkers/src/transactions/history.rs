@@ -223,8 +223,8 @@ impl<D: Datatype> History<D> {
         self.errors.refusal(txn as usize, end)
     }
 
-    /// Replaces the invocation's micro-operations with the completion's, in place if there are
-    /// equally many.
+    /// Replaces the invocation's micro-operations with those of the completion. Overwrites them in
+    /// place if both lists have the same length.
     fn settle(&mut self, txn: TxnId, first_mop: u32, mops: u32) {
         let row = &mut self.txns[txn as usize];
         if row.mops == mops && mops > 0 {

@@ -77,8 +77,8 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub ambiguous: Vec<Ambiguous>,
     /// For the current key, the micro-operation that wrote each value.
     pub writers: CodeMap,
-    /// For the current key: if a transaction overwrote its own value, maps that value to the write
-    /// that replaced it.
+    /// Covers the values of the current key that a transaction wrote and then overwrote itself.
+    /// Maps each such value to the write that replaced it.
     replaced: CodeMap,
     /// Each transaction's accesses, for the search over unknown version orders.
     pub accesses: Vec<Access>,
@@ -291,7 +291,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
     }
 
     /// Records an anomaly if `seen` contains uncommitted elements. If `seen` is a prefix of the
-    /// key's version order, pass their positions in `known` to avoid a scan.
+    /// key's version order, pass the uncommitted positions in `known` to avoid a scan.
     pub fn uncommitted_read(&mut self, read: &Mop, seen: &[Code], known: Option<&Uncommitted>) {
         let find = |place: fn(&Uncommitted) -> Option<u32>, is_it: fn(Origin) -> bool| match known {
             Some(known) => seen.get(place(known)? as usize).copied(),

@@ -285,8 +285,9 @@ impl List {
 }
 
 /// Strips the reader's own trailing appends from a result. The reader needs a `wr` edge from the
-/// writer of the last remaining element. A `ww` edge already links the two, but at levels that
-/// allow concurrent writers, a `ww` edge does not imply that the reader saw the write.
+/// writer of the last remaining element. The existing `ww` edge between the two transactions is not
+/// enough: at levels that allow concurrent writers, a `ww` edge does not imply that the reader saw
+/// the write.
 fn without_own<'a>(seen: &'a [Code], txn: TxnId, inference: &Inference<List>) -> &'a [Code] {
     let is_own = |element: &Code| inference.origin(*element) == Origin::Committed(txn);
     let last = seen.iter().rposition(|element| !is_own(element));

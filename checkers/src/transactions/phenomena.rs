@@ -189,7 +189,7 @@ impl Levels<'_> {
         nodes.flat_map(out).filter(keep).collect()
     }
 
-    /// Returns the `rw` edges that lie on a cycle with no other `rw` edge.
+    /// Returns each `rw` edge that is the only `rw` edge of some cycle.
     fn closed_without_rw(
         &mut self,
         edges: &[Edge],

@@ -211,7 +211,8 @@ impl<D: Datatype> Explainer<'_, '_, D> {
     }
 }
 
-/// Says that all other write orders fail too. The text follows a cycle that assumes one order.
+/// A sentence saying that all other write orders fail too. It is appended to the description of a
+/// cycle that assumes one order.
 fn no_alternative(forced: &[ForcedOrder]) -> String {
     let mut keys: Vec<String> = Vec::new();
     for key in forced.iter().map(|order| format!("key {}", order.key)) {

@@ -47,8 +47,8 @@ pub(crate) enum ModelCheck {
     Axiom(Axiom),
 }
 
-/// Returns the check that `model` needs beyond the search for cycles, if any. Even for lists and
-/// sets, snapshot isolation needs a search, because reads leave some writes unordered. Returns
+/// Returns the check that `model` needs in addition to cycle detection, if any. Snapshot isolation
+/// needs a search even for lists and sets, because reads leave some writes unordered. Returns
 /// `None` for a real-time model if the history has no times.
 pub(crate) fn how<D: Datatype>(history: &History<D>, model: Model) -> Option<ModelCheck> {
     if history.sessions_only && model.keeps_real_time() {
@@ -112,7 +112,7 @@ fn method(model: Model, sessions_only: bool) -> Option<Method> {
 
 /// Whether the absence of anomalies proves `model`. `is_open` means that the order of some writers
 /// is unknown. The unknown order does not matter if the model forbids all cycles or ignores
-/// anti-dependencies. Without anomalies, the edges that such a model considers form an acyclic
+/// anti-dependencies. If there are no anomalies, the edges relevant to such a model form an acyclic
 /// graph, and any topological order of that graph satisfies the model.
 fn proves(model: Model, is_open: bool) -> bool {
     match model {
@@ -226,7 +226,7 @@ pub(crate) fn search<D: Datatype>(
     let claimed = |model: &Model| evidence.claims.contains(model);
     let all = || MODELS.iter().map(|kind| kind.model);
     let history = evidence.history;
-    // After a violation, users want to know whether snapshot isolation still holds.
+    // If a claimed model is violated, users want to know whether snapshot isolation holds.
     let is_violated = evidence.claims.iter().any(|claim| out.contains(*claim));
     let is_cheap = |model: &Model| {
         let is_axiom = matches!(how(history, *model), Some(ModelCheck::Axiom(_)));

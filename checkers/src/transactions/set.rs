@@ -41,7 +41,7 @@ use chain::Chain;
 struct SetRead {
     mop: u32,
     others: BranchRef,
-    /// Whether this is the transaction's last read of the key before an add.
+    /// Whether this is the transaction's last read of the key before it adds an element.
     precedes_add: bool,
 }
 
@@ -51,19 +51,19 @@ struct MultiAdd {
     txn: TxnId,
     first: Code,
     last: Code,
-    /// The size of the smallest set that includes all of the transaction's adds.
+    /// The size of the smallest set that includes every element that the transaction added.
     whole: u32,
 }
 
 /// Sets that grow: `[:add k v]` and `[:r k #{v …}]`.
 #[derive(Debug, Default)]
 pub(crate) struct Set {
-    /// Read results without the reader's own adds.
+    /// The result of each read, minus the elements that the reader itself added.
     sets: Branches<Chain>,
     /// Maps a read result to its entry in `sets`. Used only if the reader added nothing.
     known: FxHashMap<BranchRef, BranchRef>,
-    /// The branch of `sets` that defines the version order. `moved` maps each read in another
-    /// branch to its size, or to `None` if the read does not fit the main branch.
+    /// The branch of `sets` that defines the version order. For each result in another branch,
+    /// `moved` holds the result's size, or `None` if the result does not fit the main branch.
     main: u16,
     moved: FxHashMap<BranchRef, Option<u32>>,
     /// Elements of sets that do not fit the chain.
@@ -71,15 +71,15 @@ pub(crate) struct Set {
     seen: Vec<SetRead>,
     /// Pairs of set size and reader.
     readers: Vec<(u32, TxnId)>,
-    /// Transactions that read and then added, each with the size of the set it read.
+    /// Transactions that read the set and then added to it, each with the size of the set it read.
     updates: Vec<(u32, TxnId)>,
     uncommitted: Uncommitted,
     /// Transactions with a committed add that was never read.
     unread: Vec<TxnId>,
-    /// Pairs of prefix length and transaction, for transactions with several adds. The prefix is
-    /// the shortest one in the chain that includes the transaction's `first` add.
+    /// Each transaction with several adds, paired with the length of the shortest chain prefix that
+    /// includes the transaction's `first` add.
     torn: Vec<(u32, MultiAdd)>,
-    /// Writers whose order is unknown, because no read separates their adds from another writer's.
+    /// Writers whose order is unknown, because no read shows one's elements without the other's.
     open: Vec<TxnId>,
 }
 
@@ -137,8 +137,8 @@ impl Datatype for Set {
         Ok(())
     }
 
-    /// A read must include the transaction's own adds. A repeated read must equal the earlier
-    /// result plus the adds since then.
+    /// A read must include the elements that its own transaction added. A repeated read must return
+    /// the earlier result plus the elements that the transaction added in between.
     fn check_internal(own: &[u32], inference: &mut Inference<Set>) {
         let history = inference.history;
         let mut last: Option<&Mop> = None;
@@ -252,7 +252,7 @@ impl Set {
         }
     }
 
-    /// The size of a read in the chain, or `None` if the read does not fit.
+    /// The size of a read's result, or `None` if the result does not fit the chain.
     fn size(&self, seen: &SetRead) -> Option<u32> {
         if seen.others.branch == self.main {
             Some(seen.others.length)
@@ -315,8 +315,8 @@ impl Set {
         }
     }
 
-    /// Sorts `torn` by prefix length and turns it into a running maximum: each entry gets the
-    /// transaction with the largest `whole` up to that entry. `torn_at` then needs only one lookup.
+    /// Sorts `torn` by prefix length, then computes a running maximum: each entry gets the
+    /// transaction with the largest `whole` so far. As a result, `torn_at` needs only one lookup.
     fn sort_torn(&mut self) {
         sort_by_number(&mut self.torn, |(from, _)| u64::from(*from));
         for at in 1..self.torn.len() {

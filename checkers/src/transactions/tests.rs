@@ -134,13 +134,13 @@ proptest! {
         }
     }
 
-    /// Sets reveal the version order, except between elements that are always read together.
+    /// Reads of a set reveal the version order, except among elements that always appear together.
     #[test]
     fn sets_agree_with_trying_every_order(shape in small(Vocabulary::Sets)) {
         matches_brute_force(&simulate(shape), Vocabulary::Sets)?;
     }
 
-    /// A sum does not show which increments it includes.
+    /// A counter's value does not reveal which increments contributed to it.
     #[test]
     fn counters_agree_with_trying_every_order(shape in small(Vocabulary::Counters)) {
         matches_brute_force(&simulate(shape), Vocabulary::Counters)?;
@@ -196,7 +196,7 @@ fn matches_brute_force(recording: &Recording, vocabulary: Vocabulary) -> Result<
                     .unknown
                     .as_ref()
                     .is_some_and(|why| why.ends_with("nothing was tested"));
-                // For counters, the checker searches serial orders only.
+                // For counters, the checker can decide only whether a serial order exists.
                 let is_undecidable =
                     matches!(vocabulary, Vocabulary::Counters) && form != Form::Serial;
                 prop_assert!(

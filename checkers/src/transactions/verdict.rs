@@ -203,7 +203,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
 }
 
 /// For each anomaly, lists the shortest cycle first, since it is easiest to follow. A `ww` edge
-/// counts as two steps, because users cannot see it in the store's answers.
+/// counts double, because users cannot see such an edge in the store's answers.
 fn easiest_first(all: &[Witness]) -> Vec<&Witness> {
     let mut witnesses = Vec::from_iter(all);
     sort_by_number(&mut witnesses, |witness| {
@@ -217,8 +217,8 @@ fn easiest_first(all: &[Witness]) -> Vec<&Witness> {
     witnesses
 }
 
-/// Adds the findings that break a claim, and lists the others in a figure. Interleaves the
-/// findings, so that each anomaly is listed once before any is listed twice.
+/// Adds the findings that break a claim, and lists the rest under `allowed_by_the_claim`.
+/// Interleaves the findings, so that each anomaly is listed once before any is listed twice.
 fn add_findings(report: &mut Report, findings: Vec<(Anomaly, Finding)>, claims: &[Model]) {
     let mut ranked: Vec<(usize, Finding)> = Vec::new();
     let mut allowed = Map::new();

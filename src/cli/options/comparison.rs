@@ -24,7 +24,7 @@ impl PlanOptions {
             .map_err(Failure::usage)?;
         let mut common = self.clone();
         common.run.nodes = common.run.nodes.or_else(|| nodes_for_all(&described));
-        // The target with the slowest failure detection sets the fault duration.
+        // Base the fault duration on the target that is slowest to detect failures.
         common.notices = described.iter().filter_map(|target| target.notices).max();
         let plans = names.iter().zip(&described);
         let plans =

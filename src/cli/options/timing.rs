@@ -40,7 +40,8 @@ impl TimingOptions {
     /// detect a failure; a shorter fault would go unnoticed.
     pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
-        // Worst-case time to inject each kind of fault once: a duration can be 40% above its mean.
+        // The longest time needed to run each kind of fault once. The factor 1.4 allows for
+        // durations up to 40% above their mean.
         let all = |fault: Duration, calm: Duration| {
             (fault + calm).mul_f64(1.4) * in_turn.try_into().unwrap_or(u32::MAX)
         };

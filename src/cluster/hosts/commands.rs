@@ -49,8 +49,8 @@ impl Host {
         Ok((output, PendingEnd { timer, command }))
     }
 
-    /// Runs a scheduled command now. If the command fails, the host runs it again at the scheduled
-    /// time. If the host's timer has already run the command, returns exit status 1.
+    /// Runs a scheduled command early. If that attempt fails, the host still runs the command at
+    /// the scheduled time. Returns exit status 1 if the host's timer has already run the command.
     pub fn end(&self, end: &PendingEnd, within: Duration) -> Result<Output, String> {
         let PendingEnd { timer, command } = end;
         let script = format!(

@@ -97,8 +97,8 @@ impl Hosts {
         }))
     }
 
-    /// Starts the store if this run has stopped it. Does not wait, because a store may need its
-    /// peers before it opens its port.
+    /// Starts the store if this run has stopped it. Does not wait for the store's port to open,
+    /// because that may require other nodes to be started first.
     pub(super) fn start_store(&self, node: NodeId) -> Result<(), String> {
         let mut store = lock(&self.stores[node.0]);
         if store.down {

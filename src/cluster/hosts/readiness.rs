@@ -44,7 +44,7 @@ impl Hosts {
         let prepared = timeout(CALL_WITHIN, prepare).await;
         prepared.map_err(|_| format!("no response within {CALL_WITHIN:?}"))??;
         let probe = self.workload.probe();
-        // Skip the read if the workload has setup calls: reads may fail until those have run.
+        // Skip the read if the workload has setup calls, because reads may fail before setup.
         if probe.is_read() && self.workload.setup().is_empty() {
             call(&mut *self.connect(node), &probe).await?;
         }

@@ -1,8 +1,8 @@
 //! The nftables table that drops packets on a host, and the counters in its listing.
 //!
-//! An nftables set serves as a timer: the rules match a packet only while its IP version is in the
-//! set, and the set's elements expire. The kernel therefore ends the fault even if every process of
-//! the run is gone.
+//! An nftables set serves as a timer. The set holds IP versions, which expire, and the rules match
+//! only packets whose version is still in the set. The kernel therefore ends the fault even if
+//! every process of the run is gone.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -78,7 +78,7 @@ impl Shell {
     /// Runs a script in a subshell. After an error, the script may or may not have run, and the
     /// shell must not be used again.
     pub fn run(&mut self, script: &str, within: Duration) -> Result<Output, String> {
-        // If a broken connection truncates this line, it becomes a syntax error and does not run.
+        // If a broken connection truncates the command, a syntax error keeps it from running.
         self.exchange(&format!("(eval {}) </dev/null", quote(script)), within)
     }
 
@@ -128,7 +128,7 @@ impl Drop for Shell {
     }
 }
 
-/// Splits a stream at its markers, on a thread that ends with the stream.
+/// Spawns a thread that splits `stream` at each `marker`. The thread exits when the stream ends.
 fn frames(stream: impl Read + Send + 'static, marker: String) -> Receiver<Frame> {
     let (sender, receiver) = sync_channel(1);
     thread::spawn(move || {

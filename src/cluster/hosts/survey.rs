@@ -213,7 +213,8 @@ fn ssh_address(host: &str) -> Option<Ipv4Addr> {
     let found = (values(&settings, "hostname").next()?, 0)
         .to_socket_addrs()
         .ok()?;
-    // Skip loopback addresses. They indicate an SSH tunnel, and would lead clients to this machine.
+    // Skip loopback addresses. Such an address indicates an SSH tunnel, and clients that used it
+    // would connect to this machine instead of the host.
     found
         .filter_map(|found| ipv4(found.ip()))
         .find(|address| !address.is_loopback())

@@ -86,7 +86,7 @@ impl Testbed for Hosts {
         }
     }
 
-    /// Returns nothing. The start command never changes, and logging it could leak a password.
+    /// Lists no commands: the start command never changes, and logging it could leak a password.
     fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
         Ok(Vec::new())
     }

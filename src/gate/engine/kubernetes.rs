@@ -1,8 +1,8 @@
 //! Kubernetes: an Indexed Job with one pod per shard.
 //!
-//! Pods share no directory with this machine. Each pod prints each new journal record, and the
-//! whole journal before exiting. We copy the records from the pod's log, so that they outlive the
-//! pod.
+//! Pods share no directory with this machine. A pod prints each journal record as it is added, and
+//! prints the whole journal again before exiting. We copy the records from the pod's log, so that
+//! they outlive the pod.
 
 use std::collections::HashSet;
 use std::path::Path;

@@ -13,7 +13,8 @@ impl Engine for Slurm {
         "slurm"
     }
 
-    /// Renders an `sbatch` script. If a node is lost, Slurm requeues its task, which then resumes.
+    /// Renders an `sbatch` script. If a machine fails, Slurm requeues the affected task, and the
+    /// task resumes its shard.
     fn describe(&self, job: &Job) -> Result<String, String> {
         let resources = &job.resources;
         let count = resources.count();

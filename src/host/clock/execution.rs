@@ -94,15 +94,15 @@ fn is_followed(thread: i32) -> bool {
 /// Waits for the exec and returns whether it succeeded. On success, the thread is stopped just
 /// before the new program starts.
 ///
-/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. However, we do
-/// not interrupt the tree's root process before its first exec. Another of our threads is waiting
-/// for the root and would mistake the stop for an exit. If every exec fails, the root soon exits.
+/// A failed exec raises no ptrace event, so we interrupt the thread to force a stop. The exception
+/// is the tree's root process before its first exec: another faultbench thread waits for the root
+/// and would mistake the stop for an exit. If every exec fails, the root soon exits anyway.
 fn has_executed(tracee: &mut Tracee, has_begun: &AtomicBool) -> Result<bool, Refused> {
     let mut follow = || {
         let mut executed = false;
         let can_interrupt = || has_begun.load(Ordering::Acquire);
         if can_interrupt() {
-            // This can fail: after a completed exec, the thread's id changes to the process id.
+            // Interrupting can fail, because an exec changes the thread's id to the process id.
             let _ = tracee.interrupt();
         }
         loop {

@@ -1,6 +1,6 @@
 //! The `seccomp(2)` filter inherited by every process with a fake clock. It notifies us of each
-//! exec, because the new program needs the clock installed again. It also turns wall clock system
-//! calls into SIGSYS for the shim to handle.
+//! exec, because the clock must be reinstalled in the new program. It also raises SIGSYS for system
+//! calls that use the wall clock, so that the shim can handle them.
 //!
 //! All other calls are allowed without inspecting their arguments. The kernel caches these
 //! decisions, so the calls have no overhead.
@@ -23,7 +23,7 @@ const X86_64: u32 = 0xc000_003e;
 const I386: u32 = 0x4000_0003;
 /// The 32-bit `execve` and `execveat`. A 32-bit program can use them to start a 64-bit program.
 const I386_EXEC: [u32; 2] = [11, 358];
-/// The lowest x32 system call number. Such calls would bypass the rules, so they are refused.
+/// The lowest x32 system call number. x32 calls would bypass the rules, so they are refused.
 const X32: u32 = 0x4000_0000;
 
 /// Redirects a system call to the shim if the call's arguments meet all the conditions.
@@ -46,8 +46,8 @@ const fn rule(call: libc::c_long, when: &'static [(u32, ArgTest)]) -> Rule {
     Rule { call, when }
 }
 
-/// `shim.s` has a branch for each of these calls. The conditions exclude calls that do not need the
-/// shim, such as waits without a wall clock deadline.
+/// `shim.s` has a branch for each of these system calls. The argument tests filter out calls that
+/// do not need the shim, such as a wait that has no wall clock deadline.
 const RULES: &[Rule] = &[
     rule(
         libc::SYS_futex,
@@ -100,7 +100,7 @@ const REALTIME_FUTEX: ArgTest = ArgTest::Masked(
 /// FUTEX_LOCK_PI implicitly uses the wall clock for its deadline.
 const LOCK_PI: ArgTest = ArgTest::Masked(libc::FUTEX_CMD_MASK as u32, libc::FUTEX_LOCK_PI as u32);
 
-/// Builds the filter. It also notifies the listener of the system calls in `others`.
+/// Builds the filter, which also reports the system calls in `others` to the listener.
 pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
     let refuse = SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
     let mut program = vec![load(ARCHITECTURE), jump(libc::BPF_JEQ, X86_64, 6, 0)];
@@ -162,7 +162,7 @@ impl Rule {
             let jump = &mut body[place];
             *(if leaves_if { &mut jump.jt } else { &mut jump.jf }) = out;
         }
-        // A failed condition leaves an argument in the accumulator, so reload the number.
+        // A failed condition leaves an argument in the accumulator, so reload the syscall number.
         body.push(load(NUMBER));
         let past = body.len() as u8;
         program.push(jump(libc::BPF_JEQ, self.call as u32, 0, past));

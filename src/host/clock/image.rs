@@ -31,7 +31,7 @@ pub(super) struct Image {
     /// Offset of the vDSO copy in `bytes`.
     copy: usize,
     vdso_length: u64,
-    /// Offsets in the real vDSO of two functions that the shim calls, and of a `syscall` opcode.
+    /// Offsets in the real vDSO: two functions that the shim calls, and a `syscall` instruction.
     clock_gettime: u64,
     gettimeofday: u64,
     syscall: u64,
@@ -143,7 +143,7 @@ fn find_syscall(code: &[u8]) -> Option<u64> {
     Some(found? as u64)
 }
 
-/// Copies our own vDSO, rounded up to whole pages. The vDSO ends with its section headers.
+/// Copies our own vDSO, rounded up to whole pages. Its section headers mark where it ends.
 fn own_vdso() -> Option<Vec<u8>> {
     const HEADER_BYTES: usize = 64;
     // SAFETY: getauxval(3) has no preconditions.

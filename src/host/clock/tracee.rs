@@ -50,7 +50,7 @@ impl Tracee {
         self.pid
     }
 
-    /// Stops the tracee. A tracee in a system call may stop only when the call returns.
+    /// Stops the tracee. A tracee in a system call might not stop until the call returns.
     pub(super) fn interrupt(&self) -> Result<(), Errno> {
         self.request(libc::PTRACE_INTERRUPT, 0, 0)
     }
@@ -72,7 +72,7 @@ impl Tracee {
         })
     }
 
-    /// Resumes the tracee and delivers `signal` (0 for none). Each stop clears a pending interrupt.
+    /// Resumes the tracee and delivers `signal` (0 for none). Any stop cancels a pending interrupt.
     pub(super) fn resume(&self, signal: i32) -> Result<(), Errno> {
         self.request(libc::PTRACE_CONT, 0, signal as usize)
     }

@@ -140,7 +140,7 @@ fn attributes(metadata: &Metadata) -> io::Result<FileAttr> {
     FileAttr::try_from(metadata)
 }
 
-/// Opens the file for reading too, so that the undo log can save overwritten data.
+/// Also requests read access, so that the undo log can save the data that a write overwrites.
 fn open_for_writing(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).open(path)
 }

@@ -79,8 +79,9 @@ impl Kernel {
         router.rate_limits.install(&impositions)
     }
 
-    /// Disables segmentation offload on nodes whose outgoing links have loss, MTU or rate limits.
-    /// With offload, the router would treat about forty TCP segments as a single packet.
+    /// Disables segmentation offload on each node whose outgoing links have packet loss, an MTU
+    /// limit or a rate limit. With offload, the router would treat about forty TCP segments as one
+    /// packet.
     fn update_offloads(
         &self,
         offload_disabled: &mut [bool],

@@ -53,7 +53,7 @@ fn open_wire(switch: &Namespace, port: usize) -> Result<Wire, Refused> {
         .map_err(|errno| refused("setsockopt(PACKET_IGNORE_OUTGOING)", errno))?;
     set(libc::SOL_PACKET, libc::PACKET_QDISC_BYPASS)
         .map_err(|errno| refused("setsockopt(PACKET_QDISC_BYPASS)", errno))?;
-    // Try to exceed the host's buffer limit. A smaller buffer works too, but drops packets sooner.
+    // Try to force a buffer larger than the host's limit. A smaller one just drops packets sooner.
     set_option(
         &fd,
         libc::SOL_SOCKET,

@@ -111,8 +111,8 @@ impl Tree {
 
 fn make_namespace() -> Result<Tree, Refused> {
     let meaning = "cannot track a node's processes";
-    // Without a PID namespace, /proc also lists unrelated processes. Some of their namespaces are
-    // unreadable even for root, so use a mark instead.
+    // Without a PID namespace, /proc also lists unrelated processes. Even root cannot read some of
+    // their namespaces, so identify the node's processes by a mark instead.
     let has_strangers = std::env::var_os(mark::RUN).is_some();
     if has_strangers || unshare(CloneFlags::CLONE_NEWUTS).is_err() {
         return Ok(Tree::Marked(Mark::new(mark::NODE)));

@@ -72,8 +72,8 @@ fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Marks every process that the controller starts. The controller's own mark does not show in
-/// /proc, so we use PDEATHSIG to kill the controller when init exits.
+/// Marks every process that the controller starts. The controller itself cannot be found by its
+/// mark, which does not show in /proc. Instead, PDEATHSIG kills the controller when init exits.
 fn begin_marked(mark: &Mark) {
     // This call fails only for an invalid signal.
     let _ = prctl::set_pdeathsig(Signal::SIGKILL);

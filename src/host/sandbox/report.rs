@@ -19,7 +19,7 @@ pub(super) enum Report {
 }
 
 impl Report {
-    /// Ignores write errors. They mean that the outer process is gone, so init is about to die.
+    /// Ignores write errors: they occur only if the outer process is gone, so init is about to die.
     pub(super) fn send(&self, pipe: &OwnedFd) {
         let mut line = serde_json::to_vec(self).unwrap_or_default();
         line.push(b'\n');

@@ -6,7 +6,7 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 
 use crate::host::refused::Refused;
 
-/// These signals stop a run even if faultbench was started with them ignored. Shells make
+/// These signals stop a run even if faultbench's parent set them to be ignored. Shells make
 /// background commands ignore SIGINT and SIGQUIT, but users still expect these signals to work.
 const ALWAYS_FORWARDED: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGQUIT];
 

@@ -103,7 +103,7 @@ impl Collector {
         bar.error = op.error.as_ref().map(|error| self.texts.id(error));
     }
 
-    /// Completes the bars whose completion events were not read. The survey supplies the outcomes.
+    /// Ends the bars whose completion events were not read, using the outcomes in `self.survey`.
     pub(super) fn end_open(&mut self) {
         for (number, at) in self.open.drain() {
             let (seen, bar) = (&self.survey.calls[number], &mut self.bars[at]);
@@ -145,7 +145,8 @@ impl Collector {
         let lanes = lanes::assign(&mut self.bars, &self.texts);
         let failures = report.map(|report| failures::of(report, &self.bars));
         let linearizations = report.map(|report| linearizations::of(report, &self.bars));
-        // `telling` returns call numbers, which match bar positions only if every call has a bar.
+        // `telling` picks notable calls by number. The numbers match bar positions only if every
+        // call has a bar.
         let telling = if self.bars.len() == calls.len() && !is_untimed {
             self.survey.telling()
         } else {

@@ -25,7 +25,7 @@ struct Document<'a> {
     /// The time at the right edge of the timeline, relative to `origin`.
     end: i64,
     texts: Vec<&'a str>,
-    /// For each timeline row, its node as an index into `texts`. Index -1 always means "absent".
+    /// The node of each timeline row, as an index into `texts`. Index -1 always means "absent".
     lanes: Vec<i64>,
     ops: Columns,
     faults: Vec<FaultData<'a>>,
@@ -271,7 +271,7 @@ impl<'a> Encoder<'a> {
         clocks
     }
 
-    /// The intervals in which calls were omitted.
+    /// The time intervals whose calls are omitted from the page.
     fn gaps(&self) -> Vec<Gap> {
         let (picture, window) = (self.picture, self.window);
         let shown = window.rows.iter().flat_map(|range| bars(picture, range));

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use super::picture::{Bar, Lane, Outcome};
 use super::texts::{TextId, Texts};
 
-/// Puts every bar in a lane. Bars are in the order of their invocations.
+/// Puts every bar in a lane. `bars` must be in invocation order.
 pub fn assign(bars: &mut [Bar], texts: &Texts) -> Vec<Lane> {
     let by_node = each_has_its_node(bars);
     let mut lanes: Vec<(Option<TextId>, i64)> = Vec::new();

@@ -19,8 +19,8 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// The number of calls to show for a longer run, unless its findings cite more calls. With this
-/// limit, rendering a million-call run takes about a tenth as long as analyzing it.
+/// The number of calls to show for a run above `WHOLE_MAX`, unless its findings cite more. With
+/// this limit, rendering a million-call run takes about a tenth as long as analyzing it.
 const CHOSEN_MAX: usize = 10_000;
 /// How many events to read past a range of invocations in search of their completions.
 const TAIL_OPS: u64 = 100;
@@ -126,7 +126,7 @@ impl Lookup {
             }
             return;
         }
-        // If events were skipped, this completion may belong to a later call by the same process.
+        // If events were skipped, this completion may belong to a later call than the open one.
         let calls = &self.collector.survey().calls;
         let is_its = |number: &usize| calls[*number].completed() == op.index;
         if let Some(number) = self.open.get(&process).copied().filter(is_its) {

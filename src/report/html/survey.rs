@@ -13,7 +13,7 @@ use super::harness_events::HarnessEvents;
 /// Any functions beyond this limit are counted as one group.
 pub const FUNCTIONS_MAX: usize = 8;
 
-/// For up to this many faults, the page shows the calls around the fault's start and end.
+/// The page shows the calls around each fault's start and end, for at most this many faults.
 const FAULTS_MAX: usize = 100;
 /// The history is split into this many chunks, and each chunk's slowest call is shown.
 const SLOWEST: usize = 50;
@@ -128,8 +128,8 @@ impl Survey {
         }
     }
 
-    /// Reads a history without checking it, and skips events that cannot be paired. Reuse `pairing`
-    /// to continue an earlier read.
+    /// Reads a history without checking it, and skips events that cannot be paired. To continue an
+    /// earlier read, pass the same `pairing` again.
     pub fn read(
         &mut self,
         input: Box<dyn BufRead>,
@@ -171,8 +171,8 @@ impl Survey {
         named.map(|(number, _)| number).collect()
     }
 
-    /// Selects notable calls: the first call, a call at the start and end of each fault, and the
-    /// slowest call in each chunk.
+    /// Selects notable calls: the first call, one call where each fault starts and one where it
+    /// ends, and the slowest call in each chunk of the history.
     pub fn telling(&self) -> Vec<u32> {
         let at = |time: i64| self.calls.partition_point(|seen| seen.begin < time) as u32;
         let windows = self.timeline.windows().iter().take(FAULTS_MAX);

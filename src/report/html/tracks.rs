@@ -1,4 +1,4 @@
-//! A histogram of all calls. It reduces the latency and rate charts to a few hundred kilobytes.
+//! A histogram of all calls, so that the latency and rate charts need only a few hundred kilobytes.
 //!
 //! The time axis is divided into bins. The latency axis is divided into buckets, eight for each
 //! power of two. A cell counts the calls with the same function, outcome, bin and bucket.

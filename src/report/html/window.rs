@@ -14,7 +14,8 @@ pub struct Window {
 
 impl Window {
     /// Selects the bars in findings and the notable bars ([`Picture::telling`]), then adds their
-    /// neighbours up to `bars_max`. If there are neither, selects the start of the history.
+    /// neighbours, up to `bars_max` bars in total. If there are no such bars, selects the start of
+    /// the history.
     pub fn around_notable(picture: &Picture, bars_max: usize) -> Window {
         let count = picture.ops.len() as u32;
         let notable = notable(picture, bars_max);
@@ -48,8 +49,8 @@ fn notable(picture: &Picture, bars_max: usize) -> Vec<u32> {
     rows
 }
 
-/// Widens each position in `rows` to a range, by the largest margin that keeps the total within
-/// `rows_max`. The positions in `rows` are always included.
+/// Adds a margin around each position in `rows`. Uses the largest margin that selects at most
+/// `rows_max` rows in total. The positions in `rows` are always included.
 pub fn widest(rows: &[u32], count: u32, rows_max: usize) -> Vec<Range<u32>> {
     // A wider margin never selects fewer rows, so we can binary-search for the margin.
     let (mut fits, mut fails) = (0, count);

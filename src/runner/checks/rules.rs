@@ -35,8 +35,8 @@ pub enum CheckNodes {
 }
 
 impl CheckRules {
-    /// Whether the output is inconclusive. With `agree`, a failed command is inconclusive too,
-    /// because it printed no state to compare.
+    /// Whether the output is inconclusive. If the nodes' outputs must `agree`, a failed command is
+    /// also inconclusive, because it printed no state to compare.
     pub(super) fn cannot_tell(&self, output: &Output) -> bool {
         output.status == Output::KILLED
             || self.unknown.contains(&output.status)

@@ -86,7 +86,7 @@ impl Worker {
         let process = self.caller.process;
         let own = Service::of(&self.call(&call).await);
         let after = Service::of(&fresh.call(&call).await);
-        // A new process id means that the client was already replaced after an unknown outcome.
+        // Skip the client if its process id changed: an unknown outcome has already replaced it.
         if own < before.min(after) && process == self.caller.process {
             self.context.trouble.stuck(node);
             *self = fresh;

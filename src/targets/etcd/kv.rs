@@ -145,7 +145,8 @@ impl Kv {
         Ok(Outcome::Ok(None))
     }
 
-    /// Reads several keys atomically, before a commit. After an error, nothing has been written.
+    /// Reads several keys atomically. This read precedes the commit, so an error here means that
+    /// nothing was written.
     async fn snapshot(
         &mut self,
         keys: &[String],

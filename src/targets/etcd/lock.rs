@@ -5,9 +5,9 @@
 //! second, so two clients can briefly hold the lock. Jepsen demonstrated this overlap in etcd 3.4.3
 //! (2020). etcd's advice is to use the lock's revision as a fencing token.
 //!
-//! After an unknown outcome, the runner drops the client, which thereby loses its lock. Unless the
-//! operation was the release of that lock, the history would not show the loss. Every other
-//! operation by a lock holder must therefore have a definite outcome.
+//! After an unknown outcome, the runner drops the client, which thereby loses its lock. The history
+//! shows this loss only if the operation was a release of that lock. Any other operation by a lock
+//! holder must therefore have a definite outcome.
 
 use std::time::Duration;
 

@@ -90,8 +90,8 @@ impl Wire {
         if line.starts_with("-ERR") { Err(line) } else { Ok(line) }
     }
 
-    /// Subscribes to a new subject and returns it. The inbox is not enough, because it is a
-    /// wildcard subscription, and streams do not deliver to wildcards.
+    /// Subscribes to a new subject and returns the subject. Streams do not deliver to wildcard
+    /// subscriptions, so they cannot use the inbox.
     pub async fn subscribe(&mut self) -> Result<String, String> {
         let subject = format!("{}.own", self.address());
         self.send(format!("SUB {subject} 2\r\n").as_bytes()).await?;

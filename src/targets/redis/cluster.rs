@@ -46,7 +46,7 @@ impl Driver for Cluster {
         true
     }
 
-    /// Reports the primary that owns the keys, according to `location.node`.
+    /// Asks `location.node` which primary owns the keys.
     fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
             let mut node = Wire::open(location, location.server()).await.ok()?;

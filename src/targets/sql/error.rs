@@ -29,7 +29,8 @@ impl SqlError {
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
             SqlError::Declined(reason) => declined(reason),
-            // The settings worked at startup. If they fail later, the database has lost state.
+            // The client's settings worked at startup, so `Misconfigured` means here that the
+            // database has lost state.
             SqlError::Refused(reason) | SqlError::Misconfigured(reason) => unavailable(reason),
             SqlError::InDoubt(reason) => in_doubt(call, reason),
         }

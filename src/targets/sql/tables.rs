@@ -35,7 +35,8 @@ impl Tables {
         })
     }
 
-    /// Reads the marker. Its table is created last, so success means that all tables exist.
+    /// The query for the marker row. Its table is created last, so if the query succeeds, all
+    /// tables exist.
     pub fn read_marker(&self) -> String {
         format!("SELECT v FROM {} WHERE k = 0", self.marks)
     }

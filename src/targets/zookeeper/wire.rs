@@ -18,8 +18,8 @@ use crate::targets::seat::{ClientLocation, connected};
 
 /// Allows time for the servers to agree on the new session.
 const OPEN_WITHIN: Duration = Duration::from_secs(1);
-/// The session timeout, set to the maximum that the target file allows. A long timeout is harmless,
-/// because this client creates no ephemeral znodes.
+/// The session timeout, equal to `maxSessionTimeout` in the target file. A long timeout is
+/// harmless, because this client creates no ephemeral znodes.
 const SESSION_MS: i32 = 600_000;
 /// Large enough for a read of the whole set.
 const ANSWER_BYTES_MAX: usize = 64 << 20;

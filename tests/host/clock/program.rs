@@ -1,8 +1,8 @@
 //! Scenarios that bypass the vDSO: raw system calls, absolute deadlines and blocked signals.
 //!
 //! Each scenario runs with a fake clock and panics if it sees a time that differs from
-//! `SystemTime`. `SystemTime` itself uses the vDSO, and the parent module checks it against the
-//! host's clock.
+//! `SystemTime`. `SystemTime` itself uses the vDSO. The parent module compares `SystemTime` with
+//! the host's clock.
 
 use std::mem::zeroed;
 use std::ptr::null_mut;

@@ -151,7 +151,7 @@ impl Ends {
 
     fn repeats_and_reorders(&self) {
         let (arrived, counted) = self.under("duplicate=100%,reorder=100%", 1);
-        // Packet 0 is held back, 1 arrives twice, then 0 arrives. The pattern repeats.
+        // Packet 0 is held back until packet 1 has arrived twice. The pattern then repeats.
         let order: Vec<u8> = arrived.iter().map(|datagram| datagram[0]).collect();
         assert_eq!(order[..6], [1, 1, 0, 3, 3, 2]);
         assert_eq!(

@@ -53,8 +53,8 @@ impl Pieces for Lines {
     }
 }
 
-/// Decodes the next record. Returns false if the log has ended or is invalid. An invalid record
-/// becomes an invalid line, so the grammar reports the error.
+/// Decodes the next record. Returns false if the log has ended or is invalid. For an invalid
+/// record, writes a malformed line, which the parser then reports as an error.
 fn next_line(log: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     let mut letter = [0];
     if log.read(&mut letter)? == 0 {

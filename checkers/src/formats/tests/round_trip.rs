@@ -15,7 +15,7 @@ fn written(ops: &[Op], write: fn(&Op, &mut Vec<u8>)) -> Vec<u8> {
     bytes
 }
 
-/// Formats operations for comparison. As text, NaN equals itself and 0.0 differs from -0.0.
+/// Formats operations for comparison. Comparing text makes NaN equal NaN, and 0.0 differ from -0.0.
 fn debug(ops: &[Op]) -> String {
     format!("{ops:#?}")
 }

@@ -221,7 +221,8 @@ fn transactions_may_be_interleaved() {
     assert_eq!(read_apart[..ops.len()], ops);
     // The two aborted reads of session 100 form one transaction, which adds two events.
     assert_eq!(read_apart.len(), ops.len() + 2);
-    // Interleaving is detected only near the start of the file. Later on, it is an error.
+    // The reader looks for interleaving only near the start of the file. Interleaving that begins
+    // later is an error.
     let many: String = (0..20_000).map(|n| format!("w(1,{n},0,{n})\n")).collect();
     let late = read(format!("{many}w(1,3,0,3)\n")).unwrap_err().to_string();
     assert!(late.contains("transaction 3 of session 0 again"), "{late}");

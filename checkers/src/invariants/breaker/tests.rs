@@ -35,7 +35,7 @@ struct Machine {
 impl Machine {
     fn enter(&mut self, state: State, now: i64) {
         self.failures = 0;
-        // Two states never begin at the same time.
+        // Add an offset so that no two states begin at the same time.
         self.stages
             .push((state, now * 100 + self.stages.len() as i64));
     }

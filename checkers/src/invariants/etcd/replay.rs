@@ -304,8 +304,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Finds and runs an unanswered request that makes the watched changes `seen`, or returns
-    /// false.
+    /// Finds and runs an unanswered request that explains `seen`, the changes that watchers
+    /// observed. Returns false if there is no such request.
     ///
     /// An exact match is preferred. A request with extra changes also matches, because clients may
     /// watch only some keys. An unanswered request may take effect at any time after it starts.

@@ -19,7 +19,8 @@ use crate::check::report::Finding;
 use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
-/// Anomaly names, as `[backward jump, forward jump]`, within one operation and between operations.
+/// The anomaly names for jumps within one operation and for jumps between operations. Each pair is
+/// `[backward jump, forward jump]`.
 struct Names {
     within: [&'static str; 2],
     between: [&'static str; 2],

@@ -12,7 +12,7 @@ const KEYS: usize = 2;
 const CONSUMERS: usize = 3;
 const FIRST_CONSUMER: i64 = 10;
 
-/// Three random numbers, which select the action, the key and consumer, and the outcome.
+/// Three random numbers: one selects the action, one the key and consumer, and one the outcome.
 type Step = (u8, u8, u8);
 
 struct Simulated {

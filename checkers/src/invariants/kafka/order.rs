@@ -21,7 +21,7 @@ pub(super) struct Orders {
     /// Each key's values by position. `positions` is the inverse.
     pub by_position: BTreeMap<ValueId, Vec<ValueId>>,
     positions: FxHashMap<Entry, u32>,
-    /// The first operation that sent each message without failing, or else the last failed send.
+    /// For each message, its first send that did not fail. If all sends failed, the last send.
     pub writers: FxHashMap<Entry, u32>,
     /// Messages returned by successful polls.
     read: FxHashSet<Entry>,

@@ -23,7 +23,7 @@ pub(super) fn poll(shown: &[(i64, &[(i64, i64)])]) -> Value {
     Value::List(vec![Value::keyword("poll"), Value::Map(shown.collect())])
 }
 
-/// Sends values to key 1. Each offset is ten times the value.
+/// Sends values to key 1. Value `v` gets offset `10 * v`.
 fn sent(recording: &mut Recording, process: i64, values: &[i64]) {
     let asked = values.iter().map(|value| send(1, Value::Int(*value)));
     recording.invoke(process, "send", Value::List(asked.collect()));
@@ -161,7 +161,7 @@ fn a_message_may_be_sent_again() {
     assert_eq!(found(&lost.check("kafka")), ["lost-write"]);
 }
 
-/// A group may move a key between consumers, but a key taken with `assign` never moves.
+/// A consumer group may reassign a key, but a key taken with `assign` stays with its consumer.
 #[test]
 fn group_members_may_jump_between_polls() {
     for (function, expected) in [("subscribe", &[][..]), ("assign", &["poll-skip"])] {
@@ -176,7 +176,7 @@ fn group_members_may_jump_between_polls() {
         let report = recording.check("kafka");
         assert_eq!(found(&report), expected);
         assert_eq!(report.figures["poll-skip"], 1);
-        // No rebalance happens within one poll.
+        // A rebalance cannot explain a jump within a single poll.
         polled(&mut recording, 0, &[(20, 2), (10, 1)]);
         assert!(found(&recording.check("kafka")).contains(&"int-nonmonotonic-poll"));
     }

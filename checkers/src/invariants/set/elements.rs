@@ -86,8 +86,8 @@ pub(super) struct Fate {
     /// The last read that returned the element.
     pub seen: Option<ReadOf>,
     /// A time at which the element was present. `missed` is a later read that lacks the element.
-    /// For a lost element, the gap between the two is minimized to pinpoint the loss. For a stale
-    /// element, the gap is maximized to show the worst lag.
+    /// For a lost element, `there` and `missed` are as close as possible, to pinpoint the loss. For
+    /// a stale element, they are as far apart as possible, to show the worst lag.
     pub there: Moment,
     pub missed: ReadOf,
 }
@@ -98,7 +98,7 @@ pub(super) struct Verdicts {
     pub attempts: u64,
     /// The number of elements that were read and not lost afterwards.
     pub stable: u64,
-    /// The number of elements that may have been added, but that no later read checked.
+    /// The number of elements that may have been added, but were never checked by a later read.
     pub never_read: u64,
     /// The number of elements that are present even though their add had an unknown outcome.
     pub recovered: u64,
@@ -106,7 +106,7 @@ pub(super) struct Verdicts {
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
-    /// For each stable element, how long it took from becoming known to appearing reliably, in ns.
+    /// Per stable element, the time in ns from when it was known until reads stopped missing it.
     pub stable_latencies: Vec<i64>,
 }
 

@@ -38,7 +38,7 @@ impl Explainer<'_> {
     }
 
     fn lost(&self, fates: &[Fate]) -> Option<Finding> {
-        // An add that the leader itself acknowledged shows best which node lost the element.
+        // Prefer an element acknowledged by the leader, as it best shows which node lost data.
         let rank = |fate: &&Fate| {
             (
                 !fate.by_leader,

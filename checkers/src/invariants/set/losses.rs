@@ -21,8 +21,8 @@ struct Loss {
     /// The group's first and last element, in the order they were added.
     first: (u32, u32),
     last: (u32, u32),
-    /// The last time that an element of the group was known to be present. `missed` and `gone` are
-    /// the start and end of the first read that missed an element.
+    /// `there` is the last time that an element of the group was known to be present. `missed` and
+    /// `gone` are the start and end times of the first read that missed an element.
     there: i64,
     missed: i64,
     gone: i64,
@@ -39,7 +39,7 @@ impl<'a> Losses<'a> {
     pub fn of(fates: &[Fate], timeline: &'a Timeline) -> Losses<'a> {
         let mut times: Vec<(i64, i64, Fate)> = fates
             .iter()
-            // Groups serve only to attribute losses to faults, so skip them if there were none.
+            // Groups only attribute losses to faults, so skip grouping if the run had no faults.
             .filter(|_| !timeline.windows().is_empty())
             .filter_map(|fate| {
                 let (there, gone) = (fate.there.event.time, fate.missed.end.event.time);

@@ -51,7 +51,7 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     for add in adds {
         let is_again = std::mem::replace(&mut is_added[add.element as usize], true);
         let layers = match first_shown[add.element as usize] {
-            // If an element was added twice, it is always safe to credit the earliest add.
+            // If an element was added twice, we can safely assume that the first `add` inserted it.
             Some(first) => [first, if is_again { LAST } else { first }],
             None => [layer + 1, LAST],
         };

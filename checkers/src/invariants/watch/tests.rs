@@ -107,7 +107,7 @@ fn a_value_may_be_written_again() {
     early.ok(1, "watch", events(&[(5, 1)]));
     early.call(0, "write", 1);
     assert_eq!(anomalies(&early.check("watch")), ["aborted-event"]);
-    // A written pair must not be mistaken for `[value revision]`.
+    // A written value that is itself a pair must not be mistaken for `[value revision]`.
     let mut pairs = Recording::default();
     pairs.call(0, "write", pair(7, 8));
     pairs.invoke(1, "watch", Value::Nil);

@@ -49,8 +49,8 @@ pub(crate) trait Discipline: Copy + Default + Send + Sync + 'static {
     fn decide(items: &Items<'_>, meter: &mut Meter<'_>)
     -> Result<Option<Contradiction>, Exhausted>;
 
-    /// Guesses which element each take with an unknown result removed. `unknown` lists those takes
-    /// by start. Fails if no guess is linearizable. Returns `None` if guessing is not implemented.
+    /// `unknown` lists the takes with unknown results, sorted by start. Guesses which element each
+    /// of them removed. Fails if no guess is linearizable. Returns `None` if not implemented.
     fn assign(_items: &mut Items<'_>, _unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         None
     }

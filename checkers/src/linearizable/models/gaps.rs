@@ -62,7 +62,7 @@ pub(super) fn unexplained(about: u32, others: &[u32], reason: &str) -> Contradic
     }
 }
 
-/// Blames `late` for beginning after `early` had finished, though `evidence` puts it first.
+/// Reports that `late` began after `early` had finished, although `evidence` puts `late` first.
 pub(super) fn out_of_order(late: u32, early: u32, evidence: &str) -> Contradiction {
     let mut found = unexplained(late, &[early], "it began after");
     let rest = format!(" had finished, but {evidence} the opposite order");

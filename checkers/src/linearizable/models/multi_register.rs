@@ -74,8 +74,8 @@ pub(crate) struct MultiRegisters {
     values: Interner,
     object: MultiRegister,
     nil_read_is_unknown: bool,
-    /// Reading one of these values counts as reading the initial value. A value leaves the list
-    /// once a client tries to write it.
+    /// Reading one of these values counts as reading the initial value. A value is removed from
+    /// `blank` as soon as a client tries to write that value.
     blank: Vec<ValueId>,
 }
 

@@ -48,8 +48,9 @@ impl Discipline for Queue {
         Ok(empty(items))
     }
 
-    /// Pairs the dequeues whose result is unknown, earliest first, with the elements in order of
-    /// deadline (see `must_leave`). Deadlines follow enqueue order, so this preserves FIFO order.
+    /// Assigns an element to each dequeue whose result is unknown. The earliest dequeue gets the
+    /// element with the earliest deadline (see `must_leave`). Deadlines follow enqueue order, so
+    /// the assignment preserves FIFO order.
     fn assign(items: &mut Items<'_>, unknown: &[u32]) -> Option<Result<(), Contradiction>> {
         let mut waiting = must_leave(items);
         waiting.sort_unstable();
@@ -81,7 +82,7 @@ const TOO_FEW: &str =
 /// must be gone by its *deadline*: the first completion of a dequeue that returned a newer element.
 /// Returns `(deadline, item index, dequeue that sets the deadline)` for each element.
 fn must_leave(items: &Items<'_>) -> Vec<(u32, u32, u32)> {
-    // `first_end[i]` is the first dequeue to complete among `items[i..]`, which are in put order.
+    // Items are in enqueue order. `first_end[i]` is the first dequeue of `items[i..]` to complete.
     let mut first_end = vec![(NEVER, 0); items.items.len() + 1];
     for (at, item) in items.items.iter().enumerate().rev() {
         let end = item

@@ -98,7 +98,8 @@ impl Vocabulary for Sets {
             Err(OpError::new(op, problem, expected))
         };
         match (call, op.value.as_items()) {
-            // Take the element from the result: a list in the invocation would be ambiguous.
+            // Take the element from the result. In the invocation, a list could be either the
+            // element itself or an `[element result]` pair.
             (SetOp::Contains(..), Some([element, Value::Bool(there)])) => {
                 Ok(Some(SetOp::Contains(self.values.intern(element), *there)))
             }

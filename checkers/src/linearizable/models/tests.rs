@@ -51,7 +51,7 @@ fn step(honest: f64) -> impl Strategy<Value = Step> {
 }
 
 /// Runs the steps on an object whose operations take effect at completion. Each step picks an index
-/// into `pool`. If `honest` is set, the step scans forward from that index to a legal operation.
+/// into `pool`. An `honest` step uses the first legal operation at or after that index.
 fn run<V: Vocabulary>(
     vocabulary: &V,
     steps: &[Step],
@@ -322,7 +322,7 @@ fn distinct() -> impl FnMut() -> Vec<ContainerOp> {
 
 fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
     let vocabulary = Containers::<D>::default();
-    // A step without `honest` may remove an element that was already removed.
+    // If `honest` is false, a step may remove an element that was already removed.
     let ops = run(&vocabulary, steps, distinct());
     agree(&vocabulary, ops)?;
     agree(&vocabulary, run(&vocabulary, steps, repeated))?;

@@ -229,7 +229,7 @@ fn a_process_never_goes_back() {
     assert_eq!(finding.details["minimal"].as_array().map(Vec::len), Some(2));
 }
 
-/// The weaker model is checked before the search.
+/// Causal consistency is weaker than sequential consistency, and is checked before the search.
 #[test]
 fn causal_violations_need_no_search() {
     let mut recording = Recording::default();

@@ -112,7 +112,7 @@ impl<M: Model> Search<'_, M> {
         }
     }
 
-    /// Whether placing a blind write here would make more writes absorbable.
+    /// Whether placing a blind write here would let the search absorb additional blind writes.
     fn would_absorb(&self) -> bool {
         let mut cursor = self.events.first();
         while let Some(Node::Call(op)) = cursor {
@@ -133,7 +133,8 @@ impl<M: Model> Search<'_, M> {
         (self.ops[op as usize].start < before).then_some(op)
     }
 
-    /// Whether moving from `state` to `after` enables or affects a possible next operation.
+    /// Whether some possible next operation is legal in `after`, and would be illegal or lead to a
+    /// different state if applied to `state`.
     fn is_needed(&self, supply: usize, before: u32, state: &M::State, after: &M::State) -> bool {
         let differs = |op: u32| {
             let op = &self.ops[op as usize].op;

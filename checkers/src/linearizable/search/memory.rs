@@ -8,7 +8,8 @@
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
-/// Above this many kinds, indefinite operations are hashed instead of counted, to save memory.
+/// The maximum number of distinct indefinite operations for which `Counts` is used. With more,
+/// whole configurations are hashed to save memory.
 const KINDS_MAX: usize = 64;
 
 /// Marks the end of a linked list in `Counts`.
@@ -21,7 +22,7 @@ pub(crate) enum Visited {
 }
 
 /// Maps a configuration's hash to a linked list of visits. Each visit records how many indefinite
-/// operations of each kind it had used.
+/// operations of each kind the search had used at that point.
 pub(crate) struct Counts {
     first: FxHashMap<u128, u32>,
     /// Holds `kinds` consecutive counts per list entry.

@@ -20,7 +20,7 @@ fn answers(report: &Report) -> Vec<(&str, Validity)> {
     claims.map(|claim| (claim.model, claim.validity)).collect()
 }
 
-/// One process writes a value. Another process then reads and misses the write.
+/// One process writes twice. Another process then reads and misses the second write.
 fn stale_read() -> Recording {
     let mut recording = Recording::default();
     recording.call(0, "write", Value::Int(1));

@@ -229,7 +229,7 @@ fn function_aliases_work_with_an_explicit_model() {
     }
 }
 
-/// If a model takes only numbers, a pair must be a key and a number.
+/// If a model's values can only be numbers, then a pair can only mean `[key number]`.
 #[test]
 fn numeric_models_treat_pairs_as_keyed_values() {
     let events: &[Event] = &[

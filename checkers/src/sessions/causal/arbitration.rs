@@ -55,7 +55,7 @@ impl Times {
         for unit in 0..history.units() as UnitId {
             for (key, source) in history.reads_from(unit) {
                 let taken = &mut taken[history.write_id(key, source) as usize];
-                // A write cannot take effect before it starts, even if a read returned it earlier.
+                // A write cannot take effect before it starts, even if its value was read earlier.
                 let read = history.span(unit).completed.max(history.began(source));
                 *taken = (*taken).min(read);
             }
@@ -107,8 +107,8 @@ pub struct Arbitration<'h> {
     order: GraphBuilder,
     /// The read that caused each `SEEN` edge.
     readers: Vec<Reason>,
-    /// Reads that are stale in every write order: they returned the initial value despite a visible
-    /// write, or a value that took effect before another visible write began.
+    /// Reads that are stale in every write order. Such a read returned the initial value despite
+    /// a visible write, or it returned a value that took effect before another visible write began.
     stale: Vec<Overwritten>,
 }
 
@@ -165,8 +165,8 @@ impl<'h> Arbitration<'h> {
         Ok(())
     }
 
-    /// For each read, orders the returned write after the other visible writes. Skips the sessions
-    /// in `except`, which must be sorted.
+    /// Requires the write that each read returned to come after the other visible writes. Skips the
+    /// sessions in `except`, which must be sorted.
     pub fn keep_read(
         &mut self,
         seen: &mut VisibleWrites<'_>,

@@ -36,7 +36,7 @@ pub enum Violation {
     CyclicConflicts(Vec<Step>),
 }
 
-/// `unit` read `key` from `source`, although the later write `newer` was visible.
+/// A stale read of `key`: `unit` saw the write by `source`, although `newer`'s write was visible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Overwritten {
     pub unit: UnitId,
@@ -73,7 +73,7 @@ impl Causality {
     }
 }
 
-/// Finds a write that the read should have seen and that causally follows the write it returned.
+/// Finds a write that is visible to the read and causally newer than the value returned.
 fn overwritten(
     history: &History,
     clocks: &Clocks,
@@ -215,7 +215,8 @@ where
     }
 }
 
-/// Requires each session's last visible write to the key to precede the source of the suspect read.
+/// Adds one constraint per session: the session's last visible write to the key must precede the
+/// write that the suspect read returned.
 fn conflicts(history: &History, suspect: &Suspect, constraints: &mut Vec<Constraint>) {
     if suspect.read.source == INIT {
         return;

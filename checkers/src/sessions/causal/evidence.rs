@@ -196,8 +196,8 @@ impl History {
         }
     }
 
-    /// Describes how a reader saw the two writes of `step`. The second result is the finding's
-    /// title if no other reader is involved in the cycle.
+    /// Describes how a reader saw the two writes of `step`. Also returns a title, which the finding
+    /// uses if the cycle involves no other reader.
     fn view(&self, step: &Step) -> Option<(String, &'static str)> {
         let reader = conflicting_reader(step)?;
         let known = path::path(self, &[], step.source, reader);

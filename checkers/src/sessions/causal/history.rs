@@ -91,7 +91,7 @@ pub struct Recorder {
     /// The value of each version.
     versions: Vec<ValueId>,
     version_ids: FxHashMap<u64, u32>,
-    /// The payload of each unit is the offset in `accesses` at which the unit's accesses end.
+    /// Each unit stores the end offset of its range in `accesses`.
     units: Units<u32>,
     accesses: Vec<Access>,
     /// True if the history does not say how the units of different sessions are ordered in time.

@@ -54,7 +54,7 @@ impl Recording for Lowering {
                         "[old new]",
                     ));
                 };
-                // This read is ignored later unless the compare-and-set succeeded.
+                // If the compare-and-set does not succeed, the checker ignores this read.
                 accesses.push(recorder.read(key, old));
                 accesses.push(recorder.write(key, new));
             }

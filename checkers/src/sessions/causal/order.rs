@@ -1,9 +1,9 @@
 //! Causal order: the transitive closure of session order and reads-from.
 //!
 //! The topological sort breaks ties by completion time, which is usually close to the real order.
-//! Without timing information, it interleaves the sessions evenly. A causal past contains a prefix
-//! of every session, so it is stored as a vector clock (Fidge 1988, Mattern 1989). This takes
-//! O(units × sessions) time and O(writing units × sessions) memory.
+//! Without timing information, the sort interleaves the sessions evenly. A causal past contains a
+//! prefix of every session, so it is stored as a vector clock (Fidge 1988, Mattern 1989). Computing
+//! the clocks takes O(units × sessions) time and O(writing units × sessions) memory.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -18,8 +18,8 @@ const NO_ROW: u32 = u32::MAX;
 /// The maximum number of starting points to try when shortening a cycle.
 const CYCLE_STEPS_TRIED_MAX: usize = 32;
 
-/// Sorts the units topologically by session order, reads-from and the sorted `constraints`. Returns
-/// a cycle if there is one.
+/// Sorts the units topologically by session order, reads-from edges and `constraints`. The
+/// constraints must already be sorted. Returns a cycle if there is one.
 pub fn sort(
     history: &History,
     constraints: &[Constraint],
@@ -262,7 +262,7 @@ impl Clocks {
         (numbers * size_of::<u32>()) as u64
     }
 
-    /// Whether `before` is in the causal past of `unit`, which must be a writer.
+    /// Whether `before` is in the causal past of `unit`. Requires `unit` to be a writer.
     #[inline]
     pub fn is_before(&self, history: &History, before: UnitId, unit: UnitId) -> bool {
         let session = history.session_of(before) as usize;

@@ -177,7 +177,7 @@ impl<'a> Latest<'a> {
 
 /// The latest visible write to each key.
 struct LatestWrites {
-    /// The session that set each entry. Entries of other sessions are ignored.
+    /// The session that set each entry in `unit`. An entry is valid only for that session.
     session: Vec<u32>,
     unit: Vec<UnitId>,
 }
@@ -193,8 +193,8 @@ impl LatestWrites {
         }
     }
 
-    /// Marks the writes that `unit` read as visible. If `unit` belongs to `session`, also marks the
-    /// unit's own writes.
+    /// Marks as visible every write that `unit` has read. If `unit` belongs to `session`, also
+    /// marks the unit's own writes.
     #[inline]
     fn reveal(&mut self, history: &History, session: u32, unit: UnitId, rank: &[u32]) {
         if history.session_of(unit) == session {

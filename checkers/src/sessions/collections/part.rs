@@ -86,7 +86,8 @@ impl Shrinkable for History {
         (!key.is_nil()).then(|| key.to_string())
     }
 
-    /// A read can be kept without its writers: removing an add removes its element from all reads.
+    /// Adds no writers. A read stays valid without them, because dropping an `add` operation also
+    /// drops its element from all reads.
     fn with_sources(&self, story: &[u32], _keys: &[u32]) -> Option<Vec<u32>> {
         reached(story.to_vec(), |_| [])
     }
@@ -163,7 +164,7 @@ impl Judged for History {
         let is_kept = |key: &u32| keys.binary_search(key).is_ok();
         for unit in units {
             let mut done = Done::default();
-            // Record reads before adds. Otherwise, `shown` would drop the unit's own elements.
+            // Record the reads first: `lowering.shown` drops elements that the unit already added.
             for read in self.reads_of(*unit).iter().filter(|r| is_kept(&r.key)) {
                 let is_added = |add: &&AddId| units.binary_search(&self.add(**add).unit).is_ok();
                 let shown = self.shown(read).iter().filter(is_added);

@@ -1,5 +1,5 @@
-//! Checks consistent prefix. The adds must have a total order that respects session order, and
-//! every read must return a prefix of that order. This is "prefix sequential" in Viotti & Vukolić,
+//! Checks the consistent-prefix guarantee: every read returns a prefix of one total order of
+//! `add`s, which respects session order. This is "prefix sequential" in Viotti & Vukolić,
 //! *Consistency in non-transactional distributed storage systems*, ACM CSUR 2016.
 //!
 //! Of any two reads of a key, the larger result must therefore contain the smaller. For each read,

@@ -30,7 +30,7 @@ type BySession = FxHashMap<u32, Vec<(u32, AddId)>>;
 struct Index {
     /// For each key, the adds of each session, in order.
     added: Vec<BySession>,
-    /// For each key, the adds that each session read, each paired with the first unit to read it.
+    /// For each key and session: the adds that the session saw, and the unit that first saw each.
     shown: Vec<BySession>,
 }
 
@@ -114,7 +114,7 @@ pub(super) fn violations_together(
     judge(history, equivalent, is_ordered, false, meter)
 }
 
-/// If `is_serial` is set, also checks that one order of operations explains all reads of a session.
+/// If `is_serial` is set, each session also needs one operation order that explains all its reads.
 fn judge(
     history: &History,
     guarantee: Model,

@@ -31,7 +31,7 @@ fn shapes() -> impl Strategy<Value = Vec<Shape>> {
     prop::collection::vec((0..3i64, 0..KEYS, shown), 1..=8)
 }
 
-/// Each add uses its operation number as the element.
+/// Records the history. The element of each `add` is that operation's index.
 fn recorded(shapes: &[Shape]) -> Recording {
     let mut recording = Recording::default();
     for (at, (session, key, shown)) in shapes.iter().enumerate() {
@@ -77,7 +77,7 @@ fn report_together(recording: &Recording, claims: &[Model], is_ordered: bool) ->
 /// A brute-force checker over numbered operations.
 struct Oracle<'a> {
     shapes: &'a [Shape],
-    /// The adds that each read returned.
+    /// For each read, the `add` operations whose elements it returned.
     shown: Vec<Vec<usize>>,
     is_ordered: bool,
 }

@@ -28,12 +28,12 @@ pub(super) enum Why {
     Own,
     /// The reader's session read the element earlier.
     Seen,
-    /// The read includes a later add from the same session.
+    /// The read includes a later add from the session that added the element.
     SameSession,
     /// The read includes an add from a session that had read the element.
     ReadBefore,
     /// The element is in the reader's past.
     Known,
-    /// Another read includes the element, although it returned no more elements than this read.
+    /// The element appears in another read whose result is no larger than this read's result.
     Shorter,
 }

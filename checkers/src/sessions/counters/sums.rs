@@ -1,4 +1,4 @@
-//! Checks that each counter read is the sum of its required adds and a subset of the other adds.
+//! Checks that each counter read sums all `add` operations that it must see, plus any of the rest.
 //!
 //! Subset sum is NP-complete (Karp 1972), so the search is exhaustive only if there are few adds.
 //! With more adds, monotonic reads are checked greedily, which may be inconclusive. Other reads are
@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 
 use crate::check::budget::{Exhausted, Meter};
 
-/// The adds that each read must include.
+/// The `add` operations that each read must include.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Rule {
-    /// The session's own adds.
+    /// The session's own `add` operations.
     pub own: bool,
-    /// The adds included in the session's previous read.
+    /// The `add` operations that the session's previous read included.
     pub last: bool,
-    /// For each included add, all earlier acknowledged adds of the same session.
+    /// Any acknowledged add that precedes an included add in the same session.
     pub earlier: bool,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Add {
     pub begun: u64,
     pub ended: u64,
     pub is_acknowledged: bool,
-    /// Whether this is an acknowledged add of the session being checked.
+    /// Whether the add was acknowledged and belongs to the session being checked.
     pub is_own: bool,
 }
 
@@ -126,7 +126,7 @@ impl Choices<'_> {
         Choices { adds, sums }
     }
 
-    /// Checks the reads in order, tracking the subsets that remain possible.
+    /// Checks the reads in order, tracking which subsets of the `add` operations remain possible.
     fn decide(
         &self,
         reads: &[ReadSum],
@@ -171,8 +171,8 @@ impl Choices<'_> {
     }
 }
 
-/// The adds that a read may include. `left` counts the optional adds by amount, and `sum` is the
-/// total of the required adds.
+/// The `add` operations that a read may include. `left` maps each amount to the number of optional
+/// operations with that amount. `sum` is the total of the required operations.
 #[derive(Default)]
 struct Pool {
     left: BTreeMap<i128, i128>,
@@ -217,8 +217,8 @@ impl Pool {
         if !(0..=range).contains(&wanted) {
             return Ok(Some(false));
         }
-        // The reachable sums have no gaps if each amount is at most one more than the total of all
-        // smaller adds, as in 1, 2, 4.
+        // The reachable sums have no gaps if no amount exceeds the total of all smaller amounts by
+        // more than one. An example is 1, 2, 4.
         let mut below = 0;
         let is_dense = amounts.iter().all(|(amount, count)| {
             let is_next = *amount <= below + 1;

@@ -43,7 +43,8 @@ fn each_bound_breaks_its_guarantee() {
         broken(&back),
         [&["monotonic-reads"][..], &WITH_CAUSAL].concat()
     );
-    // Each guarantee holds alone: the session's add is included, and the sum does not decrease.
+    // Read-your-writes and monotonic reads each hold separately: the last read may include the
+    // session's own `add`, and the sum does not decrease.
     let mut swapped = Recording::default();
     swapped.call(0, "add", 5);
     swapped.call(1, "read", 5);
@@ -102,7 +103,7 @@ fn reads_within_bounds_are_valid_or_unknown() {
         assert_eq!(report.validity, Validity::Valid, "{:?}", report.findings);
     }
     // The first read returns 0 after the session's own increment, so it saw the decrement. The
-    // second read is missing that decrement.
+    // second read returns 1, so it missed that decrement.
     for guarantee in [Pram, Causal] {
         assert_eq!(judged(&recording, guarantee).validity, Validity::Invalid);
     }
@@ -139,7 +140,7 @@ fn calls() -> impl Strategy<Value = Recording> {
     prop::collection::vec(call, 1..=9).prop_map(|calls| {
         let mut recording = Recording::default();
         for (at, (process, added, read, luck)) in (0..).zip(calls) {
-            // A process stops after an unknown outcome, so give each such call a new process.
+            // A call with an unknown outcome ends its process, so give it a process of its own.
             let (f, value) = added.map_or(("read", read), |added| ("add", added));
             if luck > 0 {
                 recording.call(process, f, value);
@@ -223,8 +224,8 @@ fn correct_counters_are_never_flagged() {
     }
 }
 
-/// A sum hides which adds it includes, so violations of monotonic writes and writes-follow-reads
-/// cannot be tested here.
+/// A counter's value does not show which `add` operations it includes, so this test cannot cover
+/// monotonic writes or writes-follow-reads.
 #[test]
 fn read_your_writes_and_monotonic_reads_violations_are_caught() {
     counters(

@@ -154,7 +154,7 @@ pub(super) struct Meant {
     pub history: History,
     /// For each unit, its start time and the time by which its write must have taken effect.
     pub times: Vec<(u64, u64)>,
-    /// Some read returned a value that only failed calls wrote.
+    /// Whether some read returned a value that was written only by failed calls.
     is_impossible: bool,
 }
 
@@ -232,7 +232,7 @@ impl Meant {
             .any(|write| write.key == key)
     }
 
-    /// Whether the guarantee holds in each session's own view.
+    /// Whether the guarantee holds when each session's view is checked separately.
     fn is_kept(&self, guarantee: Model) -> bool {
         !self.is_impossible && minimal::keeps(&self.history, guarantee)
     }
@@ -294,7 +294,7 @@ impl Meant {
             }
     }
 
-    /// The constraints that reads put on a key's writes: reader, older write, newer write.
+    /// The write-order constraints that a key's reads imply, as `(reader, older, newer)`.
     fn reasons(
         &self,
         key: u32,

@@ -23,7 +23,7 @@ impl Together<'_> {
         self.claims.contains(&guarantee)
     }
 
-    /// The units whose writes a read by `unit` must have seen.
+    /// The units whose writes must be visible when `unit` reads.
     fn seen(&self, unit: UnitId) -> Vec<UnitId> {
         let history = &self.meant.history;
         let earlier = |of: UnitId| {

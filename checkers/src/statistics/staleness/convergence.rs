@@ -13,8 +13,8 @@ pub struct Convergence {
     pub converged: u64,
     /// Keys on which the last reads from two nodes differ.
     pub diverged: u64,
-    /// Keys that could not be tested, because a write has an unknown outcome or because fewer than
-    /// two nodes were read after writes and faults stopped.
+    /// Keys that could not be tested. Either a write has an unknown outcome, or fewer than two
+    /// nodes answered a read after the writes and faults had stopped.
     pub untested: u64,
     /// The longest time that a key took to converge after writes and faults stopped. `None` if no
     /// measurement is available.

@@ -11,7 +11,7 @@ pub(super) fn reason(
     from: &str,
     to: &str,
 ) -> Option<Reason> {
-    // Finds a counter that `adder` changed and `reader` read. Returns the read and the amount.
+    // Finds `reader`'s read of a counter that `adder` changed. Also returns the amount added.
     let read_beside = |reader: TxnId, adder: TxnId| {
         history
             .reads(reader)
@@ -36,7 +36,7 @@ pub(super) fn reason(
     })
 }
 
-/// Explains the edge by showing that `to` read a newer value of a monotonic counter than `from`.
+/// Explains the edge with a monotonic counter: `to` read a newer value than `from` did.
 fn grown(history: &History<Counter>, step: &Step, from: &str, to: &str) -> Option<Reason> {
     let directions = history.directions();
     history.reads(step.from).find_map(|read| {

@@ -3,8 +3,8 @@
 //!
 //! The search builds the order by *placing* one transaction at a time. A transaction can go next if
 //! its predecessors are placed and its reads match the current values. Read-only transactions are
-//! placed immediately. Writers are tried in completion order, with those that may not have
-//! committed last. The search backtracks if a monotonic counter passes a value that an unplaced
+//! placed immediately. Writers are tried in completion order, but writers with an unknown outcome
+//! come last. The search backtracks if a monotonic counter passes a value that an unplaced
 //! transaction still has to read. Counter values do not depend on the order of placement, so each
 //! set of placed transactions is tried once. Only the step limit ends the search early.
 
@@ -138,7 +138,7 @@ struct Placing<'a, 'h> {
     values: Vec<i128>,
     signs: Vec<i128>,
     awaited: Vec<BTreeMap<i128, u32>>,
-    /// A hash of the set of placed transactions. At worst, a collision hides a valid order.
+    /// A hash of the set of placed transactions. A collision can only make us miss a valid order.
     fingerprint: u128,
     dead: FxHashSet<u128>,
     /// The length of the longest order so far, and the transaction at which that order got stuck.

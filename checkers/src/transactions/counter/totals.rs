@@ -60,10 +60,11 @@ pub(super) enum RequiredOrder {
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     pub all: Sums,
-    /// Acknowledged increments in completion order. `begun` has all increments in invocation order.
+    /// The acknowledged increments, in completion order.
     ended: PrefixSums<u32>,
+    /// All increments, in invocation order.
     begun: PrefixSums<u32>,
-    /// Acknowledged increments in session order. `session` has all increments.
+    /// Like `session`, but with only the acknowledged increments. Both are in session order.
     session_ended: PrefixSums<(i64, TxnId)>,
     session: PrefixSums<(i64, TxnId)>,
 }

@@ -7,7 +7,7 @@ use crate::graph::{Kinds, PROCESS, REALTIME, RW, WR, WW};
 /// The maximum number of edges that a summary describes. The proof always lists every edge.
 const EDGES_MAX: usize = 4;
 
-/// Whether two transactions updated the same key and either one missed the other's update.
+/// Whether two transactions updated the same key and at least one missed the other's update.
 pub(super) fn is_lost_update(cycle: &[Explained]) -> bool {
     let [a, b] = cycle else { return false };
     matches!([a.step.kind, b.step.kind], [RW, RW | WW] | [WW, RW])
@@ -64,8 +64,8 @@ pub(crate) fn headline(cycle: &[Explained]) -> (&'static str, String) {
     (title, summary)
 }
 
-/// Names a cycle. If the cycle has an `RW` edge, `kinds` must start with one. Otherwise it must
-/// start with a `WW` edge, if there is one.
+/// Names a cycle. `kinds` must start with an `RW` edge if the cycle has any. Failing that, `kinds`
+/// must start with a `WW` edge if the cycle has any.
 fn title(kinds: &[Kinds]) -> &'static str {
     let only = |kinds: &[Kinds], mask: Kinds| kinds.iter().all(|kind| kind & mask != 0);
     match kinds {

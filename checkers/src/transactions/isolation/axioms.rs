@@ -22,8 +22,8 @@ pub struct Demands {
 /// The first and last read of a key by one transaction.
 #[derive(Clone, Copy)]
 struct Reading {
-    /// The reading transaction. Entries are never cleared, so an entry is valid only if this is the
-    /// current transaction.
+    /// The transaction that made the reads. Entries are never cleared, so an entry is stale unless
+    /// `unit` is the current transaction.
     unit: UnitId,
     first: u32,
     last: u32,
@@ -108,7 +108,7 @@ pub fn demands(history: &History, level: Level, meter: &mut Meter) -> Result<Dem
     Ok(found.sorted())
 }
 
-/// Requires each read to be at least as recent as its session's last write to the key.
+/// Requires each read to return its session's last write to the key, or a newer write.
 fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Result<(), Exhausted> {
     let mut own: Vec<(u32, UnitId)> = vec![(INIT, INIT); history.keys()];
     for unit in 0..history.units() as UnitId {
@@ -127,7 +127,8 @@ fn own_writers(history: &History, found: &mut Demands, meter: &mut Meter) -> Res
     Ok(())
 }
 
-/// Adds a constraint for each read by `unit` of a key that `writer` wrote, from `reads[since]` on.
+/// Scans the reads of `unit`, starting at index `since`. Adds a constraint for each read whose key
+/// was written by `writer`.
 fn overlap(
     history: &History,
     reading: &[Reading],

@@ -85,7 +85,7 @@ impl Clauses {
         conflict
     }
 
-    /// Tries to move the watch to another literal. Returns `None` if the clause is satisfied.
+    /// Tries to watch another literal instead of `lost`. Returns `None` if the clause is satisfied.
     fn visit(
         &mut self,
         clause: u32,

@@ -27,8 +27,9 @@ pub(super) struct Guess<'p, 'g> {
     versions: &'p Versions,
     /// The number of remaining readers of each version.
     left: Vec<u32>,
-    /// Indexed by key. `top` is the current version, and `holder` is the running transaction that
-    /// will overwrite `top`. The first `written` writes in `finishing(key)` have committed.
+    /// These three fields are indexed by key. `top` is the current version. `holder` is the running
+    /// transaction that will overwrite `top`. `written` is the length of the committed prefix of
+    /// `finishing(key)`.
     top: Vec<Version>,
     holder: Vec<u32>,
     written: Vec<u32>,

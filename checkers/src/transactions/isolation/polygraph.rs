@@ -43,7 +43,8 @@ pub(crate) struct Access {
     pub writes: bool,
 }
 
-/// A choice between the two orders of two writers. Each order is a *side*: `true` puts `one` first.
+/// Two writers of a key, whose order must be chosen. Each possible order is called a *side*. Side
+/// `true` puts `one` before `other`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct WriterPair {
     pub key: u32,
@@ -60,7 +61,7 @@ impl WriterPair {
         (WriterPair { key, one, other }, first_is_one)
     }
 
-    /// Returns the two writers in the order that the side selects.
+    /// Returns the two writers in order: `one` comes first if `one_first` is true.
     pub fn side(self, one_first: bool) -> (u32, u32) {
         if one_first { (self.one, self.other) } else { (self.other, self.one) }
     }

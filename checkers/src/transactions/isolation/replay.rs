@@ -9,7 +9,7 @@ use crate::graph::Node;
 use crate::graph::topology::Topology;
 
 /// How many missed writes to report per stale read. One is enough for the search to make progress,
-/// but with more it needs fewer replays.
+/// but reporting more saves replays.
 const BETWEEN_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -17,8 +17,8 @@ pub(crate) struct Replay<'p, 'g> {
     polygraph: &'p Polygraph<'g>,
     /// Whether each key must be replayed again.
     is_stale: Vec<bool>,
-    /// For each access, the latest earlier write to the same key. The entry is set at the
-    /// transaction's snapshot. If the access writes, the entry is updated at the commit.
+    /// For each access, the latest write to the same key before the transaction's snapshot. If the
+    /// access writes, the entry changes at commit to the latest write before the commit.
     below: Vec<u32>,
     /// The current key's events, packed as `position << 32 | access`.
     events: Vec<u64>,
@@ -28,7 +28,7 @@ fn pack_event(place: u32, number: u32) -> u64 {
     u64::from(place) << 32 | u64::from(number)
 }
 
-/// The key has not been written yet.
+/// A placeholder access id, meaning that the key has not been written yet.
 const NO_ACCESS: u32 = u32::MAX;
 
 impl<'p, 'g> Replay<'p, 'g> {

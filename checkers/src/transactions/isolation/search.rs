@@ -32,7 +32,8 @@ use crate::graph::topology::{GIVEN, Tagged, Topology};
 /// How many times to guess an order. Each guess respects the choices forced in earlier rounds.
 const GUESSES_MAX: u32 = 16;
 
-/// Guess again if more than `1 / FORCED_SHARE` of the violated choices had only one possible order.
+/// The search guesses a new order if more than `1 / FORCED_SHARE` of the violated choices are
+/// forced, which means that they have only one possible order.
 const FORCED_SHARE: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,8 +122,8 @@ pub(crate) fn decide(
         if !search.add(&open, meter)? {
             return Ok(Err(search.refutation()));
         }
-        // Forced choices add edges that improve the next guess. If there are many, guessing again
-        // is cheaper than running the solver.
+        // Forced choices add edges that improve the next guess. If many choices were forced,
+        // guessing again is cheaper than running the solver.
         if guesses > 0 && (search.trail.len() - forced) * FORCED_SHARE > open.len() {
             guesses -= 1;
             continue;
@@ -196,8 +197,8 @@ impl<'p, 'g> Search<'p, 'g> {
             self.phase.push(*side);
             self.is_active.push(false);
             if choice.one == INIT {
-                // The initial value must come first, and `prune` can force that only at level 0.
-                // The current assignment is consistent, so backtracking cannot return a conflict.
+                // The initial value must come first. Backtrack, because `prune` can force that only
+                // at level 0. The assignment is consistent, so no conflict can result.
                 self.back_to(0, meter)?;
             }
             // Prune only at level 0. At higher levels, a cycle may depend on a tentative decision.
@@ -224,7 +225,7 @@ impl<'p, 'g> Search<'p, 'g> {
         }
     }
 
-    /// Picks the order of the two writers that requires the smaller change to the event order.
+    /// Picks whichever order of the two writers changes the current event order less.
     fn nearer(&self, choice: WriterPair, side: bool) -> bool {
         let (first, second) = choice.side(side);
         if first == INIT {

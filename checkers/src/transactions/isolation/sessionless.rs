@@ -49,7 +49,8 @@ struct Sweep<'h> {
     causal: &'h [UnitId],
     /// Each transaction's position in the candidate order.
     rank: &'h [u32],
-    /// For each transaction, a bit set of this batch's writers in its causal past, itself included.
+    /// For each transaction, a bit set: which writers of the current batch are in its causal past.
+    /// That past includes the transaction itself.
     known: Vec<u64>,
     /// For each key, its writers in this batch.
     writing: Vec<u64>,

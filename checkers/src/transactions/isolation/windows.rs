@@ -9,7 +9,7 @@ use crate::history::sorting::sort_ids;
 
 const ROUNDS_MAX: usize = 8;
 
-/// Stop when a round narrows fewer than `accesses / NARROWED_SHARE` windows.
+/// Stop when a round narrows fewer than one window in this many.
 const NARROWED_SHARE: usize = 8;
 
 #[derive(Debug, Clone)]

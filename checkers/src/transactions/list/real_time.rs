@@ -23,8 +23,8 @@ struct ListLengths {
 }
 
 impl List {
-    /// Reports the first transaction that saw too short a list: before it started, a completed
-    /// transaction had already seen or written a longer one.
+    /// Reports the first transaction that read a stale list. A list is stale if a transaction that
+    /// completed before the reader started had seen or written a longer list.
     pub(super) fn check_real_time(
         &self,
         key: u32,

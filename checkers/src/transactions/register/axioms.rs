@@ -93,8 +93,8 @@ fn units(evidence: &Evidence<Register>) -> causal::History {
 /// versions. Versions are numbered in history order, for memory locality.
 pub(super) fn versions_of(history: &History<Register>) -> (Vec<Code>, Vec<u32>) {
     let mut versions: Vec<(u32, Code)> = Vec::new();
-    // Most values occur under only one key, so `first` looks up a version by its value alone. If a
-    // value occurs under further keys, those versions go into `others`.
+    // Most values occur under only one key, so `first` looks up a version by its value alone.
+    // `others` holds the versions whose value first occurred under a different key.
     let mut first = CodeMap::default();
     let mut others: FxHashMap<(u32, Code), u32> = FxHashMap::default();
     let number = |mop: &Mop| {

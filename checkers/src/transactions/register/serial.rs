@@ -2,11 +2,11 @@
 //!
 //! A transaction can run if its reads match the current versions. It must also wait for all other
 //! readers of the versions that it overwrites. Most transactions run as soon as they can. The
-//! exception is a blind write (a write without a prior read of the key) whose value is read later,
-//! because its place in the version order must be guessed. Transactions with such a write wait
-//! until the simulation is stuck, which means that it has reached the completion of a transaction
-//! that has not run. The search then picks a waiting transaction, and backtracks if that leads to a
-//! dead end.
+//! exception is a transaction with a blind write (a write without a prior read of the key) whose
+//! value is read later. That write's place in the version order must be guessed, so the transaction
+//! waits until the simulation is stuck. The simulation is stuck when it reaches the completion of a
+//! transaction that has not run. The search then picks a waiting transaction, and backtracks if
+//! that leads to a dead end.
 //!
 //! Finding an order proves strict serializability far more cheaply than building the dependency
 //! graph. The search may give up early, so failing to find an order proves nothing.
@@ -20,7 +20,8 @@ use crate::check::budget::Meter;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{KeyVersions, NOBODY, Store};
 
-/// The search gives up if `n` completions took more than `RUNS_MAX * n + RUNS_MORE` simulated runs.
+/// The search gives up if it has simulated more than `RUNS_MAX * n + RUNS_MORE` transactions to get
+/// through `n` completions.
 const RUNS_MAX: usize = 3;
 const RUNS_MORE: usize = 10_000;
 

@@ -27,7 +27,8 @@ impl Branch for Chain {
         &self.row
     }
 
-    /// `set` fits if it is a subset or superset of each stored set. Its elements must be unique.
+    /// If `set` is a subset or superset of each stored set, stores `set` and returns true. The
+    /// elements of `set` must be unique.
     fn fit(&mut self, set: &[Code]) -> bool {
         let size = set.len() as u32;
         let mut places: Vec<u32> = set.iter().filter_map(|e| self.place(*e)).collect();

@@ -35,7 +35,7 @@ pub(super) fn reason(history: &History<Set>, step: &Step, from: &str, to: &str) 
     Some(Reason { why, key })
 }
 
-/// Explains a `ww` edge by a read that contains the first add but not the second.
+/// Explains a `ww` edge by citing a read that has the first element but not the second.
 fn order_of_adds(history: &History<Set>, step: &Step, from: &str, to: &str) -> Option<Reason> {
     let pairs = history.writes(step.from).flat_map(|first| {
         let second = history.writes(step.to).filter(|add| add.key == first.key);

@@ -32,7 +32,7 @@ type Mops = Vec<(i64, Option<i64>)>;
 /// With probability `1 / ODD_READS`, a read returns a random value written to its key.
 const ODD_READS: u64 = 8;
 
-/// Inserts a read before the writes to each key, so that reads reveal the version order.
+/// Makes the transaction read each key before writing it, so that reads reveal the version order.
 fn read_first(mops: &Mops) -> Mops {
     let mut all = Mops::new();
     for (key, write) in mops {
@@ -136,8 +136,8 @@ pub(super) fn arbitrary(size: Size, vocabulary: Vocabulary, seed: u64) -> Record
     recording
 }
 
-/// The value of each register micro-operation. A read usually repeats the transaction's last value
-/// for the key, and otherwise returns another transaction's write.
+/// The value of each register micro-operation. A read usually returns what its transaction last
+/// read or wrote for the key. A read of a new key returns another transaction's write.
 fn registers(txns: &[Mops], order: &[usize], txn: usize, random: &mut Random) -> Vec<Value> {
     let writes = |other: usize, key: i64| {
         let own = txns[other].iter().filter(move |(k, _)| *k == key);

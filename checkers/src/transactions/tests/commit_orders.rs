@@ -20,7 +20,7 @@ struct Order {
     lists: HashMap<i64, Vec<(usize, Vec<i64>)>>,
     /// For each transaction in the order so far, the transactions that it saw.
     seen: HashMap<usize, Vec<usize>>,
-    /// Results that lack the reader's own appends. Each must still be a prefix of the full list.
+    /// Reads that miss the reader's own appends. Each must still be a prefix of the final list.
     shown: Vec<(i64, Vec<i64>)>,
 }
 
@@ -136,7 +136,7 @@ impl Oracle {
             let own = own.get(key).map_or(&[][..], Vec::as_slice);
             let found = match seen.strip_suffix(own) {
                 Some(found) => found,
-                // With session order, a transaction must always see its own writes.
+                // Only read committed without session order lets a transaction miss its own writes.
                 None if self.level == Axiom::ReadCommitted && !self.keeps_sessions => {
                     let last = seen.iter().rfind(|element| !own.contains(element));
                     let mut left = order.lists.get(key).into_iter().flatten();
@@ -155,7 +155,7 @@ impl Oracle {
                 let shown = writers[..*count].iter().flat_map(|(_, elements)| elements);
                 shown.eq(found)
             };
-            // The reader's own appends come last, so the reader must see all earlier appends.
+            // A reader that has appended must see all earlier appends, as its own come last.
             let least = if own.is_empty() { 0 } else { writers.len() };
             let count = (least..=writers.len()).find(shows)?;
             let last = writers[..count].last();
@@ -270,7 +270,7 @@ fn stale_reads_name_the_write_that_was_seen() {
     assert_eq!(view, [("nonatomic-view", why.to_owned())]);
     assert_eq!(atomic[0], ("fractured-reads", why.to_owned()));
     assert_eq!(causal[0], ("noncausal", why.to_owned()));
-    // The stale read comes first, before the transaction has seen the writer.
+    // Here the stale read happens before the transaction has seen any of the writer's values.
     let [view, atomic, _] = results_for([y, x]);
     assert_eq!(view, []);
     assert_eq!(atomic, [("fractured-reads", why.to_owned())]);

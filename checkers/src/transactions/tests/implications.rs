@@ -24,8 +24,8 @@ fn answers(
     consistency.into_iter().zip(validities).collect()
 }
 
-/// If a model fails, all stronger models fail. A model gets the same verdict when it is the only
-/// one claimed.
+/// If a model fails, all stronger models fail. A model gets the same verdict whether it is claimed
+/// alone or with other models.
 fn fit_together(
     recording: &Recording,
     vocabulary: Vocabulary,

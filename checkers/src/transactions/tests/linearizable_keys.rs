@@ -7,8 +7,8 @@ use super::*;
 use crate::check::Assume;
 use crate::testing::recording::ints;
 
-/// `(process, read length)`, where `None` means an append. If the process has a pending call, the
-/// step completes that call instead.
+/// `(process, read length)`. A length of `None` makes the step an append instead of a read. If the
+/// process has a pending call, the step only completes that call.
 type Step = (i64, Option<u8>);
 
 /// Transactions of one micro-operation on one list.
@@ -59,7 +59,8 @@ fn judged(recording: &Recording, claim: Model, linearizable_keys: bool) -> Valid
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, ..ProptestConfig::default() })]
 
-    /// With one list and one operation per transaction, this is the same as strict serializability.
+    /// With a single list and single-operation transactions, assuming linearizable keys makes
+    /// serializability equivalent to strict serializability.
     #[test]
     fn one_list_is_strictly_serializable(
         steps in vec((0i64..3, prop::option::of(0u8..5)), 2..16)

@@ -87,7 +87,7 @@ fn assert_satisfied_models_pass(vocabulary: Vocabulary) {
 fn assert_violated_models_fail(vocabulary: Vocabulary) {
     for (level, _, broken) in PLANTED {
         // Registers hide the version order, so dirty writes are undetectable. A store without locks
-        // also allows dirty reads, so expect those instead.
+        // also allows dirty reads, so expect a violation of read committed instead.
         let broken = match (vocabulary, broken) {
             (Vocabulary::Registers, Some(ReadUncommitted)) => ReadCommitted,
             (_, Some(broken)) => broken,
@@ -152,9 +152,9 @@ fn histories_have_repeated_reads_and_reads_of_own_writes() {
     }
 }
 
-/// Counter checks are incomplete, but never report a false violation. Proving a model requires a
-/// serial order. Violations are found when a sum is out of bounds, or when values are read in an
-/// impossible order.
+/// The counter checker can miss violations, but never reports a false one. It proves a model only
+/// by finding a serial order. Violations are found when a sum is out of bounds, or when values are
+/// read in an impossible order.
 #[test]
 fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     for (level, keeps, broken) in PLANTED {

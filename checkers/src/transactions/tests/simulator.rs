@@ -34,7 +34,7 @@ pub(super) struct Shape {
     pub processes: usize,
     pub keys: i64,
     pub mops_max: u64,
-    /// How many of a thousand transactions fail. Equally many have an unknown outcome.
+    /// Failures per thousand transactions. Unknown outcomes occur at the same rate.
     pub failed_permille: u64,
     pub seed: u64,
 }

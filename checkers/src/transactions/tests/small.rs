@@ -105,7 +105,7 @@ fn registers_start_at_nil() {
     }
 }
 
-/// Two processes, two commits. Session order still matters, because process 0 made both commits.
+/// The history has as many processes as commits, but process 0 made both, so session order matters.
 #[test]
 fn a_failed_transaction_does_not_disable_session_order() {
     let mut recording = Recording::default();
@@ -119,7 +119,7 @@ fn a_failed_transaction_does_not_disable_session_order() {
     }
 }
 
-/// The claims need two checkers. The second checker rejects a transaction whose value is nil.
+/// Each claimed model uses its own checker. The second checker rejects a nil transaction.
 #[test]
 fn an_event_rejected_by_another_checker_is_forgotten() {
     let mut recording = Recording::default();

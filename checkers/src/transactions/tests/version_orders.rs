@@ -250,7 +250,7 @@ impl Oracle {
     }
 }
 
-/// Appends each permutation of `left` to `order`. Returns whether `accepts` holds for any result.
+/// Whether `accepts` holds for `order` followed by some permutation of `left`.
 fn orders(
     order: Vec<Element>,
     left: &[Vec<Element>],

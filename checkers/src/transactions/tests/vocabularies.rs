@@ -61,8 +61,8 @@ fn reads_reveal_order(recording: &Recording) -> bool {
 }
 
 /// Converting lists to registers only hides information, so a valid history must stay valid. If
-/// reads reveal the order, both verdicts must match. The exceptions are internal anomalies and
-/// levels weaker than read-committed.
+/// reads reveal the order, an invalid history must also stay invalid, except for internal anomalies
+/// and levels weaker than read-committed.
 fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
     let registers = registers(recording);
     let is_revealed = reads_reveal_order(recording);

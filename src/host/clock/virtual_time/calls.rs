@@ -18,7 +18,7 @@ enum Format {
     Timeval,
 }
 
-/// Blocking calls: number, index and format of the timeout argument, and errno on timeout (or 0).
+/// Blocking calls, as `(call number, timeout argument's index, its format, errno on timeout or 0)`.
 const WAITS: [(c_long, usize, Format, i32); 12] = [
     (libc::SYS_futex, 3, Format::Timespec, libc::ETIMEDOUT),
     (libc::SYS_nanosleep, 0, Format::Timespec, 0),

@@ -70,8 +70,9 @@ impl Thread {
         if self.is_held() {
             return State::Blocked;
         }
-        // We need both /proc files. `stat` shows a thread as sleeping if it was preempted in a call
-        // such as wait4(2), but reading `syscall` waits until the thread leaves the run queue.
+        // We need both /proc files. `stat` wrongly shows a thread as sleeping if it was preempted
+        // in a call such as wait4(2). `syscall` avoids this error, because a read of that file
+        // waits until the thread leaves the run queue.
         let mut start = [0; 40];
         let length = self.syscall.read_at(&mut start, 0).unwrap_or(0);
         if start[..length].starts_with(b"running") {
@@ -111,7 +112,7 @@ impl Thread {
         self.deadline = None;
     }
 
-    /// Handles the return from a wait. Sets the result as if the call had kept its timeout.
+    /// Handles the return from a wait. Sets the result as if we had not removed the call's timeout.
     pub fn leave(&mut self, now: Duration) -> Result<(), Errno> {
         self.deadline = None;
         if let Some((call, deadline)) = self.waiting.take() {

@@ -21,8 +21,8 @@ const BUSY_CPU_MAX: Duration = Duration::from_millis(100);
 /// The corresponding limit in real time, for a tree that is blocked on a disk or keeps forking.
 const BUSY_REAL_MAX: Duration = Duration::from_secs(5);
 
-/// A yield is a sleep of a few microseconds. Go's runtime yields when it hands work to another
-/// thread. After each input or timer, this many yields end without waiting for the next time step.
+/// The number of yields after each input or timer that do not wait for the next time step. A yield
+/// is a sleep of a few microseconds. Go's runtime yields when it hands work to another thread.
 const PROMPT_YIELDS: u32 = 2;
 /// A program that keeps yielding is probably polling, so each further yield lasts this much longer
 /// than the previous one.
@@ -75,8 +75,8 @@ impl Tree {
         self.wake();
     }
 
-    /// Stops the threads, and returns the numbers of processes and threads. The stops are not
-    /// handled until the tree resumes.
+    /// Stops the threads, and returns the numbers of processes and threads. The resulting ptrace
+    /// stops are not handled until the tree resumes.
     pub fn pause(&mut self) -> (usize, usize) {
         self.is_paused = true;
         let stopped = self
@@ -144,7 +144,7 @@ impl Tree {
         true
     }
 
-    /// Takes a ptrace stop if its thread belongs to this tree.
+    /// Queues a ptrace stop and returns true if the stopped thread belongs to this tree.
     pub fn claim(&mut self, stop: (i32, i32)) -> bool {
         let is_ours = self.threads.contains_key(&stop.0);
         if is_ours {
@@ -163,7 +163,7 @@ impl Tree {
                 Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                     return Err(error.to_string());
                 }
-                // An error does not matter if the thread has been killed in the meantime.
+                // Report the error only if the thread still exists. It may have been killed.
                 Err(error) if tracee::Tracee::among_others(id).registers().is_ok() => {
                     return Err(format!("cannot fast-forward the program's clock: {error}"));
                 }

@@ -23,8 +23,8 @@ pub struct Changed {
     pages: BTreeMap<u64, Vec<u8>>,
     /// The size after each explicit resize, with the resize's journal entry number.
     resized: Vec<Size>,
-    /// Sizes reached by writes. `number` is the first journal entry after the write. The size can
-    /// survive a power cut only if all entries before `number` survive.
+    /// The file size after writes. `number` is the first journal entry after the write. The size
+    /// can survive a power cut only if all entries before `number` survive.
     grown: Vec<Size>,
     /// Implicit flushes: the first `bytes` bytes reach disk before journal entry `number` commits.
     written: Vec<Size>,
@@ -44,8 +44,8 @@ struct Surviving {
     /// Bounds on the file's length.
     least: u64,
     most: u64,
-    /// The smallest size set by a resize that the power cut undoes, or `u64::MAX`. Data before this
-    /// offset was written in place; data written past it is lost with the resize.
+    /// The smallest size among the resizes that the power cut undoes, or `u64::MAX` if none. Data
+    /// before this offset was written in place; data written past it is lost with the resize.
     in_place: u64,
     /// Whether all overwrites survive.
     is_new: bool,
@@ -87,7 +87,7 @@ impl Changed {
     }
 
     /// Records that the file was closed with a length of `bytes`. If the file had been truncated to
-    /// zero, its new data is flushed before the truncation commits.
+    /// zero, the new data counts as flushed before the truncation's journal entry commits.
     pub fn closed(&mut self, bytes: u64) {
         if let Some(emptied) = self.resized.last().filter(|last| last.bytes == 0) {
             let number = emptied.number;

@@ -197,7 +197,7 @@ fn with_old(disk: &mut Disk) {
     disk.sync("file");
 }
 
-/// ext4 guarantees this with `auto_da_alloc`. XFS flushes a truncated file on close.
+/// ext4 guarantees atomicity with `auto_da_alloc`. XFS flushes a truncated file on close.
 #[test]
 fn replace_via_truncate_is_atomic() {
     for length in [900, 3000] {

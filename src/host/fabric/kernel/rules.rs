@@ -122,8 +122,8 @@ impl Rules {
 }
 
 /// Builds the netfilter match for packet loss. It drops packets in blocks of a fixed size. Adjacent
-/// dropped blocks form one longer burst, so a block must be shorter than `loss.burst`. The block
-/// size is rounded to a power of two.
+/// dropped blocks merge into one longer burst. To keep the mean burst length at `loss.burst`, a
+/// block must be shorter than that length. The block size is rounded to a power of two.
 fn chance(loss: Loss) -> Step<'static> {
     let share = loss.share.fraction();
     let row = f64::from(loss.burst) * (1.0 - share);

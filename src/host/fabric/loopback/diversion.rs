@@ -106,7 +106,7 @@ impl Diverted {
     }
 
     /// Starts handling the tree's connections. Call this after spawning, even if spawning failed.
-    /// Fails if the child could not install the filter. The program has not started in that case.
+    /// If the child could not install the filter, the program never started and this call fails.
     pub(in crate::host) fn answer_for(self) -> Result<(), Refused> {
         let Diverted {
             diversion,

@@ -10,7 +10,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::models::container::{Discipline, Items};
 use crate::linearizable::vocabulary::Contradiction;
 
-/// Returns `None` if inconclusive. Otherwise, the inner option holds the contradiction, if any.
+/// Returns `None` if inconclusive, `Some(None)` if linearizable, and otherwise the contradiction.
 pub(super) fn decide<D: Discipline>(
     items: &mut Items<'_>,
     meter: &mut Meter<'_>,

@@ -141,7 +141,7 @@ impl<'a> Known<'a> {
                 [2 * shown.len() as u32; 2]
             }
             LogOp::Get(place, NIL) if *place < length => [0, 2 * place],
-            // If the unobserved appends cannot fill the log up to this offset, nil is always right.
+            // Nil is always right if the log cannot reach `place` even with all unseen appends.
             LogOp::Get(place, NIL) => {
                 if place - length >= self.unseen {
                     [0, LAST]

@@ -25,7 +25,7 @@ use crate::linearizable::model::NEVER;
 use crate::linearizable::models::container::Items;
 use crate::linearizable::models::stack::ranks::{Coverage, RangeMax};
 
-/// The end of the stay of an element that is never popped.
+/// The value of `Stay::to` for an element that is never popped.
 const AFTER_ALL: u32 = NEVER - 1;
 
 #[derive(Debug, Clone, Copy)]
@@ -49,11 +49,11 @@ struct Stays {
     coverage: Coverage,
     /// The start of each element's pop.
     to: RangeMax,
-    /// The start of each element's push, until the element becomes a candidate for the bottom.
-    /// Stored as `NEVER - start`, so that the maximum is the earliest start.
+    /// The start of each element's push. The entry is removed once the element becomes a candidate
+    /// for the bottom. Stored as `NEVER - start`, so that the maximum is the earliest start.
     push_start: RangeMax,
     /// The end of each candidate's pop. A candidate is an element that was pushed early enough to
-    /// be at the bottom.
+    /// be at the bottom of the stack.
     pop_finish: RangeMax,
 }
 
@@ -115,8 +115,9 @@ impl Stays {
         }
     }
 
-    /// Finds an element that can be at the bottom throughout `part`, a range of ranks whose stays
-    /// leave no gap. The element at `part.start` must not have been removed.
+    /// Finds an element that can be at the bottom of the stack throughout `part`. `part` is a range
+    /// of ranks, and the stays in that range cover one unbroken interval. The element at
+    /// `part.start` must not have been removed.
     fn bottom(&mut self, part: &Range<usize>) -> Option<usize> {
         let from = self.stays[part.start].from;
         let (to, _) = self.to.among(part);
@@ -140,7 +141,7 @@ impl Stays {
         self.pop_finish.set(rank, 0);
     }
 
-    /// Returns a smallest set of elements whose stays cover the part.
+    /// Returns a smallest set of elements whose stays on the stack together cover `part`.
     fn chain(&self, part: &Range<usize>) -> Vec<u32> {
         let (last, _) = self.to.among(part);
         let mut chain = vec![self.stays[part.start].item];

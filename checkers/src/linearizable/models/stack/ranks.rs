@@ -46,7 +46,7 @@ impl RangeMax {
         }
     }
 
-    /// Returns the maximum in the range and its rank, or zeros if the range has no values.
+    /// Returns `(maximum value, its rank)` within `ranks`, or zeros if the range has no values.
     pub fn among(&self, ranks: &Range<usize>) -> (u32, usize) {
         let (mut low, mut high) = (self.leaves + ranks.start, self.leaves + ranks.end);
         let mut greatest = 0;

@@ -10,7 +10,7 @@ use crate::{OpType, Process};
 
 /// The number of events per history. A much longer history would repeat elements.
 const EVENTS: usize = 40;
-/// The step limit of the search. The search may hit it only if a direct method gives the verdict.
+/// The step limit of the search. Hitting it fails the test, unless a direct method gives a verdict.
 const STEPS_MAX: u64 = 5000;
 
 /// Generates valid histories and appends an impossible sequence of operations.
@@ -45,7 +45,7 @@ fn plant<V: Vocabulary>(
     }
 }
 
-/// Runs the search and any direct method, asserts that they agree, and returns their answer.
+/// Runs the search and the model's direct method, if any. Returns `None` if the two disagree.
 fn decide<V: Vocabulary>(vocabulary: &V, ops: &[Interval<V::Op>]) -> Option<bool> {
     let budget = Budget {
         steps: STEPS_MAX,

@@ -105,7 +105,7 @@ impl<'a> VisibleWrites<'a> {
         self.keys.seen[key as usize].latest
     }
 
-    /// Records that `newer` supersedes the visible writes to `key`. `unit` read or wrote `newer`.
+    /// Records that `newer`, which `unit` read or wrote, supersedes the visible writes to `key`.
     pub fn settle(&mut self, key: u32, newer: UnitId, unit: UnitId) {
         if matches!(self.visibility, Visibility::OwnWrites) {
             return;
@@ -135,8 +135,8 @@ struct SeenOfKey {
 }
 
 impl Keys {
-    /// Makes visible the writes that `unit` made, those that it read, or both, depending on
-    /// `visibility`.
+    /// Marks writes as visible. Depending on `visibility`, these are the writes made by `unit`, the
+    /// writes read by `unit`, or both.
     fn reveal(
         &mut self,
         history: &History,

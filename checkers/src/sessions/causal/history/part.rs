@@ -122,7 +122,7 @@ impl Judged for History {
                 let key = self.data.keys.value(write.key);
                 accesses.push(recorder.write(key, self.data.values.value(write.value)));
             }
-            // Keep different sessions of one process separate.
+            // Use the session as the process id, so that one process's sessions are not merged.
             let session = i64::from(self.session_of(*unit));
             let outcome = if self.is_acknowledged(*unit) {
                 Outcome::Committed

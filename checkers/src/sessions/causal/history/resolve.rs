@@ -9,7 +9,7 @@ use crate::sessions::history::Recorded;
 /// A unit index that means "no unit".
 const NOBODY: u32 = u32::MAX;
 
-/// The writer of a version, which is a (key, value) pair. `unit` is an index in recording order.
+/// The writer of one version (a key-value pair). `unit` is an index in recording order.
 #[derive(Debug, Clone, Copy)]
 struct Writer {
     unit: u32,
@@ -201,7 +201,8 @@ impl Recorder {
         }
     }
 
-    /// Finds the source of a read by the recorded unit `at`, which had not yet written the key.
+    /// Finds the source of a read that the recorded unit `at` made before any write of its own to
+    /// the key.
     fn source(&self, at: u32, version: u32, writers: &[Writer], ids: &[UnitId]) -> Source {
         let writer = writers[version as usize];
         let is_written = writer.unit != NOBODY;

@@ -43,7 +43,8 @@ impl Part {
         part
     }
 
-    /// Whether the sub-history reproduces the finding `whole`, and blames the same read, if any.
+    /// Whether the sub-history reproduces the finding `whole`. If `whole` blames a read, the
+    /// sub-history must blame the same read.
     fn shows(&self, guarantee: Model, is_ordered: bool, whole: &Finding) -> bool {
         let is_of_a_read = whole.anomaly != "cyclic-causality" && guarantee != Prefix;
         let report = report(&self.recording, guarantee, is_ordered);
@@ -68,7 +69,7 @@ let name = guarantee.name();
                 prop_assert!(is_least);
                 let part = Part::new(&shapes, &recording, &ops);
                 prop_assert!(part.shows(guarantee, is_ordered, finding), "{name} {finding:#?}");
-                // Writes-follow-reads is not checked if causality is cyclic.
+                // Exempt causal cycles, which prevent the check of writes-follow-reads.
                 let by_oracle = Oracle {
                     shapes: &part.shapes,
                     shown: part.shown.clone(),

@@ -28,7 +28,7 @@ impl Search<'_, '_> {
         Ok(conflict.is_none())
     }
 
-    /// Assigns all active choices. Returns false if unsatisfiable.
+    /// Decides every active choice. Returns false if no assignment leaves the graph acyclic.
     pub(super) fn solve(&mut self, held: u64, meter: &mut Meter) -> Result<bool, Exhausted> {
         let mut conflict = self.propagate(meter)?;
         loop {
