@@ -23,7 +23,6 @@ use crate::history::by_int::ByInt;
 use crate::history::intern::{Interner, ValueId};
 use crate::history::names::{NameId, Names};
 use crate::history::plural::counted;
-use crate::history::sorting::sort_by_numbers;
 use crate::{Op, OpType, Value};
 pub use convergence::Convergence;
 
@@ -211,8 +210,10 @@ impl Recorder {
 
     pub fn finish(mut self, timeline: &Timeline, names: &Names) -> Staleness {
         self.writes.retain(|write| write.begin != NEVER);
-        sort_by_numbers(&mut self.writes, |write| [write.key, write.begin]);
-        sort_by_numbers(&mut self.reads, |read| [read.key, read.begin.at]);
+        self.writes
+            .sort_unstable_by_key(|write| (write.key, write.begin));
+        self.reads
+            .sort_unstable_by_key(|read| (read.key, read.begin.at));
         let mut overall = Counts::default();
         let mut nodes: BTreeMap<&str, Counts> = BTreeMap::new();
         let mut faults: Vec<Counts> = Vec::new();

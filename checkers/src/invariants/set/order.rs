@@ -8,7 +8,6 @@ use serde_json::json;
 use super::elements::{Add, OneSet, Read};
 use crate::check::report::Finding;
 use crate::check::words;
-use crate::history::sorting::{sort_by_number, sort_by_numbers};
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::{Interval, NEVER};
 
@@ -21,7 +20,7 @@ enum Call<'a> {
 /// Returns a finding if no order explains the reads.
 pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     let mut reads: Vec<&Read> = set.reads.iter().collect();
-    sort_by_numbers(&mut reads, |read| [read.count(), read.of.begin.position]);
+    reads.sort_by_key(|read| (read.count(), read.of.begin.position));
     let mut first_shown = vec![None; set.elements()];
     let mut calls: Vec<(Interval<Layers>, Call)> = Vec::new();
     let mut layer = 0;
@@ -46,7 +45,7 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
         before = Some(read);
     }
     let mut adds: Vec<&Add> = set.adds.iter().collect();
-    sort_by_number(&mut adds, |add| add.begin.position.into());
+    adds.sort_by_key(|add| add.begin.position);
     let mut is_added = vec![false; set.elements()];
     for add in adds {
         let is_again = std::mem::replace(&mut is_added[add.element as usize], true);
@@ -109,7 +108,7 @@ fn fork(set: &OneSet, [smaller, larger]: [&Read; 2], missing_there: u32) -> Find
 
 fn finding(summary: String, calls: &[Call]) -> Finding {
     let mut events: Vec<words::Moment> = calls.iter().flat_map(|call| call.events()).collect();
-    sort_by_number(&mut events, |event| event.index);
+    events.sort_by_key(|event| event.index);
     Finding::new("nonlinearizable", summary, &events, json!({}))
 }
 

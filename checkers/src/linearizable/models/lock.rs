@@ -19,7 +19,7 @@ use crate::linearizable::vocabulary::Vocabulary;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LockOp {
-    /// Holds the fencing token, if known.
+    /// The second field is the fencing token, if known.
     Acquire(ValueId, Option<i64>),
     Release(ValueId),
 }

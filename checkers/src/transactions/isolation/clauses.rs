@@ -115,7 +115,7 @@ impl Clauses {
     }
 }
 
-/// The result of trying to move a watch.
+/// The result of trying to replace a clause's watched literal with another literal.
 enum Moved {
     Away,
     Says(ClauseStatus),

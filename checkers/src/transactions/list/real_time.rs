@@ -5,7 +5,6 @@ use serde_json::json;
 
 use super::List;
 use crate::consistency::Anomaly;
-use crate::history::sorting::sort_by_number;
 use crate::transactions::codes::Code;
 use crate::transactions::history::{Mop, MopKind, NEVER, TxnId};
 use crate::transactions::inference::{Case, Inference, by_txn};
@@ -36,8 +35,8 @@ impl List {
         let touches = by_txn(history, mops).filter_map(|own| self.touch(own, order, inference));
         let mut begun: Vec<ListLengths> = touches.collect();
         let mut ended = begun.clone();
-        sort_by_number(&mut begun, |touch| touch.begin.into());
-        sort_by_number(&mut ended, |touch| touch.end.into());
+        begun.sort_unstable_by_key(|touch| touch.begin);
+        ended.sort_unstable_by_key(|touch| touch.end);
         let mut ended = ended.into_iter().peekable();
         let mut most: Option<ListLengths> = None;
         for touch in begun {

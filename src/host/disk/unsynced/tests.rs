@@ -224,7 +224,7 @@ fn an_open_truncated_file_never_mixes_old_and_new_data() {
     assert!(left.len() > 3, "{left:?}");
 }
 
-/// ext4 guarantees this with `auto_da_alloc`.
+/// With `auto_da_alloc`, ext4 guarantees that replacing a file by renaming is atomic.
 #[test]
 fn replace_via_rename_is_atomic() {
     let left = torn("file", |disk| {
