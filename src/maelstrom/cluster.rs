@@ -53,7 +53,7 @@ impl Cluster {
         }
     }
 
-    /// Locks the router, and schedules a round to act on any changes.
+    /// Locks the router, and wakes the routing task so that it acts on the caller's changes.
     pub fn router(&self) -> MutexGuard<'_, Router> {
         self.changed.notify_one();
         self.router.lock()

@@ -146,8 +146,8 @@ impl Finding {
         self.details["labels"][index.to_string()].as_str()
     }
 
-    /// The remarks on the operation at `index`. A remark on a transaction comes with the key of the
-    /// read that it describes.
+    /// The remarks on the operation at `index`. In a transaction, each remark describes one read
+    /// and comes with that read's key.
     pub fn notes(&self, index: u64) -> impl Iterator<Item = (Option<&str>, &str)> {
         let notes = self.details["notes"].as_array().into_iter().flatten();
         notes

@@ -35,8 +35,8 @@ pub(super) static PLUME: Format = Format {
 const ABORTED: i64 = -1;
 
 const LINE: &str = "a line such as `w(key,value,session,transaction)`, with four integers";
-const TOGETHER: &str = "each transaction's lines to be consecutive, as they are earlier in the \
-                        file (group them with `sort -s -t, -k3,3n -k4,4n`)";
+const TOGETHER: &str = "each transaction's lines to be consecutive, like those of the earlier \
+                        transactions (group them with `sort -s -t, -k3,3n -k4,4n`)";
 const LINE_END: &str = "the rest of a line such as `w(1,2,0,7)`";
 
 #[derive(Default)]

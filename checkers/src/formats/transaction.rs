@@ -43,7 +43,7 @@ impl MicroOp {
 pub(super) struct Transaction {
     session: i64,
     micro_ops: Vec<MicroOp>,
-    /// Set between the invocation and the completion.
+    /// The type of the completion to emit next. `None` until the invocation has been emitted.
     completion: Option<OpType>,
     scratch: Scratch,
 }

@@ -13,7 +13,7 @@ use crate::linearizable::model::{Interval, NEVER, by_finish};
 /// time gives the same result on every machine.
 pub(crate) const OPS_TRIED_MAX: usize = 4_000_000;
 
-/// Operations that cannot be linearized even if all others are released.
+/// Operations that cannot be linearized even if every other operation is made optional.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Core {
     /// Operation indices in ascending order.

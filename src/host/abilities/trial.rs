@@ -211,8 +211,8 @@ fn clock() -> TrialResult {
     Ok(())
 }
 
-/// Runs a trial in a child process and reads the result from a pipe. Entering the sandbox forks
-/// again, so a descendant may write the result. EOF means that all these processes have exited.
+/// Runs a trial in a child process and reads the result from a pipe. A trial that enters the
+/// sandbox forks again, so the result can come from a descendant. EOF means that all have exited.
 fn in_child(trial: fn() -> TrialResult) -> TrialResult {
     let broken = |call: &str, errno| Refused::new(call, errno, "cannot run the check");
     let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|errno| broken("pipe2", errno))?;

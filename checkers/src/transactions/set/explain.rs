@@ -14,7 +14,7 @@ pub(super) fn reason(history: &History<Set>, step: &Step, from: &str, to: &str) 
     if step.kind == WW {
         return order_of_adds(history, step, from, to);
     }
-    // Finds a read by `reader` that saw an add by `adder`, or missed one if `is_shown` is false.
+    // Finds a read by `reader` and an add by `adder`. `is_shown` says whether the read saw the add.
     let find = |reader: TxnId, adder: TxnId, is_shown: bool| {
         history.reads(reader).find_map(|read| {
             let mut adds = history.writes(adder).filter(|add| add.key == read.key);
