@@ -9,8 +9,8 @@ use super::style::DIM;
 use crate::results::Results;
 use crate::runner::faults::FaultRecord;
 
-/// The maximum number of faults to list unless `-v` is given. The first places go to faults during the
-/// finding's wrong answer, then to faults with no observed effect, then to the longest outages.
+/// The maximum number of faults to list unless `-v` is given. Faults during the finding's wrong
+/// answer come first, then faults with no observed effect, then faults with the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
 /// One line on availability and latency, followed by staleness statistics.
