@@ -83,7 +83,7 @@ fn a_finding_names_the_node_that_the_client_reports() -> Outcome {
         ["n1", "n2"],
         "{run}"
     );
-    assert!(calls[1].to_string().contains("is missing"), "{run}");
+    assert!(calls[1].to_string().contains("lacks 0"), "{run}");
     Ok(())
 }
 
