@@ -61,8 +61,8 @@ impl Signature {
     }
 }
 
-/// Creates a fixture from a run. `path` is where the caller will save the history. `watch` is told
-/// how many operations remain as the history shrinks. Fails if the run has no violation.
+/// Creates a fixture from a run. `path` is where the caller will save the history. While the
+/// history shrinks, `watch` receives the number of operations left. Fails without a violation.
 pub fn make(
     run: &RunDir,
     setting: &Setting,

@@ -190,12 +190,13 @@ impl Context<'_> {
         }
         let (node, begin) = (wrong.node.as_deref()?, wrong.begin_ns?);
         let is_active = is_during(window, wrong);
-        let is_partition = self
+        // Some partitions, such as rings, do not split the cluster into a majority and a minority.
+        let has_sides = self
             .record(window)
-            .is_some_and(|it| it.family == "partition");
+            .is_some_and(|it| it.family == "partition" && !it.minority_side.is_empty());
         let mut note = String::new();
-        if is_active && is_partition && !self.isolates(window, Some(node)) {
-            note += &format!(" {node} could still reach a majority.");
+        if is_active && has_sides && !self.isolates(window, Some(node)) {
+            note += &format!(" {node} was on the majority side.");
         }
         // Report only leader changes between the start of the fault and the start of the call.
         let first = self.leader_at(window.begin.min(begin));

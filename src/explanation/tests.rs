@@ -107,7 +107,7 @@ fn the_fault_is_placed_in_time() {
             5,
             8,
             2,
-            "Fault at the time: partition n1 (5.00–8.00 s). n3 could still reach a majority. n1 was the leader",
+            "Fault at the time: partition n1 (5.00–8.00 s). n3 was on the majority side. n1 was the leader",
         ),
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
         (4, 5, 2, "Fault between these calls"),

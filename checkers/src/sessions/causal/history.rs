@@ -1,4 +1,4 @@
-//! A register history: sessions of *units* (operations or transactions), and who read from whom.
+//! A register history: sessions of *units* (operations or transactions), and each read's source.
 //!
 //! Values are unique per key, so each read identifies its *source*, the unit that wrote the value.
 //! A read that no order can explain becomes a [`Misread`] and adds no edge. If a value was written
