@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs each target twice under each group of faults. docs/virtual-time.md summarizes the output.
+"""Runs each target twice under each group of faults, for docs/guide/virtual-time.md.
 
     ci/virtual.py [--seeds N] [TARGET...]
 """

@@ -1,12 +1,13 @@
 //! Definitions and examples of all anomalies and consistency models.
 //!
-//! The entries are read from the tables in `docs/glossary.md`, so they always match the manual.
+//! The entries are read from the tables in `docs/reference/glossary.md`, so they always match the
+//! manual.
 
 use faultbench_checkers::consistency::Model;
 
 use crate::names;
 
-const PAGE: &str = include_str!("../docs/glossary.md");
+const PAGE: &str = include_str!("../docs/reference/glossary.md");
 
 /// How to read an example.
 pub const NOTATION: &str = "Capital letters are clients, and keys initially hold 0. Steps joined \

@@ -1,6 +1,6 @@
 //! `results.json`: the machine-readable results of a run.
 //!
-//! A test checks the format against `docs/results.schema.json`.
+//! A test checks the format against `docs/reference/results.schema.json`.
 
 use std::collections::BTreeSet;
 use std::fmt;

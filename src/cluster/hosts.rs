@@ -1,8 +1,8 @@
 //! A cluster that is already running. Each node is a host on which a root shell can be opened.
 //!
 //! Every fault is sent together with a timer that undoes it, so a host heals itself if the
-//! controller dies or loses its connection. Nothing is installed on the hosts. `docs/hosts.md` is
-//! the user's guide.
+//! controller dies or loses its connection. Nothing is installed on the hosts.
+//! `docs/guide/existing-hosts.md` is the user's guide.
 
 mod clients;
 mod commands;

@@ -87,7 +87,7 @@ impl Record {
         for finding in findings {
             debug_assert!(
                 glossary::anomaly(finding.anomaly).is_some(),
-                "{} is missing from docs/glossary.md, so a gate cannot name it in `expect`",
+                "{} is missing from docs/reference/glossary.md, so no gate can name it in `expect`",
                 finding.anomaly
             );
             if !anomalies.iter().any(|name| name == finding.anomaly) {

@@ -13,7 +13,7 @@ use crate::targets::version::number;
 const INTRO: &str = "\
 # Findings in real databases
 
-`faultbench findings --page docs/findings.md` runs each command below with seeds 1, 2, … and
+`faultbench findings --page docs/results/findings.md` runs each command below with seeds 1, 2, … and
 generates this page. Runs without a violation were valid unless noted. *Lost* is the median share of
 acknowledged elements that were lost. The JSON file next to this page also has the largest loss and
 the median time until the first finding. OpenSearch was measured with `--fabric loopback`.

@@ -1,6 +1,6 @@
 //! The target file format. Built-in targets use the same format.
 //!
-//! `docs/targets.md` documents every field for users.
+//! `docs/reference/target-files.md` documents every field for users.
 
 mod client;
 mod custom;

@@ -1,5 +1,5 @@
 //! Runs an external program as a client. The program reads requests from stdin and writes responses
-//! to stdout as JSON lines. `docs/clients.md` describes the protocol.
+//! to stdout as JSON lines. `docs/reference/clients.md` describes the protocol.
 //!
 //! A program runs one operation at a time. In a history, a process must stop after an operation
 //! with an unknown outcome. The program is therefore killed and replaced after such an operation.

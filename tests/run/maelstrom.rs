@@ -61,7 +61,8 @@ const SMALL: &str = "--node-count=3 --rate=30 --time-limit=4";
 
 fn correct_nodes_pass_every_workload() -> Outcome {
     let lab = lab()?;
-    let schema = serde_json::from_str(include_str!("../../docs/results.schema.json")).unwrap();
+    let schema =
+        serde_json::from_str(include_str!("../../docs/reference/results.schema.json")).unwrap();
     for (workload, mode) in [
         ("echo", ""),
         ("unique-ids", ""),

@@ -134,7 +134,7 @@ fn results_match_their_schema() -> Outcome {
         "500ms",
     ]);
     let schema: serde_json::Value =
-        serde_json::from_str(include_str!("../../docs/results.schema.json")).unwrap();
+        serde_json::from_str(include_str!("../../docs/reference/results.schema.json")).unwrap();
     schema::compare("results", &run.results(), &schema, &schema).unwrap();
     let simulated = lab.faultbench(&["sim", "--time-limit=1s", "--seed=1", "--json"]);
     let simulated = serde_json::from_str(&simulated.stdout).unwrap();

@@ -1,4 +1,4 @@
-//! Runs the commands in the README, the tutorial and `docs/see-it-yourself.md`.
+//! Runs the commands in the README, the tutorial and `docs/guide/textbook-claims.md`.
 //!
 //! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0,
 //! unless a trailing comment such as `# exit 1 or 3` lists other codes. The lines below it must
@@ -16,8 +16,8 @@ use crate::real::lab;
 use crate::trials::{Outcome, Test, tests};
 
 const README: &str = include_str!("../../README.md");
-const TUTORIAL: &str = include_str!("../../docs/tutorial.md");
-const LESSONS: &str = include_str!("../../docs/see-it-yourself.md");
+const TUTORIAL: &str = include_str!("../../docs/guide/tutorial.md");
+const LESSONS: &str = include_str!("../../docs/guide/textbook-claims.md");
 
 pub const TESTS: &[Test] = tests![
     tutorial,

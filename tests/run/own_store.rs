@@ -1,5 +1,5 @@
 //! Simulates a custom store with the standard workloads, faults and checkers. This is the example
-//! in `docs/simulation.md`.
+//! in `docs/guide/simulation.md`.
 
 use std::collections::BTreeMap;
 use std::io;

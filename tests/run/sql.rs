@@ -1,4 +1,4 @@
-//! Tests the example target file for SQL databases in `docs/targets.md`.
+//! Tests the example target file for SQL databases in `docs/reference/target-files.md`.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ const LINES_MAX: usize = 12;
 
 /// The indented code blocks in the page's section on SQL databases.
 fn shown() -> Vec<String> {
-    let page = include_str!("../../docs/targets.md");
+    let page = include_str!("../../docs/reference/target-files.md");
     let (_, part) = page.split_once("## An SQL database\n").unwrap();
     let (part, _) = part.split_once("\n## ").unwrap();
     let mut shown = vec![String::new()];

@@ -33,7 +33,8 @@ fn a_violation_of_etcd_repeats_exactly() -> Outcome {
     let schedule = "--schedule=partition:n1 at 1s for 5s; clock:jump=5s:n2 at 2s for 1s";
     let run = lab.run(&Vec::from_iter(options.split(' ').chain([schedule])));
     expect(&run, 1, "in a run with 2 faults");
-    let schema = serde_json::from_str(include_str!("../../docs/results.schema.json")).unwrap();
+    let schema =
+        serde_json::from_str(include_str!("../../docs/reference/results.schema.json")).unwrap();
     crate::schema::compare("results", &run.results(), &schema, &schema).unwrap();
     let page = fs::read_to_string(lab.latest().join("report.html")).unwrap();
     assert!(page.contains("virtual time, kernel seed 1"));

@@ -149,7 +149,7 @@ fn protocols(found: &mut BTreeSet<String>) {
 }
 
 fn results(found: &mut BTreeSet<String>) {
-    let schema = fs::read(root().join("docs/results.schema.json")).expect("the schema");
+    let schema = fs::read(root().join("docs/reference/results.schema.json")).expect("the schema");
     let schema: Value = serde_json::from_slice(&schema).expect("a schema is JSON");
     described(&schema, &schema, "results", found);
 }

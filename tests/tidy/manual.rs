@@ -226,13 +226,17 @@ fn generated_tables_are_up_to_date() {
     let overwrite = std::env::var("DOCS").is_ok_and(|mode| mode == "overwrite");
     let mut stale = Vec::new();
     for (page, name, table) in [
-        ("bugs.md", "bugs", bugs()),
-        ("built-in-targets.md", "targets", built_in_targets()),
-        ("consistency.md", "claims", claims()),
-        ("fabrics.md", "fabrics", fabrics()),
-        ("limits.md", "run-limits", run_limits()),
-        ("targets.md", "placeholders", placeholders()),
-        ("verdicts.md", "exit-codes", exit_codes()),
+        ("results/planted-bugs.md", "bugs", bugs()),
+        (
+            "reference/built-in-targets.md",
+            "targets",
+            built_in_targets(),
+        ),
+        ("reference/consistency-models.md", "claims", claims()),
+        ("reference/fabrics.md", "fabrics", fabrics()),
+        ("reference/size-limits.md", "run-limits", run_limits()),
+        ("reference/target-files.md", "placeholders", placeholders()),
+        ("guide/verdicts.md", "exit-codes", exit_codes()),
     ] {
         let (text, marker) = (read(page), format!("<!-- generated: {name} -->\n"));
         let (before, rest) = text.split_once(&marker).expect(&marker);
@@ -276,24 +280,32 @@ fn assert_rows(page: &str, table: &str, names: impl IntoIterator<Item = impl AsR
 #[test]
 fn checked_tables_have_one_row_per_name() {
     assert_rows(
-        "workloads.md",
+        "reference/workloads.md",
         "workloads",
         WORKLOADS.iter().map(|w| w.name),
     );
-    assert_rows("checkers.md", "checkers", MODELS.iter().map(|m| m.name));
-    assert_rows("histories.md", "formats", FORMATS.iter().map(|f| f.name));
+    assert_rows(
+        "reference/checkers.md",
+        "checkers",
+        MODELS.iter().map(|m| m.name),
+    );
+    assert_rows(
+        "guide/checking-histories.md",
+        "formats",
+        FORMATS.iter().map(|f| f.name),
+    );
     let mut nemeses = Vec::new();
     for family in FAMILIES {
         nemeses.push(family.name.to_owned());
         let modes = family.modes.iter().filter(|mode| !mode.name.is_empty());
         nemeses.extend(modes.map(|mode| format!("{}:{}", family.name, mode.name)));
     }
-    assert_rows("nemeses.md", "nemeses", nemeses);
+    assert_rows("reference/faults.md", "nemeses", nemeses);
 }
 
 #[test]
 fn history_limits_match_the_code() {
-    let text = read("limits.md");
+    let text = read("reference/size-limits.md");
     let (free, ratio) = (formats::UNPACKED_FREE_BYTES, formats::UNPACKED_RATIO_MAX);
     let mut rows = vec![
         format!("lists and maps | {} levels", formats::DEPTH_MAX),
@@ -303,12 +315,12 @@ fn history_limits_match_the_code() {
         format!("size | {} MiB or {ratio} times", free >> 20),
     ];
     rows.retain(|row| !text.contains(row));
-    none("missing in docs/limits.md", rows);
+    none("missing in docs/reference/size-limits.md", rows);
 }
 
 #[test]
 fn every_client_operation_is_documented() {
-    let text = read("clients.md");
+    let text = read("reference/clients.md");
     let rows: Vec<Vec<&str>> = text.lines().map(|line| line.split('|').collect()).collect();
     let mut missing = Vec::new();
     for kind in WORKLOADS {
@@ -333,7 +345,7 @@ fn every_client_operation_is_documented() {
             }
         }
     }
-    none("missing in docs/clients.md", missing);
+    none("missing in docs/reference/clients.md", missing);
 }
 
 /// The anchor that GitHub gives a heading.
@@ -345,10 +357,11 @@ fn anchor(heading: &str) -> String {
 
 #[test]
 fn links_resolve_and_the_readme_lists_every_page() {
-    let mut pages: Vec<PathBuf> = fs::read_dir(root().join("docs"))
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name().into())
-        .collect();
+    let mut pages = Vec::new();
+    for folder in ["", "guide", "reference", "results"] {
+        let entries = fs::read_dir(root().join("docs").join(folder)).expect(folder);
+        pages.extend(entries.map(|entry| PathBuf::from(folder).join(entry.unwrap().file_name())));
+    }
     pages.retain(|page| page.extension().is_some_and(|ending| ending == "md"));
     let readme = read("../README.md");
     let mut broken = Vec::new();

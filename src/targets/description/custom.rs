@@ -1,4 +1,4 @@
-//! The faults, checks and workloads that a target file defines. See `docs/extending.md`.
+//! The faults, checks and workloads that a target file defines. See `docs/guide/extending.md`.
 
 use std::time::Duration;
 
