@@ -8,7 +8,7 @@ here=$(dirname "$(realpath "$0")")
 edit() {
     sed -E -i.before "$2" "$1"
     if cmp -s "$1" "$1.before"; then
-        echo "cannot apply '$2' to $1: this version of Linux is not supported; try --download" >&2
+        echo "cannot apply '$2' to $1: this version of Linux is not supported; see kernel/README.md" >&2
         exit 1
     fi
     if [[ $2 == *faultbench_* ]]; then sed -i '1i #include <faultbench.h>' "$1"; fi

@@ -22,6 +22,10 @@ jobs:
           sudo apt-get install -y buildah busybox-static debian-archive-keyring debootstrap \
             python3-venv python3-yaml bc bison flex
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Find the mirror for the kernel's source
+        run: |
+          mirror=$(docker run --rm debian:12 awk '/^URIs:/ { print $2; exit }' /etc/apt/sources.list.d/debian.sources)
+          echo "DEBIAN_MIRROR=${mirror/http:/https:}" >>"$GITHUB_ENV"
       - run: cargo package --workspace --locked
       - run: ci/release.sh --image
       - name: Add the kernel's source, as its licence requires
