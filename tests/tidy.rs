@@ -301,8 +301,6 @@ fn no_source_file_is_dead() {
 fn ci_runs_the_readme_commands() {
     let readme = fs::read_to_string(root().join("README.md")).expect("README.md");
     let ci = fs::read_to_string(root().join(".ci/run")).expect(".ci/run");
-    // CI also builds the SQL clients, which the README does not need.
-    let ci = ci.replace(" --features databases", "");
     for command in [
         " run --workload bank --nemesis partition",
         "cargo test --workspace",

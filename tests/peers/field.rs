@@ -20,10 +20,16 @@ fn check(history: &Path) -> (Option<i32>, serde_json::Value) {
 
 /// Whether our verdict may differ from the authors' verdict. A difference is allowed if no
 /// operation succeeded, or if the authors distinguished `"1"` from `1`.
-fn may_differ(code: Option<i32>, document: &serde_json::Value) -> bool {
+fn may_differ(history: &Path, code: Option<i32>, document: &serde_json::Value) -> bool {
     let notes = document["notes"].as_array().into_iter().flatten();
     let mut notes = notes.filter_map(|note| note.as_str());
-    code == Some(4) || notes.any(|note| note.contains("--numbers-in-text"))
+    code == Some(4) && !has_success(history) || notes.any(|note| note.contains("--numbers-in-text"))
+}
+
+/// Searches the text, so that a mistake in faultbench's readers cannot hide a success.
+fn has_success(history: &Path) -> bool {
+    let text = std::fs::read_to_string(history).expect("a history in text form");
+    text.contains(":type :ok") || text.contains("\"ok\"")
 }
 
 fn verdicts_match_without_options() -> Outcome {
@@ -33,11 +39,12 @@ fn verdicts_match_without_options() -> Outcome {
     for row in table.lines().skip(1) {
         let mut cells = row.split('\t');
         let (name, authors) = (cells.next().unwrap_or_default(), cells.nth(1));
-        let (code, document) = check(&folder.join(name));
+        let history = folder.join(name);
+        let (code, document) = check(&history);
         let agrees = match (authors, code) {
             (_, None | Some(5..)) => false,
-            (Some("True"), code) => code == Some(0) || may_differ(code, &document),
-            (Some("False"), code) => code == Some(1) || may_differ(code, &document),
+            (Some("True"), code) => code == Some(0) || may_differ(&history, code, &document),
+            (Some("False"), code) => code == Some(1) || may_differ(&history, code, &document),
             _ => true,
         };
         if !agrees {

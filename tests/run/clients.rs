@@ -1,7 +1,6 @@
 //! External client programs. Their failures must never be blamed on the store.
 
 use std::fs;
-use std::time::{Duration, Instant};
 
 use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, tests};
@@ -22,8 +21,13 @@ pub const TESTS: &[Test] = tests![
     a_finding_names_the_node_that_the_client_reports,
 ];
 
-/// A run with a broken client must abort early. This limit leaves slack for a busy machine.
-const SOON: Duration = Duration::from_secs(10);
+/// A run with a broken client must be aborted, instead of lasting for its time limit of 60 s.
+#[track_caller]
+fn assert_aborted(lab: &Lab, run: &Ended) {
+    assert_eq!(run.code, Some(255), "{run}");
+    let is_at_the_end = |op: &serde_json::Value| op["time"].as_i64() > Some(55_000_000_000);
+    assert!(!lab.latest_history().iter().any(is_at_the_end), "{run}");
+}
 
 /// Writes a target with idle nodes and the given shell script as its client.
 fn target(lab: &Lab, workload: &str, client: &str) -> String {
@@ -104,11 +108,9 @@ fn a_client_that_cannot_work_fails_the_harness_at_once() -> Outcome {
             "it must flush its output",
         ),
     ] {
-        let start = Instant::now();
         let run = run(&lab, client, &["--time-limit", "60s"]);
-        assert_eq!(run.code, Some(255), "{client}: {run}");
+        assert_aborted(&lab, &run);
         assert!(run.stdout.contains(told), "{client}: {run}");
-        assert!(start.elapsed() < SOON, "{client}: {run}");
         let verdict = &run.results()["verdict"];
         assert_eq!(
             verdict["liveness"]["problems"],
@@ -151,18 +153,16 @@ fn invalid_response_aborts_the_run() -> Outcome {
         "*'\"add\"'*)",
         "*'\"value\":3'[0-9]'}')\n echo oops ;;\n *'\"add\"'*)",
     );
-    let start = Instant::now();
     let run = run(
         &lab,
         &later,
         &["--time-limit", "60s", "--nemesis", "pause:one"],
     );
-    assert_eq!(run.code, Some(255), "{run}");
+    assert_aborted(&lab, &run);
     assert!(
         run.stdout.contains("with oops: a valid answer looks like"),
         "{run}"
     );
-    assert!(start.elapsed() < SOON, "{run}");
     Ok(())
 }
 
@@ -220,12 +220,11 @@ fn a_client_that_never_connects_again_is_replaced_and_reported() -> Outcome {
         let warnings = run.results()["warnings"].to_string();
         assert!(warnings.contains("a new client succeeded"), "{run}");
         assert_eq!(run.code, Some(0), "{run}");
-        let text = fs::read_to_string(lab.latest().join("history.jsonl")).unwrap();
-        let ops = text.lines().map(|line| serde_json::from_str(line).unwrap());
-        let ops: Vec<serde_json::Value> = ops.collect();
-        let late = |op: &&serde_json::Value| op["time"].as_i64() > Some(5_000_000_000);
-        let failed = ops.iter().filter(late).filter(|op| op["type"] == "fail");
-        assert_eq!(failed.count(), 0, "{run}");
+        // The replaced clients work again while the load is still running.
+        let history = lab.latest_history();
+        let is_answer = |op: &&serde_json::Value| op["f"] == "add" && op["type"] != "invoke";
+        let mut last = history.iter().rev().filter(is_answer).take(30);
+        assert!(last.all(|op| op["type"] != "fail"), "{run}");
     }
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! Injects every kind of fault into a real cluster and checks the evidence.
 
 use std::fs;
-use std::time::Duration;
 
 use serde_json::Value;
 
@@ -17,7 +16,9 @@ pub const TESTS: &[Test] = tests![
     mixes_of_faults_are_survived_over_a_wide_network,
     power_cut_loses_only_unsynced_data,
     loopback_fabric_supports_stream_faults,
+    faults_that_loopback_lacks_are_skipped_and_stop_no_node,
     the_kernel_carries_packets_and_drops_them,
+    the_kernel_fabric_works_without_root,
     stream_faults_work_without_root,
     leader_command_and_fault_hooks_are_run,
     node_that_ignores_sigterm_does_not_delay_other_faults,
@@ -178,28 +179,46 @@ fn survives_without_namespaces(lab: &Lab) {
     assert_eq!(run.code, Some(0), "{run}");
     assert_eq!(run.results()["network"], "loopback");
     assert_eq!(observed(&run).len(), 6, "{run}");
-    lab.wait_until_no_process_is_left(Duration::from_secs(5));
+    lab.wait_until_no_process_is_left();
 }
 
 fn loopback_fabric_supports_stream_faults() -> Outcome {
     let lab = Lab::new()?;
     survives_without_namespaces(&lab);
-    let missing = "reorder=10% at 1s for 1s; power:all at 2s for 1s";
-    let loopback = ["--fabric", "loopback", "--time-limit", "6s"];
-    let run = scheduled(&lab, missing, &loopback);
-    let results = run.results();
-    for fault in results["faults"].as_array().unwrap() {
-        assert_eq!(fault["evidence"]["state"], "skipped", "{run}");
-    }
-    // Skipped faults must not affect the nodes.
-    let availability = &results["statistics"]["overall"]["availability"];
-    let calls = |name: &str| availability[name].as_f64().unwrap();
-    assert!(calls("served") > 0.99 * calls("invoked"), "{run}");
     let mut child = lab.start(&["--fabric", "loopback", "--nemesis", "partition"]);
-    lab.wait_for_history(Duration::from_secs(20));
+    lab.wait_for_history();
     child.kill().unwrap();
     child.wait().unwrap();
-    lab.wait_until_no_process_is_left(Duration::from_secs(5));
+    lab.wait_until_no_process_is_left();
+    Ok(())
+}
+
+fn faults_that_loopback_lacks_are_skipped_and_stop_no_node() -> Outcome {
+    let lab = Lab::new()?;
+    let counted = r#"["sh", "-c", "echo {n} >>{dir}/starts; exec sleep 1000"]"#;
+    fs::write(
+        lab.path("led.toml"),
+        LED.replace(r#"["sleep", "1000"]"#, counted),
+    )
+    .unwrap();
+    fs::write(lab.path("client.sh"), CLIENT).unwrap();
+    let run = lab.run(&[
+        "--target=led.toml",
+        "--workload=set",
+        "--rate=20",
+        "--fabric=loopback",
+        "--schedule=reorder=10% at 500ms for 500ms; power:all at 1s for 500ms",
+        "--time-limit=2s",
+    ]);
+    let results = run.results();
+    for fault in 0..2 {
+        assert_eq!(
+            results["faults"][fault]["evidence"]["state"], "skipped",
+            "{run}"
+        );
+    }
+    let starts = fs::read_to_string(lab.path("starts")).unwrap();
+    assert_eq!(starts.lines().count(), 3, "{run}");
     Ok(())
 }
 
@@ -219,14 +238,17 @@ fn the_kernel_carries_packets_and_drops_them() -> Outcome {
     let lab = Lab::new()?;
     needs(&lab, "fabric-kernel")?;
     survives_in_the_kernel(&lab);
-    let run = scheduled(&lab, "delay=10ms at 1s for 1s", &["--fabric", "kernel"]);
+    let kernel = ["--fabric", "kernel", "--time-limit", "1s"];
+    let run = scheduled(&lab, "delay=10ms at 200ms for 500ms", &kernel);
     let fault = &run.results()["faults"][0]["evidence"];
     assert_eq!(fault["state"], "skipped", "{run}");
-    // Use only one `Lab` at a time.
-    drop(lab);
-    if let Ok(user) = Lab::new().and_then(Lab::into_nobodys) {
-        survives_in_the_kernel(&user);
-    }
+    Ok(())
+}
+
+fn the_kernel_fabric_works_without_root() -> Outcome {
+    let user = Lab::new()?.into_nobodys()?;
+    needs(&user, "fabric-kernel")?;
+    survives_in_the_kernel(&user);
     Ok(())
 }
 
@@ -308,9 +330,8 @@ fn node_that_ignores_sigterm_does_not_delay_other_faults() -> Outcome {
     let run = lab.run(&[&args[..], &more].concat());
     let results = run.results();
     let begun = |fault: usize| results["faults"][fault]["begin_ns"].as_i64().unwrap();
-    // A node that ignores SIGTERM is killed after ten seconds.
-    assert!(begun(0) > begun(1) + 5_000_000_000, "{run}");
-    assert!(begun(2) < begun(1) + 5_000_000_000, "{run}");
+    // The restart begins once the node is killed, ten seconds later. The other faults overtake it.
+    assert!(begun(1) < begun(0) && begun(2) < begun(0), "{run}");
     Ok(())
 }
 

@@ -4,7 +4,8 @@ use std::fmt;
 use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
@@ -14,6 +15,9 @@ use crate::trials::{Skipped, skip};
 
 /// The uid of `nobody` on Linux.
 const NOBODY: u32 = 65534;
+
+/// How long a test waits for anything. This only detects a hang, however slow the machine is.
+pub const PATIENCE: Duration = Duration::from_secs(300);
 
 pub struct Lab {
     dir: tempfile::TempDir,
@@ -92,7 +96,16 @@ impl Lab {
     }
 
     pub fn faultbench(&self, args: &[&str]) -> Ended {
-        let output = self.command(args).output().unwrap();
+        let mut command = self.command(args);
+        let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let child = child.spawn().unwrap();
+        let pid = Pid::from_raw(child.id() as i32);
+        let (sender, ended) = mpsc::channel();
+        std::thread::spawn(move || sender.send(child.wait_with_output().unwrap()));
+        let output = ended.recv_timeout(PATIENCE).unwrap_or_else(|_| {
+            let _ = kill(pid, Signal::SIGKILL);
+            panic!("faultbench {args:?} did not end within {PATIENCE:?}")
+        });
         Ended {
             code: output.status.code(),
             stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
@@ -101,15 +114,16 @@ impl Lab {
         }
     }
 
+    /// `faultbench run`, with seed 1 unless `args` gives a seed.
     pub fn run(&self, args: &[&str]) -> Ended {
-        self.faultbench(&[&["run"], args].concat())
+        self.faultbench(&seeded_run(args))
     }
 
-    /// Starts a run in the background.
+    /// Like `run`, but in the background.
     pub fn start(&self, args: &[&str]) -> Child {
         // Remove the link, so that the previous run is not mistaken for the new one.
         let _ = fs::remove_file(Path::new(&self.store()).join("latest"));
-        let mut command = self.command(&[&["run"], args].concat());
+        let mut command = self.command(&seeded_run(args));
         command
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -125,18 +139,24 @@ impl Lab {
         read_json(&self.latest().join("results.json"))
     }
 
+    /// The events of the latest run's history.
+    pub fn latest_history(&self) -> Vec<serde_json::Value> {
+        let text = fs::read_to_string(self.latest().join("history.jsonl")).unwrap();
+        text.lines().map(|line| line.parse().unwrap()).collect()
+    }
+
     /// Waits until something is recorded.
-    pub fn wait_for_history(&self, within: Duration) {
+    pub fn wait_for_history(&self) {
         let history = self.latest().join("history.jsonl");
-        wait("a recorded operation", within, || {
+        wait("a recorded operation", || {
             fs::metadata(&history).is_ok_and(|file| file.len() > 0)
         });
     }
 
     /// Finds a run's processes by the directory name in their command lines.
-    pub fn wait_until_no_process_is_left(&self, within: Duration) {
+    pub fn wait_until_no_process_is_left(&self) {
         let name = self.dir.path().to_str().unwrap();
-        wait("the end of every process", within, || {
+        wait("the end of every process", || {
             processes_naming(name).is_empty()
         });
     }
@@ -162,18 +182,36 @@ impl fmt::Display for Ended {
     }
 }
 
+fn seeded_run<'a>(args: &[&'a str]) -> Vec<&'a str> {
+    let has_seed = args.iter().any(|arg| arg.starts_with("--seed"));
+    let run: &[&str] = if has_seed { &["run"] } else { &["run", "--seed=1"] };
+    [run, args].concat()
+}
+
+/// Waits for a run that was started in the background.
+pub fn ended(child: &mut Child) -> ExitStatus {
+    wait("the end of the run", || child.try_wait().unwrap().is_some());
+    child.wait().unwrap()
+}
+
 pub fn signal(child: &Child, signal: Signal) {
     kill(Pid::from_raw(child.id() as i32), signal).unwrap();
 }
 
-pub fn mounts() -> String {
-    fs::read_to_string("/proc/self/mountinfo").unwrap()
+/// The host's mounts, except those of containers, which may come and go during a test.
+pub fn mounts() -> Vec<String> {
+    let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap();
+    let is_foreign = |line: &&str| line.contains("/docker/") || line.contains("/containerd/");
+    let own = mounts.lines().filter(|line| !is_foreign(line));
+    own.map(str::to_owned).collect()
 }
 
+/// The host's interfaces, except those of containers.
 pub fn interfaces() -> Vec<String> {
     let entries = fs::read_dir("/sys/class/net").unwrap();
     let mut names: Vec<_> = entries
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .filter(|name| !name.starts_with("veth") && !name.starts_with("br-"))
         .collect();
     names.sort();
     names
@@ -192,12 +230,12 @@ fn processes_naming(text: &str) -> Vec<String> {
     found
 }
 
-fn wait(what: &str, within: Duration, mut done: impl FnMut() -> bool) {
+pub fn wait(what: &str, mut done: impl FnMut() -> bool) {
     let start = Instant::now();
     while !done() {
         assert!(
-            start.elapsed() < within,
-            "timed out after {within:?} waiting for {what}"
+            start.elapsed() < PATIENCE,
+            "timed out after {PATIENCE:?} waiting for {what}"
         );
         std::thread::sleep(Duration::from_millis(20));
     }

@@ -250,6 +250,7 @@ fn protocol_errors_are_named() -> Outcome {
             "-w",
             "echo",
             "--node-count=1",
+            "--seed=1",
             "--bin=/bin/sh",
             "--",
             "-c",

@@ -15,6 +15,10 @@ mod faults;
 #[cfg(target_os = "linux")]
 mod gate;
 #[cfg(target_os = "linux")]
+mod hosts;
+#[cfg(target_os = "linux")]
+mod html;
+#[cfg(target_os = "linux")]
 mod lab;
 #[cfg(target_os = "linux")]
 mod maelstrom;
@@ -54,32 +58,55 @@ fn main() -> std::process::ExitCode {
     {
         maelstrom::node::serve(mode);
     }
-    // A test spends most of its time waiting, so two tests can share a core.
+    bypass_python_wrappers();
+    // A test spends most of its time waiting, so several tests can share a core.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [
+        manual::TESTS,
+        hosts::healing::TESTS,
+        hosts::faults::TESTS,
         real::TESTS,
-        faults::TESTS,
         campaign::TESTS,
         extending::TESTS,
+        faults::TESTS,
+        maelstrom::TESTS,
+        virtual_time::TESTS,
         compare::TESTS,
         shrink::TESTS,
         released::TESTS,
         own_store::TESTS,
         sql::TESTS,
+        hosts::clients::TESTS,
+        hosts::refusals::TESTS,
         gate::TESTS,
         main_job::TESTS,
         clients::TESTS,
         selftest::TESTS,
         starts::TESTS,
+        html::TESTS,
     ];
-    let exit = trials::run(2 * cores, &tests);
-    // Run these tests last. Their simulations and shrinking would starve the databases of CPU time.
-    let manual = trials::run(
-        cores,
-        &[manual::TESTS, maelstrom::TESTS, virtual_time::TESTS],
-    );
-    if exit == std::process::ExitCode::SUCCESS { manual } else { exit }
+    trials::run(3 * cores, &tests)
+}
+
+/// Puts the real `python3` first in `PATH`. A wrapper such as pyenv's can take a second to start on
+/// a busy machine, and every client would pay for it.
+#[cfg(target_os = "linux")]
+fn bypass_python_wrappers() {
+    let dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/python");
+    let link = "import os, sys
+os.makedirs(sys.argv[1], exist_ok=True)
+new = f'{sys.argv[1]}/{os.getpid()}'
+os.symlink(os.path.realpath(sys.executable), new)
+os.replace(new, sys.argv[1] + '/python3')";
+    let linked = std::process::Command::new("python3")
+        .args(["-c", link, dir])
+        .output();
+    if linked.is_ok_and(|output| output.status.success()) {
+        let path = format!("{dir}:{}", std::env::var("PATH").unwrap_or_default());
+        // SAFETY: no other thread has started yet.
+        unsafe { std::env::set_var("PATH", path) };
+    }
 }
 
 #[cfg(not(target_os = "linux"))]

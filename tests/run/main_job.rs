@@ -1,10 +1,10 @@
 //! End-to-end tests of `faultbench run` with the embedded stores.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use crate::lab::{Lab, interfaces, mounts, signal};
+use crate::lab::{Lab, ended, interfaces, mounts, signal};
 use crate::schema;
 use crate::trials::{Outcome, Test, tests};
 
@@ -152,15 +152,18 @@ fn interrupted_run_is_healed_and_checked() -> Outcome {
         "--time-limit",
         "60s",
     ]);
-    lab.wait_for_history(Duration::from_secs(20));
+    lab.wait_for_history();
     std::thread::sleep(Duration::from_secs(2));
     signal(&child, Signal::SIGINT);
-    let start = Instant::now();
-    let status = child.wait().unwrap();
-    assert!(start.elapsed() < Duration::from_secs(40), "it did not stop");
+    let status = ended(&mut child);
     assert!(status.code().is_some(), "{status}");
     let results = lab.latest_results();
     assert_eq!(results["interrupted"], true);
+    let is_at_the_end = |op: &serde_json::Value| op["time"].as_i64() > Some(55_000_000_000);
+    assert!(
+        !lab.latest_history().iter().any(is_at_the_end),
+        "it did not stop"
+    );
     assert_eq!(results["verdict"]["safety"], "valid", "{results}");
     Ok(())
 }
@@ -182,11 +185,11 @@ fn killing_the_controller_leaves_nothing_but_a_readable_history() -> Outcome {
             "--time-limit",
             "60s",
         ]);
-        lab.wait_for_history(Duration::from_secs(20));
+        lab.wait_for_history();
         std::thread::sleep(Duration::from_millis(wait_ms));
         child.kill().unwrap();
         child.wait().unwrap();
-        lab.wait_until_no_process_is_left(Duration::from_secs(5));
+        lab.wait_until_no_process_is_left();
         assert_eq!((mounts(), interfaces()), before);
         let history = lab.latest().join("history.jsonl");
         let check = lab.faultbench(&["check", "--drop-torn-line", history.to_str().unwrap()]);

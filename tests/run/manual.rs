@@ -3,7 +3,7 @@
 //! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0,
 //! unless a trailing comment such as `# exit 1 or 3` lists other codes. The lines below it must
 //! appear in its output, in order. Spacing and punctuation are ignored, `…` matches any text, and a
-//! number matches any number.
+//! number matches any number. A run without a seed gets seed 1.
 //!
 //! To check the figures in the output of a block's last command, put a comment such as `<!--
 //! expect: served 40..60 % -->` after the block. Durations in its ranges are in milliseconds.
@@ -71,13 +71,6 @@ fn tutorial() -> Outcome {
     let lab = lab(&["python3"])?;
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
-    // Bypass wrappers such as pyenv's, which can take a second to start on a busy machine.
-    let link = "import os, sys; os.symlink(sys.executable, sys.argv[1])";
-    let python = Command::new("python3")
-        .args(["-c", link])
-        .arg(lab.path("python3"))
-        .status();
-    assert!(python.unwrap().success());
     run(&lab, steps(TUTORIAL))
 }
 
@@ -97,8 +90,13 @@ fn run(lab: &Lab, steps: Vec<Step>) -> Outcome {
             dir.push(subdirectory);
             continue;
         }
+        let seeded = if command.contains("--seed") {
+            command.clone()
+        } else {
+            command.replace("faultbench run ", "faultbench run --seed 1 ")
+        };
         let output = Command::new("sh")
-            .args(["-c", &command])
+            .args(["-c", &seeded])
             .current_dir(&dir)
             .env("PATH", &path)
             .output()

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
@@ -222,10 +221,10 @@ fn no_database_process_outlives_a_killed_run() -> Outcome {
     for sent in [Signal::SIGKILL, Signal::SIGINT] {
         let more = ["--time-limit", "60s"];
         let mut run = lab.start(&args("redis-sentinel", "set", &more));
-        lab.wait_for_history(Duration::from_secs(20));
+        lab.wait_for_history();
         signal(&run, sent);
         run.wait().unwrap();
-        lab.wait_until_no_process_is_left(Duration::from_secs(5));
+        lab.wait_until_no_process_is_left();
     }
     Ok(())
 }
@@ -369,6 +368,7 @@ fn a_holder_keeps_its_lock_after_its_last_call() -> Outcome {
             "-n=1",
             "--with=lease=4",
             "--time-limit=9s",
+            "--seed=1",
         ])
         .json();
     let acquire = |client: u64| {

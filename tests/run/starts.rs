@@ -4,12 +4,11 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
-use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde_json::json;
 
-use crate::lab::{Ended, Lab, signal};
+use crate::lab::{Ended, Lab, ended, signal, wait};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
@@ -43,6 +42,9 @@ fn occurrences(run: &Ended, text: &str) -> usize {
     (run.stdout.clone() + &run.stderr).matches(text).count()
 }
 
+/// A run that waited for this deadline would outlast the test's patience.
+const NO_DEADLINE: &str = "--recovery-deadline=1h";
+
 const READY: &str = "ready = { tcp = \"{ip}:{port}\" }";
 
 fn a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option() -> Outcome {
@@ -62,9 +64,12 @@ fn a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option() -> Ou
 
 fn startup_crash_is_reported_promptly_and_once() -> Outcome {
     let lab = Lab::new()?;
-    let begun = Instant::now();
-    let run = start(&lab, "echo the disk is full >&2; exit 3", READY, &[]);
-    assert!(begun.elapsed() < Duration::from_secs(10), "{run}");
+    let run = start(
+        &lab,
+        "echo the disk is full >&2; exit 3",
+        READY,
+        &[NO_DEADLINE],
+    );
     assert_eq!(run.code, Some(3), "{run}");
     assert_eq!(occurrences(&run, "the disk is full"), 1, "{run}");
     assert_eq!(occurrences(&run, "exited unexpectedly"), 1, "{run}");
@@ -74,31 +79,24 @@ fn startup_crash_is_reported_promptly_and_once() -> Outcome {
 fn an_interrupt_does_not_wait_for_a_store_to_serve() -> Outcome {
     let lab = Lab::new()?;
     let target = write(&lab, "touch up; exec sleep 1000", READY);
-    let mut run = lab.start(&["--target", &target, "--workload", "set"]);
-    let begun = Instant::now();
+    let mut run = lab.start(&["--target", &target, "--workload", "set", NO_DEADLINE]);
     let is_up = || lab.latest().join("nodes/n1/data/up").exists();
-    while !is_up() {
-        assert!(begun.elapsed() < Duration::from_secs(10), "no node began");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    wait("the start of a node", is_up);
     signal(&run, Signal::SIGINT);
-    let code = run.wait().unwrap().code();
-    assert!(begun.elapsed() < Duration::from_secs(15));
+    let code = ended(&mut run).code();
     let results = lab.latest_results();
     assert_eq!(results["interrupted"], true, "{results}");
     // An interrupted startup must not be blamed on the store.
     assert_eq!(results["verdict"]["liveness"]["problems"], json!([]));
     assert_eq!(code, Some(4), "{results}");
-    lab.wait_until_no_process_is_left(Duration::from_secs(5));
+    lab.wait_until_no_process_is_left();
     Ok(())
 }
 
 fn a_setup_that_lacks_its_program_is_not_tried_again() -> Outcome {
     let lab = Lab::new()?;
     let setup = "[[process.setup]]\ncommand = [\"sh\", \"-c\", \"no-such-tool --now\"]";
-    let begun = Instant::now();
-    let run = start(&lab, "exec sleep 1000", setup, &[]);
-    assert!(begun.elapsed() < Duration::from_secs(10), "{run}");
+    let run = start(&lab, "exec sleep 1000", setup, &[NO_DEADLINE]);
     assert_eq!(run.code, Some(3), "{run}");
     assert_eq!(occurrences(&run, "no-such-tool: not found"), 1, "{run}");
     Ok(())
@@ -148,7 +146,7 @@ fn a_store_that_never_answers_is_reported_with_the_deadline() -> Outcome {
 }
 
 fn recovery_deadline_applies_to_restarted_nodes() -> Outcome {
-    let lab = Lab::new()?;
+    let lab = crate::real::lab(&["redis-server"])?;
     // After a restart, the node takes longer to start than any deadline allows.
     let slow = "[ -e up ] && sleep 30; touch up; exec redis-server --port 7000 --protected-mode no";
     let restart = [

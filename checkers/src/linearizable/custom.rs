@@ -277,7 +277,6 @@ impl Checker for CustomChecker {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::{Config, RngSeed};
 
     use super::*;
     use crate::registry::model_named;
@@ -333,7 +332,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
         #[test]
         fn a_custom_register_agrees_with_the_built_in_one(
             events in prop::collection::vec((0..3_i64, prop::bool::weighted(0.7), 0..2_i64), 0..20)

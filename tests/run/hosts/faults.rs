@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::site::{ALL_FAULTS, ETCD, NSENTER, REDIS, START, Site, observed};
+use super::site::{ALL_FAULTS, ETCD, NSENTER, REDIS, START, Site, observed};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
@@ -146,8 +146,8 @@ fn a_gate_runs_in_network_namespaces_of_containers() -> Outcome {
     let shell = "shell = ['sh', '-c', 'exec nsenter -t $(cat {host}.pid) -n sh']";
     site.target(&[REDIS, shell, "allow = ['partition', 'pause']"]);
     let before = site.sh("state");
-    let case = "[[case]]\ntarget = 'site.toml'\nworkload = 'register'\nrate = 40\ntime-limit = '4s'\n\
-                schedule = 'partition on n3 2s at 1s; pause on n2 2s at 1s'\nseeds = '1-2'\nminimum = { faults = 2 }\n";
+    let case = "[[case]]\ntarget = 'site.toml'\nworkload = 'register'\nrate = 40\ntime-limit = '6s'\n\
+                schedule = 'partition on n3 4s at 500ms; pause on n2 4s at 500ms'\nseeds = '1-2'\nminimum = { faults = 2 }\n";
     site.write("gate.toml", case);
     site.sh("faultbench gate gate.toml");
     assert_eq!(site.sh("state"), before);

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::site::{ALL_FAULTS, NSENTER, REDIS, START, Site};
+use super::site::{ALL_FAULTS, NSENTER, REDIS, START, Site};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     faults_end_after_the_cables_are_pulled,
     faults_end_after_the_controller_is_killed,
-    a_kill_at_a_random_moment_leaves_nothing,
+    a_kill_at_any_moment_leaves_nothing,
     an_interrupt_heals_at_once,
     a_custom_fault_needs_permission_and_ends_by_itself,
 ];
@@ -75,15 +75,15 @@ fn an_interrupt_heals_at_once() -> Outcome {
     Ok(())
 }
 
-/// `FAULTBENCH_KILLS` sets the number of runs.
-fn a_kill_at_a_random_moment_leaves_nothing() -> Outcome {
+/// `FAULTBENCH_KILLS` sets the number of runs. Each run is killed at a different moment.
+fn a_kill_at_any_moment_leaves_nothing() -> Outcome {
     let runs = std::env::var("FAULTBENCH_KILLS").map_or(1, |runs| runs.parse().unwrap());
     let site = Site::new("redis-server ssh sshd", "hosts; redis_servers; ssh_servers")?;
     site.target(&[REDIS, ALL_FAULTS, START]);
     let before = site.sh("state");
-    for _ in 0..runs {
+    for run in 1..=runs {
         site.start("--nemesis partition,loss,pause:one,kill:one,restart:one --overlap --fault-duration 1s --fault-gap 500ms");
-        let after = Duration::from_millis(rand::random_range(0..10_000));
+        let after = Duration::from_millis(run * 3_819 % 10_000);
         std::thread::sleep(after);
         // Sleep so that in-flight commands can take effect.
         let state = site.sh("kill -KILL $(cat controller); sleep 1; state");
@@ -103,11 +103,11 @@ fn a_custom_fault_needs_permission_and_ends_by_itself() -> Outcome {
     site.target(&[REDIS, NSENTER, fault]);
     site.refuses(
         254,
-        &format!("faultbench {} {args}", crate::site::RUN),
+        &format!("faultbench {} {args}", super::site::RUN),
         "does not allow the fault mark",
     );
     site.target(&[REDIS, NSENTER, fault, check, "allow = ['mark']"]);
-    crate::site::observed(&site.run(0, args), &["changed from nothing"]);
+    super::site::observed(&site.run(0, args), &["changed from nothing"]);
     site.start(args);
     site.sh("retry test -e mark; kill -KILL $(cat controller); test -e mark; retry test ! -e mark");
     Ok(())

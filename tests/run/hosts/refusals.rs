@@ -1,6 +1,6 @@
 //! Unsafe runs are refused before a host is changed.
 
-use crate::site::{ALL_FAULTS, NSENTER, REDIS, RUN, START, Site};
+use super::site::{ALL_FAULTS, NSENTER, REDIS, RUN, START, Site};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![

@@ -1,6 +1,6 @@
 //! Clients use their own keys in each run, verify TLS certificates, and keep passwords secret.
 
-use crate::site::{ETCD, NSENTER, RUN, Site};
+use super::site::{ETCD, NSENTER, RUN, Site};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![

@@ -8,8 +8,18 @@ use std::time::{Duration, Instant};
 use faultbench::report::html::PAGE_BYTES_MAX;
 use tempfile::TempDir;
 
-/// How long a browser may take to draw a page; one that hangs fails the test.
-const BROWSER_WAIT: Duration = Duration::from_secs(60);
+use crate::lab::PATIENCE;
+use crate::trials::{Outcome, Skipped, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    pages_are_self_contained,
+    the_operations_of_a_finding_are_listed_and_drawn,
+    one_page_is_for_one_history,
+    a_browser_draws_the_page_and_runs_nothing_of_the_history,
+    a_reader_finds_errors_faults_and_calls,
+    a_link_of_the_list_leads_to_the_page_of_its_run,
+    a_store_is_served_and_nothing_else,
+];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -34,8 +44,7 @@ fn page_of(history: &str, dir: &TempDir) -> (PathBuf, String) {
     (path, page)
 }
 
-#[test]
-fn pages_are_self_contained() {
+fn pages_are_self_contained() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     for history in [
         "bank-torn-transfer.edn",
@@ -67,10 +76,10 @@ fn pages_are_self_contained() {
         );
         assert!(rest.contains("<h2>Statistics</h2>"));
     }
+    Ok(())
 }
 
-#[test]
-fn the_operations_of_a_finding_are_listed_and_drawn() {
+fn the_operations_of_a_finding_are_listed_and_drawn() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let (_, page) = page_of("fixtures/histories/register-stale-read.jsonl", &dir);
     assert!(page.contains("Operations 1 3 5 <button"));
@@ -79,10 +88,10 @@ fn the_operations_of_a_finding_are_listed_and_drawn() {
     assert!(wrong.unwrap().ends_with("<td>1</td></tr>"), "{wrong:?}");
     assert!(page.contains("<code>nonlinearizable</code>: A single copy"));
     assert!(page.contains(r#""ops":[0,1,2],"about":2,"#));
+    Ok(())
 }
 
-#[test]
-fn one_page_is_for_one_history() {
+fn one_page_is_for_one_history() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let path = dir.path().join("page.html");
     let path = path.to_str().expect("a UTF-8 path");
@@ -98,10 +107,11 @@ fn one_page_is_for_one_history() {
     );
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(told.contains("cannot write the page"), "{told}");
+    Ok(())
 }
 
-/// The DOM after the page's script and `acts` have run, or `None` if there is no browser.
-fn drawn(page: &Path, acts: &str) -> Option<String> {
+/// The DOM after the page's script and `acts` have run. Skips the test if there is no browser.
+fn drawn(page: &Path, acts: &str) -> Result<String, Skipped> {
     let profile = TempDir::new().expect("a directory");
     let dom = profile.path().join("dom.html");
     // Use the same directory so that relative links still work.
@@ -131,23 +141,22 @@ fn drawn(page: &Path, acts: &str) -> Option<String> {
         .stdout(std::fs::File::create(&dom).expect("a file"))
         .stderr(std::process::Stdio::null())
         .spawn()
-        .ok()?;
+        .map_err(|error| Skipped(format!("cannot start chromium: {error}")))?;
     let start = Instant::now();
     while browser.try_wait().expect("a child").is_none() {
-        if start.elapsed() > BROWSER_WAIT {
+        if start.elapsed() > PATIENCE {
             browser.kill().expect("it was running");
             browser.wait().expect("a child");
-            panic!("the browser did not draw the page in {BROWSER_WAIT:?}");
+            panic!("the browser did not draw the page in {PATIENCE:?}");
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-    Some(std::fs::read_to_string(dom).expect("a document"))
+    Ok(std::fs::read_to_string(dom).expect("a document"))
 }
 
 /// The history's keys and values contain markup. When the page loads, it selects the failing call,
 /// so the test also covers the card that shows a call's details.
-#[test]
-fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
+fn a_browser_draws_the_page_and_runs_nothing_of_the_history() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let evil =
         r#"</script><img src=x onerror=\"document.title='run'\"><script>document.title='run'"#;
@@ -161,10 +170,7 @@ fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
     std::fs::write(&history, lines.join("\n") + "\n").expect("a file");
     let (path, page) = page_of(history.to_str().expect("a UTF-8 path"), &dir);
     assert!(!page.contains("<img"));
-    let Some(dom) = drawn(&path, "") else {
-        println!("skipped: chromium is not installed");
-        return;
-    };
+    let dom = drawn(&path, "")?;
     assert!(
         dom.contains("<output id=\"which\">1 of 1</output>"),
         "the script ran"
@@ -175,6 +181,7 @@ fn a_browser_draws_the_page_and_runs_nothing_of_the_history() {
     );
     assert!(!dom.contains("<title>run"), "a value was executed");
     assert!(!dom.contains("<img"), "a value became markup");
+    Ok(())
 }
 
 /// A history of two registers with a node pause, ending in a stale read.
@@ -217,8 +224,7 @@ fn paused() -> String {
 }
 
 /// Simulates mouse and keyboard input, and records each step's result in the DOM.
-#[test]
-fn a_reader_finds_errors_faults_and_calls() {
+fn a_reader_finds_errors_faults_and_calls() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let history = dir.path().join("paused.jsonl");
     std::fs::write(&history, paused()).expect("a file");
@@ -255,10 +261,7 @@ fn a_reader_finds_errors_faults_and_calls() {
             }, 500);
         }, 500);
     "#;
-    let Some(dom) = drawn(&path, acts) else {
-        println!("skipped: chromium is not installed");
-        return;
-    };
+    let dom = drawn(&path, acts)?;
     let (_, steps) = dom
         .split_once("data-steps=\"")
         .expect("all steps were made");
@@ -273,6 +276,7 @@ fn a_reader_finds_errors_faults_and_calls() {
     ] {
         assert!(steps.contains(told), "no {told:?} in {steps:.2000}");
     }
+    Ok(())
 }
 
 /// A store directory with one aborted run that has a report page.
@@ -291,8 +295,7 @@ fn store_of_one(dir: &TempDir) -> PathBuf {
     store
 }
 
-#[test]
-fn a_link_of_the_list_leads_to_the_page_of_its_run() {
+fn a_link_of_the_list_leads_to_the_page_of_its_run() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let store = store_of_one(&dir);
     let list = dir.path().join("runs.html");
@@ -313,10 +316,9 @@ fn a_link_of_the_list_leads_to_the_page_of_its_run() {
         const left = document.querySelectorAll("#list tbody tr:not([hidden])").length;
         if (left === 0) document.querySelector("#list th a").click();
     "##;
-    match drawn(&list, acts) {
-        Some(dom) => assert!(dom.contains("Jump to first error"), "{dom:.3000}"),
-        None => println!("skipped: chromium is not installed"),
-    }
+    let dom = drawn(&list, acts)?;
+    assert!(dom.contains("Jump to first error"), "{dom:.3000}");
+    Ok(())
 }
 
 /// Sends a GET request with the given `Host` header and returns the response.
@@ -329,8 +331,7 @@ fn answer(server: &str, host: &str, path: &str) -> Vec<u8> {
     answer
 }
 
-#[test]
-fn a_store_is_served_and_nothing_else() {
+fn a_store_is_served_and_nothing_else() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let store = store_of_one(&dir);
     let mut serve = Command::new(env!("CARGO_BIN_EXE_faultbench"))
@@ -367,4 +368,5 @@ fn a_store_is_served_and_nothing_else() {
         archive.windows(2).any(|magic| magic == [0x1f, 0x8b]),
         "no gzip"
     );
+    Ok(())
 }
