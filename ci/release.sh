@@ -5,6 +5,7 @@
 #     ci/release.sh                        # needs Debian 12 or Ubuntu 22.04+, and python3-venv
 #     ci/release.sh --image [BUILDAH_ARG]  # also builds ci/Containerfile, which needs buildah
 #     KERNEL=no ci/release.sh              # leaves out the kernel; see kernel/build.sh for its tools
+#     PROFILE=dev ci/release.sh            # tests the packaging: unoptimized, with default features
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -22,8 +23,10 @@ if ! test -x target/maturin/bin/wheel; then
     target/maturin/bin/pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2' wheel
 fi
 
-# The static flag applies to the final crate only, so an existing release build is just relinked.
-target/maturin/bin/maturin build --release --locked --out dist --auditwheel skip \
+profile=(--release)
+if [ "${PROFILE:-}" = dev ]; then profile=(--profile dev --features default --strip); fi
+# The static flag applies to the final crate only, so an existing build is just relinked.
+target/maturin/bin/maturin build "${profile[@]}" --locked --out dist --auditwheel skip \
     --compatibility manylinux2014 -- -C target-feature=+crt-static
 # A static binary needs no libc, so the wheel also suits musl systems such as Alpine.
 target/maturin/bin/wheel tags --remove --platform-tag "+musllinux_1_1_$(uname -m)" dist/*.whl

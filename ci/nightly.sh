@@ -1,0 +1,158 @@
+#!/usr/bin/env bash
+# The checks that are too slow for every change, or that depend on chance. Needs Rust, Debian 12 and
+# root, and installs the other tools. A failed check does not stop the later ones.
+#
+#     ci/nightly.sh                    # all checks
+#     ci/nightly.sh selftest slurm     # only these
+set -euo pipefail
+cd "$(dirname "$0")/.."
+source ci/steps.sh
+
+checks=(builds properties tests packages selftest databases probes kubernetes slurm)
+
+check_builds() {
+    step "the build without default features, which has no Linux-only code"
+    cargo clippy --locked --no-default-features -- -D warnings
+
+    step "the default build on systems other than Linux"
+    portable=$(mktemp -d)
+    git ls-files | tar -cf - -T - | tar -xf - -C "$portable"
+    grep -rl '= "linux"' "$portable"/{src,build.rs} | xargs sed -i 's/= "linux"/= "none"/'
+    cargo check --manifest-path "$portable/Cargo.toml" --target-dir target/portable --features databases
+    rm -rf "$portable"
+
+    step "the fuzz targets"
+    cargo check --manifest-path fuzz/Cargo.toml --target-dir target
+}
+
+# New cases for every property test, and more of them.
+check_properties() {
+    export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM} PROPTEST_CASES=${PROPTEST_CASES:-4000}
+    echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED PROPTEST_CASES=$PROPTEST_CASES"
+    FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast
+}
+
+# The end-to-end tests, including those of TLS, SQL and ZooKeeper, which .ci/run skips.
+check_tests() {
+    install_test_tools mariadb-server nats-server openssl postgresql zookeeper
+    kernel/build.sh --download
+    FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run
+}
+
+# The later checks use the optimized static binary that users get.
+use_release() {
+    if [ ! -e "$released" ]; then
+        install_packages python3-venv
+        ci/release.sh
+        touch "$released"
+    fi
+    use_packages
+}
+
+check_packages() {
+    install_packages busybox-static python3-yaml
+    use_release
+    ci/test-packages.sh busybox
+    ci/action/test.py
+}
+
+# Runs a gate as two parallel shards, because one run leaves half of the machine idle.
+in_halves() {
+    local name=$1 half halves=()
+    shift
+    for half in 1 2; do
+        faultbench "$@" --shard $half/2 --unjudged --store "store/$name-$half" &
+        halves+=($!)
+    done
+    for half in "${halves[@]}"; do wait "$half"; done
+}
+
+# Every planted bug is caught on real processes, and every correct store passes.
+check_selftest() {
+    use_release
+    in_halves selftest selftest
+    faultbench gate merge store/selftest-{1,2} --json >target/selftest.json || test $? -eq 4
+    ci/retry.py target/selftest.json
+}
+
+check_databases() {
+    install_packages etcd-server galera-4 mariadb-server postgresql python3 rabbitmq-server \
+        redis-sentinel redis-server rsync tarantool zookeeper
+    use_release
+    in_halves databases gate ci/databases.toml
+    faultbench gate merge store/databases-{1,2} --junit target/databases.xml
+}
+
+# MongoDB, and servers in their oldest and newest versions.
+check_probes() {
+    install_packages nats-server
+    use_release
+    export FAULTBENCH_STORE=store/probes
+    faultbench probe nats
+    if install_from_conda mongo mongodb pymongo; then
+        PATH=$PWD/target/mongo/bin:$PATH faultbench probe mongodb
+    else
+        echo "SKIPPED: MongoDB is not available from conda-forge"
+    fi
+    if install_from_conda rabbitmq 'rabbitmq-server>=4'; then
+        local server=$PWD/target/rabbitmq/lib/rabbitmq/sbin/rabbitmq-server
+        PATH=$PWD/target/rabbitmq/bin:$PATH faultbench probe rabbitmq --binary rabbitmq-server="$server"
+    else
+        echo "SKIPPED: RabbitMQ 4 is not available from conda-forge"
+    fi
+}
+
+# The Kubernetes job matches the newest API schema.
+check_kubernetes() {
+    install_packages etcd-server
+    use_release
+    python3 -m venv target/schemas
+    target/schemas/bin/pip install --quiet --disable-pip-version-check kubernetes-validate
+    faultbench gate ci/nightly.toml --time-limit 8h --on kubernetes --print |
+        target/schemas/bin/kubernetes-validate --strict -
+}
+
+# A gate on Slurm gives the same result as a local one, even if a node is killed.
+check_slurm() {
+    install_packages munge slurm-wlm
+    use_release
+    gate=(faultbench gate fixtures/gates/short.toml --quiet)
+    "${gate[@]}" >target/here.txt
+    rm -rf store/slurm
+    LOSE_NODE=yes ci/slurm.sh "${gate[@]}" --on slurm --store store/slurm | tee target/there.txt
+    diff target/here.txt target/there.txt
+    # The shard on the killed node must have been restarted.
+    ls store/slurm/gate/short/*-2.jsonl
+}
+
+if [ $# -eq 0 ]; then set -- "${checks[@]}"; fi
+for check; do
+    if [[ " ${checks[*]} " != *" $check "* ]]; then
+        echo "usage: ci/nightly.sh [CHECK...], where CHECK is one of: ${checks[*]}" >&2
+        exit 2
+    fi
+done
+
+step "tools"
+rustup component add clippy 2>/dev/null || true
+update_package_lists
+install_build_tools
+released=target/released
+rm -f $released
+
+failed=()
+for check; do
+    step "$check"
+    # Inside an `if` or before `||`, bash would ignore `set -e` in the whole check.
+    set +e
+    (
+        set -e
+        "check_$check"
+    )
+    code=$?
+    set -e
+    if [ $code -ne 0 ]; then failed+=("$check"); fi
+done
+
+step "done; failed checks: ${failed[*]:-none}"
+test ${#failed[@]} -eq 0
