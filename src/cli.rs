@@ -65,7 +65,7 @@ use crate::verdict::Exit;
 
 /// Property-based fault injection for distributed stores.
 #[derive(Parser)]
-#[command(name = "faultbench", version = crate::version::LONG, about)]
+#[command(name = "faultbench", version = crate::common::version::LONG, about)]
 #[command(max_term_width = 100)]
 #[command(after_help = format!("Examples:{}\n\n{}", examples(), Exit::help()))]
 struct Cli {
@@ -215,7 +215,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         #[cfg(can_run)]
         Command::Time => time::main(),
         #[cfg(can_run)]
-        Command::Guest => crate::execute::guest::main().map_err(Failure::harness),
+        Command::Guest => crate::backend::execute::guest::main().map_err(Failure::harness),
     };
     result.unwrap_or_else(|failure| {
         errln!("faultbench: {}", failure.message);
@@ -227,7 +227,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
 #[cfg(can_run)]
 pub fn simulated_plan(args: &[&str], seed: u64) -> Result<Plan, String> {
     let source = options::PlanSource::parse(args);
-    let plan = source.and_then(|source| source.plan(seed, crate::simulation::CANNOT));
+    let plan = source.and_then(|source| source.plan(seed, crate::backend::simulation::CANNOT));
     plan.map_err(|failure| failure.message)
 }
 

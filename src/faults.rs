@@ -10,9 +10,11 @@ mod corrupt_file;
 mod cpu;
 mod custom;
 mod disk;
+pub mod disk_fault;
 pub mod evidence;
 pub mod in_place;
 mod kill;
+pub mod link;
 mod link_fault;
 mod lose_disk;
 pub mod membership;
@@ -25,10 +27,11 @@ mod power;
 pub mod request;
 mod restart;
 mod rolling_restart;
+pub mod selector;
+pub mod skew;
 mod start_modes;
 mod task;
 pub mod testbed;
-pub mod whom;
 
 use std::fmt;
 use std::sync::Arc;
@@ -38,14 +41,15 @@ use serde::{Deserialize, Serialize};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
-use crate::node::NodeId;
+pub use crate::compat::faults::*;
+use crate::topology::node::NodeId;
 use evidence::{Injected, Injection};
 use link_fault::Effect;
 pub use membership::{GROW, REPLACE, SHRINK};
 use plain::Inject;
+use selector::{NodeSelector, SelectedNodes};
 pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;
-use whom::{NodeSelector, SelectedNodes};
 
 pub const FAMILIES: &[&Family] = &[
     &partition::FAMILY,
@@ -132,7 +136,7 @@ pub enum Strength {
     Plain { outage: Outage, inject: Inject },
     /// No parameter. Commands in the target file implement the fault.
     Commands,
-    /// The parameter sets one field of [`Conditions`](crate::link::conditions::Conditions). The
+    /// The parameter sets one field of [`Conditions`](crate::faults::link::conditions::Conditions). The
     /// field has the same name as the family.
     OfPackets {
         draw: fn(&mut ChaCha8Rng) -> String,
@@ -253,6 +257,3 @@ impl fmt::Display for Fault {
         }
     }
 }
-
-#[deprecated = "renamed to `Scope`"]
-pub type Strikes = Scope;

@@ -12,12 +12,12 @@ use faultbench_checkers::check::report::Report;
 use faultbench_checkers::linearizable::custom::{self, Specification};
 use serde::Deserialize;
 
-use crate::analysis::Limits;
-use crate::explanation::Explanation;
 use crate::plan::Setting;
 use crate::report::{explanation, text};
-use crate::store::RunDir;
 use crate::verdict::Exit;
+use crate::verdict::analysis::Limits;
+use crate::verdict::explanation::Explanation;
+use crate::verdict::run_dir::RunDir;
 
 /// A `faultbench run` command. The run happens in a separate process, because a test's threads
 /// cannot enter namespaces. The program is `$FAULTBENCH_BIN`, or else `faultbench` on `PATH`.

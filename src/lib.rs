@@ -1,62 +1,50 @@
 //! faultbench: property-based fault injection for distributed stores.
 //!
-//! A [`plan`] is generated from a seed. The [`runner`] applies the plan's operations and faults to
-//! a cluster of real processes and records a history. Checkers turn the history into a [`verdict`].
-//! A [`report`] presents the result. See `ARCHITECTURE.md` for a map of the modules.
+//! This crate is mainly the `faultbench` program. Rust code can use it in three ways:
 //!
-//! To test a store from `cargo test`, use [`Run`].
+//! - [`Run`] tests a store from `cargo test`.
+//! - [`Specification`] defines a model to check histories against.
+//! - [`cli::simulated_plan`] and `Judged::of_store` simulate a store that is written in Rust.
 //!
-//! Modules that start processes require Linux. Plans, the runner and history analysis are portable.
+//! The other modules are internal. `ARCHITECTURE.md` has a map of them.
 #![deny(unsafe_code)]
 
 #[macro_use]
-mod terminal;
+mod common;
 
-pub mod analysis;
+#[cfg(can_run)]
+#[doc(hidden)]
+pub mod backend;
 pub mod cli;
-#[cfg(can_run)]
-pub mod cluster;
-#[cfg(can_run)]
-pub mod compare;
-mod duration;
-#[cfg(can_run)]
-pub mod execute;
-pub mod explanation;
+mod compat;
+#[doc(hidden)]
 pub mod faults;
-pub mod fixture;
-pub mod gate;
-pub mod glossary;
 #[cfg(can_run)]
+#[doc(hidden)]
 #[expect(unsafe_code)]
 pub mod host;
 mod in_tests;
-pub mod link;
-pub mod log;
-#[cfg(can_run)]
-pub mod maelstrom;
-mod names;
-pub mod node;
-#[cfg(can_run)]
-pub mod outcome;
+#[doc(hidden)]
 pub mod plan;
-pub mod probe;
+#[doc(hidden)]
 pub mod report;
-pub mod results;
+#[doc(hidden)]
 pub mod runner;
-pub mod seed;
-pub mod serve;
-pub mod shell;
-pub mod shrink;
-#[cfg(can_run)]
-pub mod simulation;
-pub mod skew;
-pub mod store;
+#[doc(hidden)]
+pub mod series;
+#[doc(hidden)]
 pub mod targets;
-pub mod trouble;
-mod typed;
+#[doc(hidden)]
+pub mod topology;
+#[doc(hidden)]
 pub mod verdict;
-pub mod version;
 
+#[cfg(can_run)]
+pub use backend::simulation::judged::Judged;
+#[doc(hidden)]
+pub use compat::root::*;
 pub use faultbench_checkers::check::report::Validity;
 pub use faultbench_checkers::linearizable::custom::{Operation, Specification};
 pub use in_tests::{Run, RunResult};
+pub use verdict::Exit;
+pub use verdict::analysis::Limits;

@@ -9,6 +9,7 @@ pub mod diagram;
 pub mod doctor;
 pub mod explanation;
 pub mod findings;
+pub mod fixture;
 pub mod folder;
 pub mod gate;
 pub mod html;
@@ -21,7 +22,13 @@ pub mod probe;
 pub mod progress;
 pub mod reading;
 pub mod selftest;
-pub mod sentence;
+pub mod serve;
 mod service;
+#[cfg(can_run)]
+pub mod shrinking;
+#[cfg(can_run)]
+pub mod shrunk;
 mod style;
 pub mod text;
+
+pub use crate::compat::report::*;

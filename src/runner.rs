@@ -27,10 +27,11 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+pub use crate::compat::runner::*;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
-use crate::node::NodeId;
 use crate::plan::{Plan, PlanError};
+use crate::topology::node::NodeId;
 use answers::Answers;
 use client::System;
 use faults::FaultRecord;
@@ -361,9 +362,3 @@ async fn final_reads(context: &Arc<RunContext>, issued: u64) -> Vec<(String, Uns
     missing.sort_by(|(one, _), (other, _)| one.cmp(other));
     missing
 }
-
-#[deprecated = "renamed to `RunContext`"]
-pub type Scene = RunContext;
-
-#[deprecated = "renamed to `RunInputs`"]
-pub type Parts = RunInputs;

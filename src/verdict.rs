@@ -5,8 +5,14 @@
 //! - Harness: did faultbench itself work?
 //! - Coverage: did enough of the plan happen? Each requested kind of fault must be observed.
 
+pub mod analysis;
 pub mod clients;
 pub mod coverage;
+pub mod explanation;
+pub mod glossary;
+pub mod results;
+pub mod run_dir;
+pub mod sentence;
 
 use std::time::Duration;
 
@@ -14,8 +20,9 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
+use crate::common::names::counted;
+pub use crate::compat::verdict::*;
 use crate::faults::evidence::Evidence;
-use crate::names::counted;
 use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
 
@@ -255,18 +262,15 @@ pub fn recovery_time(facts: &RunFacts) -> Option<Duration> {
     times.into_iter().max().copied()
 }
 
-#[deprecated = "renamed to `VerdictInputs`"]
-pub type Findings<'a> = VerdictInputs<'a>;
-
 #[cfg(test)]
 pub(crate) mod tests {
     use faultbench_checkers::check::report::Claim;
     use faultbench_checkers::consistency::Model;
 
     use super::*;
-    use crate::node::NodeId;
     use crate::plan::tests::setting;
     use crate::runner::faults::FaultRecord;
+    use crate::topology::node::NodeId;
 
     fn report(validity: Validity) -> Report {
         let mut report = Report::new("bank", "");

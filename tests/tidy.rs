@@ -228,7 +228,7 @@ fn printing_cannot_panic_on_a_closed_pipe() {
     let is_ours = |path: &Path| path.starts_with("src") && !path.ends_with("terminal.rs");
     let broken = lines_where(|path, line| is_ours(path) && line.contains(panics));
     none(
-        "use the macros in src/terminal.rs instead of println! and eprintln!",
+        "use the macros in src/common/terminal.rs instead of println! and eprintln!",
         broken,
     );
 }

@@ -9,14 +9,14 @@ use clap::Args;
 
 use super::run::{OutputOptions, check_installed};
 use super::{CommandResult, Failure, matrix};
-use crate::execute::Options;
-use crate::gate::campaign::{Campaign, Matrix};
-use crate::gate::journal::{Folder, Reader};
-use crate::gate::seeds::SeedList;
+use crate::backend::execute::Options;
 use crate::report::{campaign as report, progress};
-use crate::store::RunDir;
+use crate::series::campaign::{Campaign, Matrix};
+use crate::series::gate::journal::{Folder, Reader};
+use crate::series::gate::seeds::SeedList;
 use crate::targets::{self, description::ClientKind};
 use crate::verdict::Exit;
+use crate::verdict::run_dir::RunDir;
 
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.35;
@@ -45,7 +45,7 @@ pub struct CampaignArgs {
     target: String,
 
     /// Time for the whole campaign, including shrinking
-    #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::duration::parse)]
+    #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::common::duration::parse)]
     time_limit: Duration,
 
     /// Workloads, comma-separated [default: all that the target supports]

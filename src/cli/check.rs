@@ -13,14 +13,17 @@ use faultbench_checkers::{Op, Value};
 
 use super::input::{histories, open};
 use super::{CommandResult, Failure, folder, typed};
-use crate::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse_watched};
-use crate::explanation::{Context, Explanation};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
 use crate::report::html::{self, PageContent};
 use crate::report::layout::fitted;
 use crate::report::reading::Reading;
-use crate::report::{sentence, text};
+use crate::report::text;
+use crate::verdict::analysis::{
+    Analysis, AnalysisError, Examples, Limits, Request, analyse_watched,
+};
+use crate::verdict::explanation::{Context, Explanation};
+use crate::verdict::sentence;
 use crate::verdict::{Exit, Verdict};
 
 /// Check histories recorded by faultbench, Jepsen or other tools
@@ -111,7 +114,7 @@ pub struct CheckArgs {
 
     /// Time limit for checking each file; if it runs out, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
-          value_parser = crate::duration::parse)]
+          value_parser = crate::common::duration::parse)]
     budget: Duration,
 
     /// Skip and report unreadable lines; if any are skipped, the verdict is at best `unknown`
@@ -341,7 +344,7 @@ fn print_analysis(
 ) {
     let text = if args.json {
         let document = serde_json::json!({
-            "version": crate::results::RESULTS_VERSION,
+            "version": crate::verdict::results::RESULTS_VERSION,
             "file": source,
             "verdict": verdict,
             "report": analysis.report,

@@ -9,11 +9,11 @@ use clap::Args;
 use super::options::{PlanOptions, fresh_seed};
 use super::run::{OutputOptions, check_installed};
 use super::{CommandResult, Failure};
-use crate::compare::Row;
-use crate::execute::execute;
+use crate::backend::execute::execute;
 use crate::plan::Plan;
 use crate::report::compare::{page, table};
 use crate::report::progress;
+use crate::series::compare::Row;
 use crate::verdict::Exit;
 
 /// Run several stores under the same workload and faults, and compare consistency and cost

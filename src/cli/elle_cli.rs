@@ -20,8 +20,8 @@ use faultbench_checkers::registry::{Asked, model_named};
 use serde_json::json;
 
 use super::input::open;
-use crate::analysis::{AnalysisError, Examples, Limits, Request, analyse};
 use crate::verdict::Exit;
+use crate::verdict::analysis::{AnalysisError, Examples, Limits, Request, analyse};
 
 /// Maps elle-cli's model names to faultbench's model names.
 const MODELS: [(&str, &str); 11] = [

@@ -4,10 +4,10 @@ use clap::Args;
 use faultbench_checkers::consistency::{Anomaly, MODELS, Model, ruled_out};
 
 use super::{CommandResult, Failure};
-use crate::glossary::{self, Entry};
-use crate::names;
+use crate::common::names;
 use crate::report::layout::{field, fields, fitted};
 use crate::verdict::Exit;
+use crate::verdict::glossary::{self, Entry};
 
 /// Define an anomaly or a consistency model, with an example
 #[derive(Args)]

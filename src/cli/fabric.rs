@@ -106,11 +106,11 @@ mod linux {
 #[cfg(all(test, can_run))]
 mod tests {
     use super::*;
+    use crate::common::seed::Seed;
     use crate::faults::in_place::{InPlace, Members};
+    use crate::faults::link::conditions::Conditions;
     use crate::host::fabric::Backend;
-    use crate::link::conditions::Conditions;
     use crate::plan::swarm;
-    use crate::seed::Seed;
 
     #[test]
     fn mixes_exclude_unsupported_faults() {

@@ -7,11 +7,11 @@ use clap::Args;
 
 use super::matrix::{Formatters, MatrixOptions};
 use super::{CommandResult, Failure};
-use crate::gate::file::Case;
-use crate::gate::findings::measured::{Measured, Measurements};
-use crate::gate::findings::{self, Versions};
-use crate::gate::seeds::{SeedList, Seeds};
 use crate::report::{findings as text, gate};
+use crate::series::gate::file::Case;
+use crate::series::gate::findings::measured::{Measured, Measurements};
+use crate::series::gate::findings::{self, Versions};
+use crate::series::gate::seeds::{SeedList, Seeds};
 use crate::verdict::Exit;
 
 /// Reproduce known results for real databases, and print the command behind each result

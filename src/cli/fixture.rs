@@ -7,11 +7,11 @@ use clap::{Args, Subcommand};
 
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::fixture::{self, SHRINK_FOR_MAX};
 use crate::plan::Plan;
+use crate::report::fixture::{self, SHRINK_FOR_MAX};
 use crate::report::reading::Shrinking;
-use crate::store::RunDir;
 use crate::verdict::Exit;
+use crate::verdict::run_dir::RunDir;
 
 /// Save a violation as a minimal history with its verdict
 #[derive(Args)]
@@ -65,7 +65,7 @@ pub fn main(args: &FixtureArgs) -> CommandResult {
 fn add(args: &AddArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     #[cfg(can_run)]
-    crate::maelstrom::adopt_names(&run.plan());
+    crate::backend::maelstrom::adopt_names(&run.plan());
     let plan = Plan::load(&run.plan()).map_err(Failure::usage)?;
     let name = args.name.clone().unwrap_or_else(|| {
         let what = plan.setting.bug.as_ref().unwrap_or(&plan.setting.workload);

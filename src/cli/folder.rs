@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 
 use super::input::open;
-use crate::analysis::{Analysis, AnalysisError, Request, analyse};
 use crate::report::folder::{self, Row};
 use crate::verdict::Exit;
+use crate::verdict::analysis::{Analysis, AnalysisError, Request, analyse};
 
 /// Checks the histories in parallel. Prints a line for each history, and then a summary table.
 pub fn judge_all(histories: &[PathBuf], mut request: Request) -> Exit {

@@ -10,9 +10,9 @@ use clap::{Args, Subcommand};
 
 use super::matrix::{self, Formatters, MatrixOptions};
 use super::{CommandResult, Failure};
-use crate::gate::file::{self, Gate};
-use crate::gate::journal::Folder;
 use crate::report::gate as text;
+use crate::series::gate::file::{self, Gate};
+use crate::series::gate::journal::Folder;
 
 /// Run a test matrix and fail on any unexpected result
 ///

@@ -7,8 +7,8 @@ use clap::Args;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
 use crate::report::index::{self, Place};
-use crate::store::listing;
 use crate::verdict::Exit;
+use crate::verdict::run_dir::listing;
 
 /// Write a static HTML index of all saved runs, with links to their report pages
 #[derive(Args)]

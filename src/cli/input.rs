@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use faultbench_checkers::formats::cobra;
 
-use crate::analysis::AnalysisError;
-use crate::analysis::room::Guarded;
 use crate::report::reading::Reading;
-use crate::store::RunDir;
+use crate::verdict::analysis::AnalysisError;
+use crate::verdict::analysis::room::Guarded;
+use crate::verdict::run_dir::RunDir;
 
 type Input = Box<dyn BufRead>;
 

@@ -9,14 +9,14 @@ use faultbench_workloads::WORKLOADS;
 use serde::Serialize;
 
 use super::CommandResult;
+use crate::common::shell::command;
 use crate::faults::choice::CHOICES;
 use crate::faults::{FAMILIES, Family};
-use crate::gate::selftest;
-use crate::glossary;
-use crate::shell::command;
+use crate::series::gate::selftest;
 use crate::targets::description::Choices;
 use crate::targets::{self, TARGETS, TargetKind};
 use crate::verdict::Exit;
+use crate::verdict::glossary;
 
 /// List targets, workloads, nemeses, bugs, promises, checkers, consistency models, anomalies and
 /// history formats

@@ -13,13 +13,15 @@ use super::run::{OutputOptions, Series, print_results};
 use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure, typed};
-use crate::analysis::Limits;
-use crate::link::conditions::Conditions;
-use crate::maelstrom::options::{Options, Output};
+use crate::backend::maelstrom;
+use crate::backend::maelstrom::options::{Options, Output};
+use crate::common::{duration, log};
+use crate::faults::link::conditions::Conditions;
 use crate::plan::schedule::FaultTiming;
 use crate::plan::{PLAN_VERSION, Plan, Setting, Timing};
+use crate::topology::node;
 use crate::verdict::Exit;
-use crate::{duration, log, maelstrom, node};
+use crate::verdict::analysis::Limits;
 
 /// Test a node written for Maelstrom, such as a solution to Gossip Glomers
 ///

@@ -9,16 +9,16 @@ use clap::Args;
 use super::options::PlanSource;
 use super::run::{OutputOptions, check_installed};
 use super::{CommandResult, Failure, fabric};
-use crate::execute::{Options, execute};
-use crate::gate::conduct::{self, GateRun, Ran};
-use crate::gate::file::Case;
-use crate::gate::journal::{Folder, Reader};
-use crate::gate::record::Record;
-use crate::gate::shard::Shard;
-use crate::gate::summary::Summary;
-use crate::gate::{junit, markdown};
+use crate::backend::execute::{Options, execute};
 use crate::plan::Plan;
 use crate::report::progress;
+use crate::series::gate::conduct::{self, GateRun, Ran};
+use crate::series::gate::file::Case;
+use crate::series::gate::journal::{Folder, Reader};
+use crate::series::gate::record::Record;
+use crate::series::gate::shard::Shard;
+use crate::series::gate::summary::Summary;
+use crate::series::gate::{junit, markdown};
 use crate::verdict::Exit;
 
 /// Options for running and reporting a matrix.
@@ -43,7 +43,7 @@ pub struct MatrixOptions {
     /// Start no new runs after this time. If the runs finish early, the remaining time goes first
     /// to shrinking any new, unexpected violations. After that, cases with an open-ended seed range
     /// run more seeds
-    #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
     pub time_limit: Option<Duration>,
 
     /// Also keep the runs that went as expected

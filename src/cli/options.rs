@@ -15,15 +15,15 @@ use faultbench_workloads::workload_named;
 use super::Failure;
 use super::fabric::{self, FabricArg};
 use super::typed;
+use crate::common::names::{self, same};
+use crate::common::seed::Seed;
+use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
-use crate::link::conditions::Conditions;
-use crate::names::{self, same};
 use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::swarm;
 use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, UNSUPPORTED};
 use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing};
-use crate::seed::Seed;
 use crate::targets::{self, description::Description};
 use asked::GivenArgs;
 use timing::TimingOptions;
@@ -188,12 +188,12 @@ pub struct TargetOptions {
 
     /// How long a client waits for a response before it records the outcome as unknown
     #[arg(long, default_value = "1s", value_name = "TIME",
-          value_parser = crate::duration::parse)]
+          value_parser = crate::common::duration::parse)]
     op_timeout: Duration,
 
     /// Time limit for the cluster to start serving requests. Applies at startup and again after the
     /// faults are healed [default: set by the target, or 20s]
-    #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
     recovery_deadline: Option<Duration>,
 }
 

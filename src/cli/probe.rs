@@ -7,11 +7,11 @@ use clap::Args;
 use super::options::{TargetOptions, fresh_seed};
 use super::run::{OutputOptions, check_installed};
 use super::{CommandResult, Failure};
-use crate::cluster::hosts::Hosts;
-use crate::execute::execute;
+use crate::backend::cluster::hosts::Hosts;
+use crate::backend::execute::execute;
 use crate::plan::Plan;
-use crate::probe;
 use crate::report;
+use crate::series::probe;
 use crate::targets;
 use crate::verdict::Exit;
 

@@ -9,7 +9,7 @@ use super::options::VirtualOptions;
 use super::run::{OutputOptions, Series};
 use super::{CommandResult, Failure, sim};
 use crate::plan::Plan;
-use crate::store::RunDir;
+use crate::verdict::run_dir::RunDir;
 
 /// Repeat an earlier run with the same schedule of operations and faults
 ///
@@ -41,7 +41,7 @@ pub struct ReplayArgs {
 pub fn main(args: ReplayArgs) -> CommandResult {
     let started = Instant::now();
     let path = if args.run.is_dir() { RunDir::open(&args.run).plan() } else { args.run };
-    let is_maelstrom = crate::maelstrom::adopt_names(&path);
+    let is_maelstrom = crate::backend::maelstrom::adopt_names(&path);
     let mut plan = Plan::load(&path).map_err(Failure::usage)?;
     if is_maelstrom {
         if args.virtual_time.are_given() {

@@ -11,17 +11,17 @@ use super::options::{PlanSource, fresh_seed};
 use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::analysis::Limits;
-use crate::execute::{Options, ProgressOf, execute, virtual_time};
-use crate::gate::seeds::SeedList;
+use crate::backend::execute::{Options, ProgressOf, execute, virtual_time};
+use crate::common::log;
 use crate::host::fabric::FabricChoice;
-use crate::log;
 use crate::plan::Plan;
 use crate::report::layout::fitted;
 use crate::report::{progress, text};
-use crate::results::Results;
+use crate::series::gate::seeds::SeedList;
 use crate::targets;
 use crate::verdict::Exit;
+use crate::verdict::analysis::Limits;
+use crate::verdict::results::Results;
 
 /// Start a cluster, run a workload while injecting faults, and check the history
 ///
@@ -69,7 +69,7 @@ pub struct Series {
 
     /// Stop at the first safety violation, then spend up to TIME (3m if omitted) minimizing that
     /// run's plan, as `faultbench shrink` does
-    #[arg(long, value_name = "TIME", value_parser = crate::duration::parse,
+    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse,
           num_args = 0..=1, require_equals = true, default_missing_value = "3m")]
     shrink: Option<Duration>,
 }
@@ -82,7 +82,7 @@ pub struct OutputOptions {
 
     /// Time limit for checking the history; if it is exceeded, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
-          value_parser = crate::duration::parse)]
+          value_parser = crate::common::duration::parse)]
     pub budget: Duration,
 
     /// Keep the nodes' data even if the run passes

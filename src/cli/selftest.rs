@@ -6,10 +6,10 @@ use faultbench_stores::STORES;
 
 use super::matrix::{Formatters, MatrixOptions};
 use super::{CommandResult, Failure};
-use crate::gate::file::Case;
-use crate::gate::seeds::SeedList;
-use crate::gate::selftest;
 use crate::report::selftest as text;
+use crate::series::gate::file::Case;
+use crate::series::gate::seeds::SeedList;
+use crate::series::gate::selftest;
 
 /// Verify that faultbench catches known bugs on this machine
 ///

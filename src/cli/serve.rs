@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::serve::serve;
+use crate::report::serve::serve;
 use crate::verdict::Exit;
 
 /// Browse, search and compare runs in a web browser, including runs in progress

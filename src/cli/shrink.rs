@@ -9,17 +9,17 @@ use clap::Args;
 use super::fabric::{FabricArg, enter_sandbox};
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::log;
-use crate::maelstrom;
+use crate::backend::maelstrom;
+use crate::common::log;
 use crate::plan::Plan;
 use crate::report::html;
 use crate::report::layout::fitted;
-use crate::shrink::of_run::{self, ShrinkError, Shrunk};
-use crate::shrink::progress::Searching;
-use crate::shrink::report;
-use crate::shrink::reruns::Settings;
-use crate::store::RunDir;
+use crate::report::shrinking::Searching;
+use crate::report::shrunk;
+use crate::series::shrink::of_run::{self, ShrinkError, Shrunk};
+use crate::series::shrink::reruns::Settings;
 use crate::verdict::Exit;
+use crate::verdict::run_dir::RunDir;
 
 /// Several runs can share a core, because a run with a small plan is mostly idle.
 const RUNS_PER_CORE: usize = 2;
@@ -52,7 +52,7 @@ pub struct ShrinkArgs {
 
     /// Time limit for the search
     #[arg(long, default_value = "3m", value_name = "TIME",
-          value_parser = crate::duration::parse)]
+          value_parser = crate::common::duration::parse)]
     within: Duration,
 
     #[command(flatten)]
@@ -99,7 +99,7 @@ impl ShrinkOptions {
     /// have entered the sandbox.
     pub fn shrink(&self, run: &Path, within: Duration) -> CommandResult {
         let shrunk = self.find(run, within)?;
-        super::print_either(&shrunk, self.json, |shrunk| fitted(&report::text(shrunk)));
+        super::print_either(&shrunk, self.json, |shrunk| fitted(&shrunk::text(shrunk)));
         if shrunk.plan.setting.target == maelstrom::TARGET {
             let messages = maelstrom::show_smallest(&shrunk.plan, Path::new(&shrunk.run));
             let messages = messages.map_err(Failure::harness)?;
@@ -143,7 +143,7 @@ impl ShrinkOptions {
             message: error.to_string(),
         })?;
         let page = run.page();
-        if let Err(error) = html::add_smallest(&page, &report::section(&shrunk)) {
+        if let Err(error) = html::add_smallest(&page, &shrunk::section(&shrunk)) {
             let page = page.display();
             tracing::warn!("cannot update {page} with the smallest plan: {error}");
         }

@@ -11,13 +11,13 @@ use super::run::{OutputOptions, Series, print_results};
 use super::shrink::ShrinkOptions;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::analysis::Limits;
-use crate::gate::seeds::SeedList;
+use crate::backend::simulation::judged::Judged;
+use crate::backend::simulation::{self, pool};
 use crate::plan::Plan;
 use crate::report::progress;
-use crate::simulation::judged::Judged;
-use crate::simulation::{self, pool};
+use crate::series::gate::seeds::SeedList;
 use crate::verdict::Exit;
+use crate::verdict::analysis::Limits;
 
 /// A series saves at most this many failing runs. Unsaved runs can be reproduced from their seeds.
 const KEPT_MAX: usize = 10;
@@ -62,7 +62,7 @@ pub struct SimArgs {
 
     /// Time limit for checking each history; if it is exceeded, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
-          value_parser = crate::duration::parse)]
+          value_parser = crate::common::duration::parse)]
     budget: Duration,
 
     /// Print the results of each run as a line of JSON
@@ -190,8 +190,8 @@ mod tests {
 
     use super::*;
     use crate::cli::matrix;
-    use crate::gate::file::Case;
-    use crate::gate::selftest;
+    use crate::series::gate::file::Case;
+    use crate::series::gate::selftest;
 
     /// Every bug must be caught within this many seeds.
     const SEEDS_MAX: u64 = 20;

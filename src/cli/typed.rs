@@ -6,8 +6,8 @@ use clap::builder::{PossibleValue, TypedValueParser};
 use clap::{Arg, Command};
 use faultbench_checkers::consistency::{MODELS, Model, ModelKind};
 
-use crate::analysis::model_program;
-use crate::names;
+use crate::common::names;
+use crate::verdict::analysis::model_program;
 
 /// Rewrites option values to their canonical spelling. Unrecognized values are left unchanged.
 pub fn tidied(command: &Command, args: Vec<OsString>) -> Vec<OsString> {

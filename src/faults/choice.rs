@@ -6,9 +6,10 @@ use rand_chacha::ChaCha8Rng;
 
 use super::Scope;
 use super::in_place::InPlace;
-use super::whom::NodeSelector;
-use crate::names::same;
-use crate::node::NodeId;
+use super::selector::NodeSelector;
+use crate::common::names::same;
+pub use crate::compat::choice::*;
+use crate::topology::node::NodeId;
 
 /// A named choice of nodes or links, such as `minority`.
 #[derive(Debug)]
@@ -186,6 +187,3 @@ fn sorted(mut nodes: Vec<NodeId>) -> Vec<NodeId> {
     nodes.sort();
     nodes
 }
-
-#[deprecated = "renamed to `NodeChoice`"]
-pub type Choice = NodeChoice;

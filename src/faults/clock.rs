@@ -12,14 +12,14 @@ use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::task::FaultTask;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength};
-use crate::duration;
-use crate::names::counted;
-use crate::node::NodeId;
-use crate::skew::{RATE_MAX, Skew};
+use crate::common::duration;
+use crate::common::names::counted;
+use crate::faults::skew::{RATE_MAX, Skew};
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "clock",

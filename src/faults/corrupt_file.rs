@@ -12,8 +12,8 @@ use rand_chacha::ChaCha8Rng;
 
 use super::evidence::{Evidence, Injected, Injection};
 use super::kill::Down;
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Outage, Scope, Strength};
 
 pub const FAMILY: Family = Family {

@@ -11,12 +11,12 @@ use rand::Rng;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask};
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength, blocking};
-use crate::link::units::Share;
-use crate::node::NodeId;
+use crate::faults::link::units::Share;
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "cpu",

@@ -8,13 +8,13 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::evidence::{Evidence, Injection};
+use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{FaultStep, Testbed};
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Scope, Strength};
-use crate::names::{self, Name};
-use crate::node::NodeId;
-use crate::shell::excerpt;
+use crate::common::names::{self, Name};
+use crate::common::shell::excerpt;
+use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 

@@ -10,14 +10,14 @@ use std::time::Duration;
 use rand::Rng;
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Scope, Strength};
-use crate::duration;
-use crate::link::units::Share;
-use crate::names::counted;
-use crate::node::NodeId;
-use crate::trouble::DiskFault;
+use crate::common::duration;
+use crate::common::names::counted;
+use crate::faults::disk_fault::DiskFault;
+use crate::faults::link::units::Share;
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "disk",

@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 /// An active fault, or the reason why the fault could not be injected.
 pub type Injection = Result<Box<dyn Injected>, String>;

@@ -1,10 +1,10 @@
 //! Tracks the faults that are active at a point in a plan, so that the planner schedules only
 //! faults that can be injected.
 
-use super::whom::NodeSelector;
+use super::selector::NodeSelector;
 use super::{Fault, Outage};
-use crate::link::{Link, largest_side};
-use crate::node::NodeId;
+use crate::faults::link::{Link, largest_side};
+use crate::topology::node::NodeId;
 
 /// Describes the cluster that the faults are planned for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

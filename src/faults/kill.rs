@@ -5,10 +5,10 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected, Injection};
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
-use crate::node::{NodeId, names};
+use crate::topology::node::{NodeId, names};
 
 pub const FAMILY: Family = Family {
     name: "kill",

@@ -8,14 +8,14 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Outage};
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::counters::LinkCounters;
-use crate::link::impositions::Imposed;
-use crate::names::counted;
+use crate::common::names::counted;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LinkCounters;
+use crate::faults::link::impositions::Imposed;
 
 /// Conditions imposed on links.
 #[derive(Debug)]

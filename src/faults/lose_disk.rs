@@ -7,10 +7,10 @@
 use std::sync::Arc;
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::testbed::{Contents, Testbed};
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
-use crate::node::names;
+use crate::topology::node::names;
 
 pub const FAMILY: Family = Family {
     name: "lose-disk",

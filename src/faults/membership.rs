@@ -11,11 +11,11 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::evidence::{Evidence, Injection};
+use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{StartMode, Testbed};
-use super::whom::SelectedNodes;
 use super::{Family, Fault, Mode, Outage, Scope, blocking};
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 pub const REPLACE: Family = Family {
     name: "replace",

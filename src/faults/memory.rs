@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "memory",

@@ -8,8 +8,8 @@ use rand_chacha::ChaCha8Rng;
 
 use super::link_fault::{Effect, LinkFault};
 use super::{Family, Mode, Scope, Strength};
-use crate::link::conditions::Conditions;
-use crate::link::counters::LinkCounters;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LinkCounters;
 
 /// What the families in this module have in common.
 const LINK_FAULT: Family = Family {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::link_fault::{Effect, LinkFault};
 use super::{Family, Mode, Scope, Strength};
-use crate::link::conditions::Conditions;
+use crate::faults::link::conditions::Conditions;
 
 pub const FAMILY: Family = Family {
     name: "partition",

@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::evidence::Injection;
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Outage};
 
 /// The signature of [`Action::inject`].

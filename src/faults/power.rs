@@ -9,8 +9,8 @@ use rand::Rng;
 
 use super::evidence::{Evidence, Injection};
 use super::kill::Down;
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Action, Family, Mode, Outage, Scope, Strength};
 
 pub const FAMILY: Family = Family {

@@ -20,11 +20,11 @@ use super::custom::{self, Commands};
 use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::plain::Plain;
-use super::whom::NodeSelector;
+use super::selector::NodeSelector;
 use super::{Action, FAMILIES, Family, Fault, GROW, Mode, Outage, Scope, Strength};
-use crate::link::Link;
-use crate::names::{self, same};
-use crate::node::NodeId;
+use crate::common::names::{self, same};
+use crate::faults::link::Link;
+use crate::topology::node::NodeId;
 
 /// One `--nemesis` entry: a family with an optional mode, strength and choice of nodes.
 #[derive(Debug, Clone, Serialize)]

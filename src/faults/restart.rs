@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::evidence::Injection;
 use super::kill::Down;
+use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
 
 pub const FAMILY: Family = Family {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 
 use super::evidence::{Evidence, Injection, active};
+use super::selector::SelectedNodes;
 use super::testbed::{StartMode, Testbed};
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope, blocking};
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "rolling-restart",

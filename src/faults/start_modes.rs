@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::evidence::{Evidence, Injection, active};
 use super::rolling_restart::Rolling;
+use super::selector::SelectedNodes;
 use super::testbed::{StartMode, Testbed};
-use super::whom::SelectedNodes;
 use super::{Family, Mode, Outage, Scope};
 
 pub const UPGRADE: Family = Family {

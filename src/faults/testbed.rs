@@ -10,14 +10,15 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::counters::LinkCounters;
-use crate::link::impositions::Imposed;
-use crate::names::counted;
-use crate::node::NodeId;
-use crate::skew::Skew;
-use crate::trouble::DiskFault;
+use crate::common::names::counted;
+pub use crate::compat::testbed::*;
+use crate::faults::disk_fault::DiskFault;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LinkCounters;
+use crate::faults::link::impositions::Imposed;
+use crate::faults::skew::Skew;
+use crate::topology::node::NodeId;
 
 /// A real or simulated cluster that faults can be injected into. By default, optional actions fail
 /// with [`Self::unsupported`].
@@ -254,6 +255,3 @@ pub struct Pause {
     pub processes: usize,
     pub threads: usize,
 }
-
-#[deprecated = "renamed to `StartMode`"]
-pub type Manner = StartMode;

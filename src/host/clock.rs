@@ -59,7 +59,7 @@ use watch::Watch;
 
 use super::fabric::Diversion;
 use super::refused::Refused;
-use crate::skew::{RATE_MAX, Skew};
+use crate::faults::skew::{RATE_MAX, Skew};
 use page::{Line, Page};
 
 /// Clocks are clamped to the years 1990 to 2200. Much earlier or later dates break the time

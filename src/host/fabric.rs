@@ -41,12 +41,13 @@ pub use link::{Port, StrayCounters};
 pub use loopback::Diversion;
 pub(in crate::host) use loopback::Diverted;
 
+pub use crate::compat::fabric::*;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LinkCounters;
+use crate::faults::link::impositions::{ActiveConditions, Imposed};
 use crate::host::refused::Refused;
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::counters::LinkCounters;
-use crate::link::impositions::{ActiveConditions, Imposed};
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 use capture::Capture;
 use control::Control;
 use forward::Switch;
@@ -384,6 +385,3 @@ fn wire_in_thread<T: Send>(wire: impl FnOnce() -> Result<T, Refused> + Send) -> 
         }
     })
 }
-
-#[deprecated = "renamed to `FabricChoice`"]
-pub type Choice = FabricChoice;

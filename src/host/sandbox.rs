@@ -27,6 +27,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl;
 use nix::unistd::{ForkResult, fork, pipe2};
 
+pub use crate::compat::sandbox::*;
 use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 use signals::Signals;
@@ -157,6 +158,3 @@ pub(crate) fn require_single_thread() -> Result<(), SandboxError> {
         threads => Err(SandboxError::Threads { threads }),
     }
 }
-
-#[deprecated = "renamed to `ProcessTracking`"]
-pub type KeptBy = ProcessTracking;

@@ -7,7 +7,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
-use crate::node::NodeId;
+pub use crate::compat::origin::*;
+use crate::topology::node::NodeId;
 
 /// Facts about the run that a plan was derived from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,9 +53,6 @@ impl Plan {
         self
     }
 }
-
-#[deprecated = "renamed to `AssignedClient`"]
-pub type Maker = AssignedClient;
 
 #[cfg(test)]
 mod tests {

@@ -6,10 +6,11 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
+use crate::common::seed::Seed;
+pub use crate::compat::schedule::*;
 use crate::faults::Fault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
-use crate::seed::Seed;
 
 /// A scheduled fault. Times are in milliseconds from the start of the load phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,14 +175,11 @@ fn spread(mean: Duration, rng: &mut ChaCha8Rng) -> u64 {
     rng.random_range(mean_ms - reach..=mean_ms + reach)
 }
 
-#[deprecated = "renamed to `FaultTiming`"]
-pub type Rhythm = FaultTiming;
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::whom::NodeSelector;
-    use crate::node::NodeId;
+    use crate::faults::selector::NodeSelector;
+    use crate::topology::node::NodeId;
 
     const RHYTHM: FaultTiming = FaultTiming {
         fault: Duration::from_secs(3),

@@ -8,12 +8,12 @@ use super::index::encoded;
 use super::layout::{field, fitted};
 use super::markup::{escape, fill};
 use super::text::word;
-use crate::gate::campaign::{Campaign, Combination};
-use crate::gate::record::Record;
-use crate::gate::summary::RunOutcome;
-use crate::store::SMALLEST;
+use crate::series::campaign::{Campaign, Combination};
+use crate::series::gate::record::Record;
+use crate::series::gate::summary::RunOutcome;
 use crate::targets::version::number;
 use crate::verdict::Exit;
+use crate::verdict::run_dir::SMALLEST;
 
 pub fn ended(run: &Record) -> String {
     format!(

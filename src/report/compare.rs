@@ -8,7 +8,7 @@ use faultbench_checkers::statistics::FunctionStatistics;
 
 use super::layout::{counted, field};
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use crate::compare::{Row, Situation};
+use crate::series::compare::{Row, Situation};
 
 /// Width of one function's availability and latency columns.
 const FUNCTION_WIDTH: usize = 34;

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use super::style::{BAD, DIM};
-use crate::explanation::Explanation;
-use crate::explanation::operations::Operation;
+use crate::verdict::explanation::Explanation;
+use crate::verdict::explanation::operations::Operation;
 
 /// Marks an operation with a wrong answer.
 pub const WRONG: &str = "✗";

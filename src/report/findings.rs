@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use super::gate;
-use crate::gate::file::Case;
-use crate::gate::findings::measured::{Measured, Measurements};
-use crate::gate::markdown::cell;
-use crate::gate::summary::Summary;
-use crate::shell::command;
+use crate::common::shell::command;
+use crate::series::gate::file::Case;
+use crate::series::gate::findings::measured::{Measured, Measurements};
+use crate::series::gate::markdown::cell;
+use crate::series::gate::summary::Summary;
 use crate::targets::version::number;
 
 const INTRO: &str = "\
@@ -88,12 +88,12 @@ pub fn summary(summary: &Summary) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::gate::findings::{self, Versions};
-    use crate::gate::record::tests::record;
-    use crate::gate::record::{Elements, Record};
-    use crate::gate::records::Records;
-    use crate::gate::seeds::Seeds;
-    use crate::gate::summary::CaseOutcome;
+    use crate::series::gate::findings::{self, Versions};
+    use crate::series::gate::record::tests::record;
+    use crate::series::gate::record::{Elements, Record};
+    use crate::series::gate::records::Records;
+    use crate::series::gate::seeds::Seeds;
+    use crate::series::gate::summary::CaseOutcome;
     use crate::verdict::Exit;
 
     /// The outcome of a case with one run per entry of `exits`.

@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
-use super::sentence;
 use super::style::DIM;
 use super::text::word;
-use crate::analysis::{Analysis, AnalysisError};
 use crate::verdict::Exit;
+use crate::verdict::analysis::{Analysis, AnalysisError};
+use crate::verdict::sentence;
 
 pub struct Row {
     pub source: String,

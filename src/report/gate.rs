@@ -5,10 +5,10 @@ use std::fmt::Write;
 use super::layout::field;
 use super::style::{BAD, DIM, GOOD};
 use super::text::word;
-use crate::gate::class::classes;
-use crate::gate::conduct::GateEvent;
-use crate::gate::service::Service;
-use crate::gate::summary::{CaseOutcome, Summary};
+use crate::series::gate::class::classes;
+use crate::series::gate::conduct::GateEvent;
+use crate::series::gate::service::Service;
+use crate::series::gate::summary::{CaseOutcome, Summary};
 use crate::verdict::Exit;
 
 pub fn ended(ended: &GateEvent<'_>) -> Option<String> {

@@ -29,11 +29,12 @@ use self::collect::Collector;
 use self::failures::STORY_CHARS_MAX;
 use self::picture::Picture;
 use self::window::Window;
-use crate::explanation::Explanation;
+pub use crate::compat::html::*;
 use crate::plan::Setting;
 use crate::report::markup::{escape, fill};
-use crate::report::sentence;
-use crate::results::Results;
+use crate::verdict::explanation::Explanation;
+use crate::verdict::results::Results;
+use crate::verdict::sentence;
 use crate::verdict::{Exit, Verdict};
 
 /// The size limit keeps a page quick to open and small enough to email.
@@ -242,9 +243,6 @@ fn left_out(picture: &Picture, window: &Window) -> Vec<String> {
         picture.calls
     )]
 }
-
-#[deprecated = "renamed to `PageContent`"]
-pub type Story<'a> = PageContent<'a>;
 
 #[cfg(test)]
 mod tests;

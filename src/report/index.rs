@@ -6,9 +6,9 @@ use std::fmt::Write;
 
 use super::html::{STYLE, class, texts::clipped};
 use super::markup::{escape, fill, inert};
-use crate::names::counted;
-use crate::store::listing::{Entry, State};
+use crate::common::names::counted;
 use crate::verdict::Exit;
+use crate::verdict::run_dir::listing::{Entry, State};
 
 /// Only the newest runs are listed.
 const RUNS_MAX: usize = 5000;

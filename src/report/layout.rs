@@ -6,7 +6,7 @@ use std::io;
 use terminal_size::{Width, terminal_size_of};
 
 use super::style::DIM;
-pub use crate::names::counted;
+pub use crate::common::names::counted;
 
 /// Aligns continuation lines with a field's text.
 const INDENT: usize = 16;

@@ -1,6 +1,6 @@
 //! Describes the traffic, latency and duration of a run with Maelstrom nodes.
 
-use crate::results::Messages;
+use crate::verdict::results::Messages;
 
 /// Labelled lines for the terminal and the page.
 pub fn lines(messages: &Messages) -> Vec<(&'static str, String)> {

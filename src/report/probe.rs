@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::layout::field;
 use super::style::{DIM, DOUBT};
 use super::text::{problems, word};
-use crate::probe::Probed;
+use crate::series::probe::Probed;
 use crate::verdict::{Exit, Verdict};
 
 /// Longer answers are truncated, except with `--json`.

@@ -5,10 +5,10 @@ use std::fmt::Write;
 use super::gate::surprises;
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::text::word;
-use crate::gate::conduct::GateEvent;
-use crate::gate::expect::VALID;
-use crate::gate::summary::{CaseOutcome, Summary};
-use crate::names::counted;
+use crate::common::names::counted;
+use crate::series::gate::conduct::GateEvent;
+use crate::series::gate::expect::VALID;
+use crate::series::gate::summary::{CaseOutcome, Summary};
 use crate::verdict::Exit;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,7 @@ pub fn summary(summary: &Summary) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::gate::summary::tests;
+    use crate::series::gate::summary::tests;
 
     #[test]
     fn reports_missed_bugs_and_false_alarms() {

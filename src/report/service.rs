@@ -6,8 +6,8 @@ use faultbench_checkers::statistics::Statistics;
 
 use super::outage;
 use super::style::DIM;
-use crate::results::Results;
 use crate::runner::faults::FaultRecord;
+use crate::verdict::results::Results;
 
 /// The maximum number of faults to list unless `-v` is given. Faults during the finding's wrong
 /// answer come first, then faults with no observed effect, then faults with the longest outages.

@@ -9,14 +9,16 @@ use faultbench_checkers::statistics::Statistics;
 
 use super::layout::{counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::{explanation, sentence, service};
-use crate::analysis::Analysis;
-use crate::explanation::Explanation;
-use crate::glossary;
+use super::{explanation, service};
+use crate::common::shell::{command, quote};
+pub use crate::compat::text::*;
 use crate::plan::Setting;
-use crate::results::Results;
-use crate::shell::{command, quote};
-use crate::store::RunDir;
+use crate::verdict::analysis::Analysis;
+use crate::verdict::explanation::Explanation;
+use crate::verdict::glossary;
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+use crate::verdict::sentence;
 use crate::verdict::{Exit, Verdict};
 
 /// The number of findings to show in verbose mode. The rest appear only in the JSON output.

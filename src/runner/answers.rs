@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 /// For each node, the latest invocation time of any successful call.
 pub struct Answers(Vec<AtomicI64>);

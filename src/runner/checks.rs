@@ -12,8 +12,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
-use crate::node::NodeId;
-use crate::shell::Output;
+use crate::common::shell::Output;
+use crate::topology::node::NodeId;
 pub use rules::{CheckNodes, CheckRules};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);

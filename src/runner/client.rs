@@ -6,8 +6,8 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Outcome};
 
 use super::checks::CheckRules;
-use crate::node::NodeId;
-use crate::shell::Output;
+use crate::common::shell::Output;
+use crate::topology::node::NodeId;
 
 /// A connection to one node, or a session that moves between nodes. A client connects on first use
 /// and reconnects after an error.

@@ -12,18 +12,18 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::RunContext;
+use crate::common::names::Name;
 use crate::faults::evidence::{Evidence, Injected};
+use crate::faults::selector::{SelectedNodes, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
-use crate::faults::whom::{SelectedNodes, minority_side};
-use crate::names::Name;
-use crate::node::{NodeId, names};
 use crate::plan::schedule::PlannedFault;
+use crate::topology::node::{NodeId, names};
 
 /// One fault as it happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FaultRecord {
     pub id: u32,
-    #[serde(deserialize_with = "crate::names::deserialize")]
+    #[serde(deserialize_with = "crate::common::names::deserialize")]
     pub family: Name,
     /// The request that produced this fault, such as `kill` or `kill:leader`.
     pub kind: String,

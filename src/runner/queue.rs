@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::time::Instant;
 
-use crate::node::NodeId;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
+use crate::topology::node::NodeId;
 
 /// The planned calls, split into sub-queues called lanes, each in plan order. Each client named in
 /// the plan has its own lane. Unassigned calls go in one lane that several workers share.

@@ -18,7 +18,7 @@ use faultbench_workloads::{Call, Failure, Outcome};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::time::Instant;
 
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 /// How long a recorded line may wait in the controller's memory.
 const FLUSH_EVERY: Duration = Duration::from_millis(5);

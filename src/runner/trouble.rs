@@ -11,8 +11,8 @@ use tokio::sync::SetOnce;
 use tokio::time::Instant;
 
 use super::client::System;
-use crate::names::{self, Name};
-use crate::node::NodeId;
+use crate::common::names::{self, Name};
+use crate::topology::node::NodeId;
 
 #[derive(Default)]
 pub struct ClientTrouble {

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::RunContext;
 use crate::faults::testbed::Testbed;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 const CLOCKS_EVERY: Duration = Duration::from_millis(100);
 /// The smallest change in a clock's offset that gets recorded.

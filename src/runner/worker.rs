@@ -16,7 +16,7 @@ use super::RunContext;
 use super::client::{Client, Silence};
 use super::queue::OpQueue;
 use super::recorder::Caller;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 use stuck_client::Failing;
 
 /// A logical process on one node.

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Target;
 use super::description::LoginSettings;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 #[cfg(not(feature = "databases"))]
 pub use no_tls::Tls;
 #[cfg(feature = "databases")]

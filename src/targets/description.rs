@@ -26,9 +26,10 @@ use faultbench_workloads::{WORKLOADS, workload_named};
 use serde::Deserialize;
 
 use super::template::Template;
+use crate::common::names;
+use crate::common::typed;
+pub use crate::compat::description::*;
 use crate::faults::testbed::Moment;
-use crate::names;
-use crate::typed;
 pub use client::{ClientKind, ClientPlacement, Database};
 pub use custom::{CustomCheck, CustomFault};
 pub use lists::NodeList;
@@ -81,11 +82,11 @@ pub struct Description {
     #[serde(default)]
     pub clients: ClientPlacement,
     /// The default time limit for a node to resume serving requests.
-    #[serde(default, deserialize_with = "crate::duration::deserialize")]
+    #[serde(default, deserialize_with = "crate::common::duration::deserialize")]
     pub recovery_deadline: Option<Duration>,
     /// How long the cluster may take to detect a failed node and continue without it. By default,
     /// faults last longer than this.
-    #[serde(default, deserialize_with = "crate::duration::deserialize")]
+    #[serde(default, deserialize_with = "crate::common::duration::deserialize")]
     pub notices: Option<Duration>,
     /// Assumptions about how the store orders writes, named as in `faultbench check --assume`.
     #[serde(default, deserialize_with = "typed::list")]
@@ -447,9 +448,6 @@ impl Description {
         on_nodes.chain(client)
     }
 }
-
-#[deprecated = "renamed to `ClientPlacement`"]
-pub type Seating = ClientPlacement;
 
 #[cfg(test)]
 mod tests;

@@ -14,12 +14,12 @@ use std::time::Duration;
 use faultbench_stores::protocol::{self, ClientError, Op, Reply, Token};
 use faultbench_stores::store::Config;
 
+use super::location::{ClientLocation, connected};
 use super::place::Place;
-use super::seat::{ClientLocation, connected};
 use super::{Driver, NodeStatus, Options, described};
-use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::topology::node::NodeId;
 use session::{Session, Way};
 
 /// Must match the target files.

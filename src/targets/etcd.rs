@@ -16,12 +16,12 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Outcome};
 use serde_json::{Value as Json, json};
 
-use super::seat::ClientLocation;
+use super::location::ClientLocation;
 use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
-use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::topology::node::NodeId;
 use gateway::{Gateway, GatewayError};
 use kv::Kv;
 use leadership::Leadership;

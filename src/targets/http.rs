@@ -15,7 +15,7 @@ use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 
 use super::access::Login;
-use super::seat::{ClientLocation, connected};
+use super::location::{ClientLocation, connected};
 
 /// A connect timeout is a definite failure, because no request was sent.
 pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);

@@ -11,12 +11,12 @@ use serde_json::Value as Json;
 use super::description::http::{HttpApi, HttpOp};
 use super::http::{Answer, Http, HttpError};
 use super::json;
+use super::location::ClientLocation;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
-use super::seat::ClientLocation;
 use super::template::Template;
-use crate::node::NodeId;
+use crate::common::shell::excerpt;
 use crate::runner::client::Client;
-use crate::shell::excerpt;
+use crate::topology::node::NodeId;
 
 pub struct HttpClient {
     http: Http,

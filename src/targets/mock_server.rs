@@ -9,8 +9,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::NodeCommand;
-use super::seat::{ClientLocation, Network, Pipes};
-use crate::node::NodeId;
+use super::location::{ClientLocation, Network, Pipes};
+use crate::topology::node::NodeId;
 
 /// Computes the response to a request.
 pub type Answer = Box<dyn Fn(&str) -> Vec<u8> + Send>;

@@ -12,8 +12,8 @@ use futures_util::future::BoxFuture;
 use serde_json::{Value as Json, json};
 
 use super::drained::{Drained, in_time};
+use super::location::ClientLocation;
 use super::outcomes::{in_doubt, unavailable, unsupported};
-use super::seat::ClientLocation;
 use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::Options;
 use super::description::Description;
 use super::template::Template;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 /// The context in which a node's placeholders are expanded.
 #[derive(Clone, Copy)]

@@ -10,8 +10,8 @@ use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 
 use super::drained::{Drained, in_time};
+use super::location::ClientLocation;
 use super::outcomes::{in_doubt, unavailable, unsupported};
-use super::seat::ClientLocation;
 use super::{Driver, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;

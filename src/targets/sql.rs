@@ -16,8 +16,8 @@ mod tables;
 use futures_util::future::BoxFuture;
 
 use super::description::{ClientKind, Database};
-use super::seat::ClientLocation;
-use crate::node::NodeId;
+use super::location::ClientLocation;
+use crate::topology::node::NodeId;
 use error::SqlError;
 
 /// The dialect and settings of an SQL client. `None` for other clients, or if SQL support is not

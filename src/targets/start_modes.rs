@@ -10,8 +10,8 @@ use super::place::Place;
 use super::{NodeCommand, Target};
 use crate::faults::testbed::StartMode;
 use crate::faults::{CONFIG_DRIFT, GROW, REPLACE, SHRINK, UPGRADE};
-use crate::node::NodeId;
 use crate::plan::Setting;
+use crate::topology::node::NodeId;
 
 /// Fails if a requested fault needs a start mode that is not configured.
 pub fn check(description: &Description, setting: &Setting) -> Result<(), String> {

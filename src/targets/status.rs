@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use crate::node::{NodeId, names};
+use crate::topology::node::{NodeId, names};
 
 /// A node's view of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

@@ -14,11 +14,11 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
+use super::location::{ClientLocation, Pipes};
 use super::outcomes::{declined, unavailable};
-use super::seat::{ClientLocation, Pipes};
 use super::{NodeCommand, json};
-use crate::node::NodeId;
 use crate::runner::client::{Client, Silence};
+use crate::topology::node::NodeId;
 
 pub struct Program {
     location: ClientLocation,

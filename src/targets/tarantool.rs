@@ -10,12 +10,12 @@ use faultbench_workloads::{Call, Outcome, Step, ints};
 use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 
+use super::location::ClientLocation;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
-use super::seat::ClientLocation;
 use super::{Driver, Options};
-use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::topology::node::NodeId;
 use wire::{Problem, Wire};
 
 /// Helper functions prepended to every script.

@@ -9,7 +9,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::Target;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 const VERSION_CHARS_MAX: usize = 200;
 /// Long enough to start a JVM or an Erlang VM. A limit is needed because a program that ignores the

@@ -9,8 +9,8 @@ mod wire;
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 
+use super::location::ClientLocation;
 use super::outcomes::unavailable;
-use super::seat::ClientLocation;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use faultbench_checkers::statistics::Statistics;
 
-use crate::names::counted;
-use crate::node::NodeId;
+use crate::common::names::counted;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
+use crate::topology::node::NodeId;
 
 /// The share of scheduled calls that clients must make while no fault is active. Stalls on a busy
 /// machine cost under 10% of calls, so a larger loss means that clients are too few or too slow.

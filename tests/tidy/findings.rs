@@ -25,7 +25,7 @@ fn findings_page_matches_its_data() {
     assert_eq!(
         count,
         measurements.0.len(),
-        "docs/results/findings.json has cases that are not in src/gate/findings.toml"
+        "docs/results/findings.json has cases that are not in src/series/gate/findings.toml"
     );
     let is_measured = |name: &String| measurements.0.iter().any(|measured| measured.case == *name);
     let names = cases.into_iter().map(|case| case.name);

@@ -16,9 +16,8 @@ const LAYERS: [(&str, &str); 2] = [
     ),
     (
         "src",
-        "version terminal names shell duration typed seed node skew glossary log link trouble \
-         faults plan runner verdict host targets store cluster analysis explanation results compare \
-         probe gate report outcome simulation maelstrom execute shrink fixture serve in_tests cli main",
+        "common topology faults plan runner targets verdict host backend series report in_tests cli \
+         compat main",
     ),
 ];
 
@@ -115,7 +114,8 @@ impl Modules {
         let absolute = paths.filter_map(|path| self.absolute(&path, module));
         let definers = absolute.map(|path| self.definer(&path));
         definers
-            .filter(|other| !module.starts_with(other))
+            // Old names are only re-exported.
+            .filter(|other| !module.starts_with(other) && other[..] != ["compat"])
             .collect()
     }
 }

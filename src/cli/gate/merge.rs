@@ -8,9 +8,9 @@ use super::WORDS;
 use crate::cli::matrix::{self, Files};
 use crate::cli::store_dir::StoreDir;
 use crate::cli::{CommandResult, Failure};
-use crate::gate::journal::Reader;
-use crate::gate::merge::{Part, merge};
-use crate::gate::summary::Summary;
+use crate::series::gate::journal::Reader;
+use crate::series::gate::merge::{Part, merge};
+use crate::series::gate::summary::Summary;
 
 /// Combine the results of a gate's shards into one verdict
 ///

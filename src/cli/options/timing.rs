@@ -8,16 +8,16 @@ use clap::Args;
 #[derive(Args, Clone, Copy)]
 pub(super) struct TimingOptions {
     /// Mean duration of a fault [default: 3s, or twice the target's failure detection time]
-    #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
     pub fault_duration: Option<Duration>,
 
     /// Mean time between faults [default: 1500ms, or the target's failure detection time]
-    #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
     fault_gap: Option<Duration>,
 
     /// How long clients send operations [default: 30s, or longer if a slow target needs more time
     /// for one fault of each kind]
-    #[arg(long, value_name = "TIME", value_parser = crate::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
     time_limit: Option<Duration>,
 }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::node::NodeId;
-use crate::seed::Seed;
+use crate::common::seed::Seed;
+use crate::topology::node::NodeId;
 
 fn faults(request: &str, nodes: usize, count: usize) -> Vec<Fault> {
     let request: Request = request.parse().unwrap();

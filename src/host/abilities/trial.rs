@@ -10,13 +10,13 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, fork, pipe2};
 
 use super::{Ability, State};
+use crate::faults::link::conditions::Conditions;
 use crate::host::clock::{Clock, Keeper};
 use crate::host::fabric::{Backend, Fabric, FabricChoice, FabricError};
 use crate::host::process::{ProcessError, Spawn, try_clock};
 use crate::host::refused::Refused;
 use crate::host::sandbox::{self, Options, SandboxError, user};
-use crate::link::conditions::Conditions;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 pub(super) const SANDBOX: &str = "sandbox";
 pub(super) const FABRIC_TUN: &str = "fabric-tun";

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::trouble::DiskFault;
+use crate::faults::disk_fault::DiskFault;
 
 /// A disk's active fault, if any.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@ use std::fs::OpenOptions;
 use serde::{Deserialize, Serialize};
 
 use super::tun;
-use crate::link::conditions::Conditions;
+use crate::faults::link::conditions::Conditions;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

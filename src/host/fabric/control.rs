@@ -6,8 +6,8 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::capture::Capture;
+use crate::faults::link::impositions::ActiveConditions;
 use crate::host::refused::Refused;
-use crate::link::impositions::ActiveConditions;
 
 /// State shared with the forwarding thread. The thread checks `version` before each packet and
 /// takes the locks only if the version has changed.

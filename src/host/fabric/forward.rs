@@ -18,11 +18,11 @@ use super::control::Control;
 use super::lane::{Lane, Sent};
 use super::link::Links;
 use super::wire::Wire;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::count;
+use crate::faults::link::dice::Dice;
 use crate::host::refused::Refused;
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::counters::count;
-use crate::link::dice::Dice;
 
 /// The maximum number of frames to read from one port before moving on to the next port.
 const TURN_FRAMES: usize = 64;

@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use super::packet;
-use crate::link::conditions::Conditions;
-use crate::link::counters::{LiveCounters, count};
-use crate::link::dice::{Dice, Rolls};
-use crate::link::fate::Fate;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::{LiveCounters, count};
+use crate::faults::link::dice::{Dice, Rolls};
+use crate::faults::link::fate::Fate;
 
 /// The queue limit per link: one second at 128 Mbit/s. Further packets are dropped.
 const QUEUE_BYTES_MAX: usize = 16 << 20;

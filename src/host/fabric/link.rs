@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::HUB_OCTET;
 use super::packet::IPV4_HEADER_BYTES;
-use crate::link::counters::LiveCounters;
-use crate::node::NodeId;
+use crate::faults::link::counters::LiveCounters;
+use crate::topology::node::NodeId;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -30,11 +30,11 @@ pub(in crate::host) use diversion::Diverted;
 use super::control::Control;
 use super::link::{Links, Port};
 use super::{DISCARD_PORT, HUB_OCTET};
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LiveCounters;
 use crate::host::refused::Refused;
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::counters::LiveCounters;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 use gate::{GateId, ProxyListener};
 
 /// Candidates for the subnet's second octet. A run reserves its subnet by binding `NET_PORT`.

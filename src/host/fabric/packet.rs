@@ -1,6 +1,6 @@
 //! Modifies IPv4 packets in flight: flips bits and replaces segments with TCP resets.
 
-use crate::link::dice::Roll;
+use crate::faults::link::dice::Roll;
 
 /// The size of a header without options (RFC 791).
 pub(super) const IPV4_HEADER_BYTES: usize = 20;

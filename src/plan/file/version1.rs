@@ -4,11 +4,11 @@
 use serde::Deserialize;
 
 use crate::faults::Fault;
+use crate::faults::link::{Link, between};
 use crate::faults::request::Request;
-use crate::faults::whom::NodeSelector;
-use crate::link::{Link, between};
-use crate::node::NodeId;
+use crate::faults::selector::NodeSelector;
 use crate::plan::schedule::PlannedFault;
+use crate::topology::node::NodeId;
 
 #[derive(Deserialize)]
 pub struct OldFault {

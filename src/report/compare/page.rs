@@ -5,9 +5,9 @@ use svg::Document;
 use svg::node::element::{Circle, Group, Line, Rectangle};
 
 use super::{DECLINED, is_declined, name, table};
-use crate::compare::{Row, Situation};
 use crate::report::diagram::ink;
 use crate::report::markup::{escape, fill};
+use crate::series::compare::{Row, Situation};
 
 /// X coordinates of the availability bars, the latency axis and the right edge, in pixels.
 const BARS: f64 = 190.0;
@@ -153,7 +153,7 @@ fn calls(situation: Situation, function: &FunctionStatistics, y: f64) -> Group {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::Calls;
+    use crate::series::compare::Calls;
 
     #[test]
     fn store_names_are_escaped() {

@@ -2,12 +2,12 @@
 
 use std::fmt::Write;
 
-use crate::names::counted;
+use crate::common::names::counted;
 use crate::plan::Setting;
 use crate::report::markup::escape;
 use crate::report::text;
-use crate::results::Results;
 use crate::targets::version::number;
+use crate::verdict::results::Results;
 
 /// The files in the run directory that the page links to.
 const FILES: [(&str, &str); 4] = [

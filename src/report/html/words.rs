@@ -10,13 +10,13 @@ use faultbench_checkers::statistics::{FunctionStatistics, Scope, Statistics};
 use super::failures::STORY_CHARS_MAX;
 use super::picture::{Fault, Picture};
 use super::texts::clipped;
-use crate::explanation::Explanation;
-use crate::glossary;
 use crate::report::diagram::lattice::Standing;
 use crate::report::explanation::{self, WRONG};
 use crate::report::layout::counted;
 use crate::report::markup::escape;
 use crate::report::outage;
+use crate::verdict::explanation::Explanation;
+use crate::verdict::glossary;
 
 /// The number of findings that are expanded when the page opens.
 const FINDINGS_OPEN: usize = 1;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use faultbench_checkers::check::commands::{CommandCheck, CommandResult};
 use serde::Deserialize;
 
-use crate::node::{NodeId, names};
-use crate::shell::{Output, excerpt};
+use crate::common::shell::{Output, excerpt};
+use crate::topology::node::{NodeId, names};
 
 #[derive(Debug, Clone, Default)]
 pub struct CheckRules {

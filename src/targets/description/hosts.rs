@@ -1,8 +1,8 @@
 //! The rules for target files whose `nodes` are existing hosts.
 
 use super::{Argv, ClientPlacement, Description, ProcessKind};
+use crate::common::names;
 use crate::faults::{FAMILIES, Scope};
-use crate::names;
 use crate::plan::{Plan, Setting};
 use crate::targets::template::Template;
 

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::typed::Whole;
+use crate::common::typed::Whole;
 
 /// How many nodes a cluster has.
 #[derive(Debug, Clone, Deserialize)]

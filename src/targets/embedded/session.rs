@@ -6,9 +6,9 @@ use faultbench_stores::protocol::{ClientError, Op, Reply, Token};
 use faultbench_workloads::{Call, Outcome};
 
 use super::calls::{operation, outcome};
-use crate::node::NodeId;
 use crate::runner::client::Client;
 use crate::targets::outcomes::{unavailable, unsupported};
+use crate::topology::node::NodeId;
 
 /// The transport between a client and the nodes.
 pub trait Way: Send {

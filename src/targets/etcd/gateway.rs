@@ -13,8 +13,8 @@ use serde_json::{Value as Json, json};
 
 use crate::targets::access::Access;
 use crate::targets::http::{Http, HttpError};
+use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{in_doubt, unavailable};
-use crate::targets::seat::ClientLocation;
 
 pub struct Gateway {
     http: Http,

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 use super::Choices;
 use super::gateway::{self, Gateway, GatewayError};
 use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal, until_lost};
+use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{declined, unavailable};
-use crate::targets::seat::ClientLocation;
 
 /// How long a client waits in the lock's queue. Shorter than the operation timeout.
 const QUEUE_FOR: Duration = Duration::from_millis(400);

@@ -12,7 +12,7 @@ use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 
 use crate::targets::access::Stream;
-use crate::targets::seat::{ClientLocation, connected};
+use crate::targets::location::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// The longest line is the server's greeting, which lists all members.

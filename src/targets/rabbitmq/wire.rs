@@ -10,7 +10,7 @@ use bytes::{Buf, BufMut, TryGetError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufStream};
 
 use crate::targets::access::Stream;
-use crate::targets::seat::{ClientLocation, connected};
+use crate::targets::location::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The server splits larger content into several frames.

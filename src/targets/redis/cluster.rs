@@ -12,12 +12,12 @@ use faultbench_workloads::{Call, Outcome};
 use super::commands::{Done, Durability, TAG, perform};
 use super::sentinel::durability;
 use super::wire::Wire;
-use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::unavailable;
-use crate::targets::seat::ClientLocation;
 use crate::targets::{Driver, NodeStatus, Options};
+use crate::topology::node::NodeId;
 
 /// The redirect limit per operation. Reaching it means that nodes disagree on who owns the keys.
 const REDIRECTIONS_MAX: usize = 5;

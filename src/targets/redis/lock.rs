@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use super::commands;
 use super::wire::{Reply, Wire, WireError, Word};
 use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal, until_lost};
+use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{declined, in_doubt, unavailable, unsupported};
-use crate::targets::seat::ClientLocation;
 
 /// Scripts that delete or extend the key only if the caller still owns it.
 const RELEASE: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \

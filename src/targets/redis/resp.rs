@@ -7,10 +7,10 @@ use futures_util::future::BoxFuture;
 
 use super::commands::{Done, Durability, perform};
 use super::wire::Wire;
-use crate::node::NodeId;
 use crate::runner::client::Client;
+use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::unavailable;
-use crate::targets::seat::ClientLocation;
+use crate::topology::node::NodeId;
 
 /// Parses the URL of a `redis` client. The error omits the URL, which may contain a password.
 pub fn server(url: &str) -> Result<SocketAddr, String> {

@@ -14,12 +14,12 @@ use super::SENTINEL_PORT;
 use super::commands::{Done, Durability, perform};
 use super::lock::Locks;
 use super::wire::{Reply, Wire, WireError, Word};
-use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::unavailable;
-use crate::targets::seat::ClientLocation;
 use crate::targets::{Driver, NodeStatus, Options};
+use crate::topology::node::NodeId;
 
 /// The name under which sentinels monitor the primary. The `master-name` option overrides it.
 const WATCHED: &str = "faultbench";

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 
 use crate::targets::access::{Login, Stream};
-use crate::targets::seat::{ClientLocation, connected};
+use crate::targets::location::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// The limit for single-line replies, such as errors and integers.

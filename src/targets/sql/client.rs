@@ -8,11 +8,11 @@ use super::calls::Calls;
 use super::error::SqlError;
 use super::tables::Tables;
 use super::{Connection, Dialect, failover};
-use crate::node::NodeId;
 use crate::runner::client::Client;
 use crate::targets::description::Database;
-use crate::targets::seat::ClientLocation;
+use crate::targets::location::ClientLocation;
 use crate::targets::template::Template;
+use crate::topology::node::NodeId;
 
 pub struct SqlClient {
     location: ClientLocation,

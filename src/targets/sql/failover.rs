@@ -4,7 +4,7 @@ use futures_util::future::select_ok;
 
 use super::error::SqlError;
 use super::{Connection, Dialect};
-use crate::targets::seat::ClientLocation;
+use crate::targets::location::ClientLocation;
 
 /// Connects to the first suitable host that answers. All hosts are tried at once, because waiting
 /// for a paused host would use up the operation's timeout.

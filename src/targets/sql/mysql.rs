@@ -8,9 +8,9 @@ use mysql_async::{ClientIdentity, Conn, Error, Opts, OptsBuilder, Row, SslOpts, 
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect, open_in_time};
-use crate::node::NodeId;
 use crate::targets::access::{Access, Tls};
-use crate::targets::seat::ClientLocation;
+use crate::targets::location::ClientLocation;
+use crate::topology::node::NodeId;
 
 /// The packet limit and the idle timeout. Setting these values stops the library from querying the
 /// server for them on every new connection.

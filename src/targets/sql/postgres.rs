@@ -11,9 +11,9 @@ use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect, open_in_time};
-use crate::node::NodeId;
 use crate::targets::access::Stream;
-use crate::targets::seat::ClientLocation;
+use crate::targets::location::ClientLocation;
+use crate::topology::node::NodeId;
 
 const PORT: u16 = 5432;
 

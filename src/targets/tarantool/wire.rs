@@ -12,7 +12,7 @@ use futures_util::TryFutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::targets::access::Stream;
-use crate::targets::seat::{ClientLocation, connected};
+use crate::targets::location::{ClientLocation, connected};
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 const GREETING_BYTES: usize = 128;

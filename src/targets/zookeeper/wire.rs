@@ -13,8 +13,8 @@ use futures_util::TryFutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::targets::access::Stream;
+use crate::targets::location::{ClientLocation, connected};
 use crate::targets::outcomes::{declined, in_doubt, unavailable};
-use crate::targets::seat::{ClientLocation, connected};
 
 /// Allows time for the servers to agree on the new session.
 const OPEN_WITHIN: Duration = Duration::from_secs(1);

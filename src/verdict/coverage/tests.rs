@@ -5,10 +5,10 @@ use faultbench_checkers::statistics::Collector;
 use faultbench_checkers::{Op, OpType, Process, Value};
 
 use super::*;
-use crate::node::NodeId;
 use crate::plan::Setting;
 use crate::plan::tests::setting;
 use crate::runner::RunFacts;
+use crate::topology::node::NodeId;
 use crate::verdict::tests::fault_between;
 
 const MS: i64 = 1_000_000;

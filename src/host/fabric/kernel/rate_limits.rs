@@ -7,14 +7,14 @@ use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
 
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::impositions::ActiveConditions;
 use crate::host::fabric::lane::rate_queue_bits;
 use crate::host::fabric::link::Links;
 use crate::host::fabric::netlink::{self, Batch, QueueCounters, RATE_MAX};
 use crate::host::fabric::veth;
 use crate::host::refused::Refused;
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::impositions::ActiveConditions;
 
 pub(super) struct RateLimits {
     /// A netlink socket in the router's namespace.

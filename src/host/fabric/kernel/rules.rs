@@ -11,14 +11,14 @@ use nix::errno::Errno;
 use nix::sys::socket::{SockProtocol, setsockopt, sockopt};
 
 use super::rate_limits;
+use crate::faults::link::conditions::{Conditions, Loss};
+use crate::faults::link::counters::LinkCounters;
+use crate::faults::link::impositions::ActiveConditions;
+use crate::faults::link::{Link, one_way};
 use crate::host::fabric::link::{Links, port_address};
 use crate::host::fabric::netlink::{self, Batch, Step};
 use crate::host::refused::Refused;
-use crate::link::conditions::{Conditions, Loss};
-use crate::link::counters::LinkCounters;
-use crate::link::impositions::ActiveConditions;
-use crate::link::{Link, one_way};
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 const TABLE: &str = "faultbench";
 const FORWARD: &str = "forward";

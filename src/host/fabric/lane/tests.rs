@@ -1,9 +1,9 @@
 //! Lane tests with a simulated clock.
 
 use super::*;
-use crate::link::Link;
-use crate::link::counters::LinkCounters;
-use crate::node::NodeId;
+use crate::faults::link::Link;
+use crate::faults::link::counters::LinkCounters;
+use crate::topology::node::NodeId;
 
 struct Bench {
     lane: Lane,

@@ -19,7 +19,7 @@ use super::Network;
 use crate::host::bpf::{end, jump, load};
 use crate::host::listener::{self, Call, Installer, Listener};
 use crate::host::refused::Refused;
-use crate::node::NodeId;
+use crate::topology::node::NodeId;
 
 const MEANING: &str = "cannot redirect a node's connections through the fabric";
 

@@ -25,7 +25,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::super::link::Port;
 use super::{Blocked, DISCARD_PORT, NET_PORT, Network, lane};
-use crate::link::Link;
+use crate::faults::link::Link;
 
 /// If a server neither accepts nor refuses within this time, assume that it is busy.
 const ANSWER_MS_MAX: u16 = 50;

@@ -13,11 +13,11 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::{Network, reverse};
-use crate::link::Link;
-use crate::link::conditions::Conditions;
-use crate::link::counters::count;
-use crate::link::dice::{Dice, Rolls};
-use crate::link::fate::Fate;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::count;
+use crate::faults::link::dice::{Dice, Rolls};
+use crate::faults::link::fate::Fate;
 
 /// We read large chunks on a healthy link, but one packet's worth on a link with conditions.
 const READ_BYTES: usize = 64 << 10;

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 
 use super::*;
-use crate::node::NodeId;
 use crate::targets::NodeCommand;
-use crate::targets::seat::{Network, Pipes};
+use crate::targets::location::{Network, Pipes};
 use crate::targets::sql::Answer;
+use crate::topology::node::NodeId;
 use faultbench_workloads::{Failure, Step};
 
 /// A mock database that can fail one kind of statement.

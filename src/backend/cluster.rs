@@ -1,0 +1,337 @@
+//! The nodes under test and their lifecycle.
+//!
+//! Only this module tracks whether a node is up, paused or down. Healing therefore needs no record
+//! of injected faults: it inspects the current state and restores every node and link.
+
+mod bring_up;
+mod clocks;
+mod command;
+mod disks;
+mod first_start;
+pub mod hosts;
+mod log;
+mod member;
+mod network;
+mod nodes;
+mod probe;
+mod replace;
+mod testbed;
+
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::task::block_in_place;
+
+use crate::common::shell::Output;
+use crate::faults::Needs;
+use crate::faults::testbed::{StartMode, Testbed};
+use crate::host::fabric::Fabric;
+use crate::host::process::{Spawn, User};
+use crate::runner::checks::CheckRules;
+use crate::runner::client::{Client, System};
+use crate::targets::Target;
+use crate::targets::access::Access;
+use crate::targets::description::{ClientKind, ClientPlacement};
+use crate::targets::location::{ClientLocation, Network};
+use crate::targets::template::Template;
+use crate::topology::node::NodeId;
+
+use clocks::Clocks;
+use disks::Disks;
+use member::Member;
+use network::Clients;
+use nodes::Nodes;
+
+/// The real processes of one target. Each node has its own network namespace.
+pub struct Cluster {
+    fabric: Arc<Fabric>,
+    clocks: Arc<Clocks>,
+    disks: Disks,
+    target: Target,
+    members: Vec<Member>,
+    membership: Arc<tokio::sync::Mutex<()>>,
+    addresses: Arc<[Ipv4Addr]>,
+    access: Arc<Access>,
+    /// The network that workload clients connect from.
+    clients: Arc<dyn Network>,
+    /// The network used for monitoring. It reaches every node regardless of partitions.
+    watch: Arc<dyn Network>,
+}
+
+/// The nodes of a run: either a [`Cluster`] that faultbench starts, or existing [`hosts`].
+pub trait Deployment: System + Testbed {
+    /// Waits until the nodes serve clients, starting them if necessary. Returns the time taken.
+    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>>;
+
+    /// Fails if clients see data from an earlier run.
+    fn check_unused(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Looks for crashed nodes. Called several times per second.
+    fn poll(&self) {}
+
+    /// Releases the nodes at the end of a run.
+    fn finish(&self) -> Ending;
+}
+
+/// The state in which a run left its nodes.
+pub struct Ending {
+    pub crashes: Vec<String>,
+    /// Describes the repairs that existing hosts need, if any.
+    pub damage: Option<String>,
+}
+
+impl Cluster {
+    /// Creates a cluster without starting it. Node `n1` keeps its data and logs in `dir/n1`.
+    /// `needs` decides whether nodes get fake clocks and virtual disks.
+    pub fn new(
+        fabric: Arc<Fabric>,
+        target: Target,
+        dir: &Path,
+        needs: Needs,
+    ) -> Result<Cluster, String> {
+        let processes = target.description.process.len();
+        let nodes = NodeId::all(fabric.nodes());
+        let member = |node: NodeId| Member::new(node, dir.join(node.to_string()), processes);
+        let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
+        let network = |placement| -> Arc<dyn Network> {
+            Arc::new(Clients {
+                fabric: Arc::clone(&fabric),
+                placement,
+                logs: dir.to_owned(),
+            })
+        };
+        let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
+        Ok(Cluster {
+            clients: network(target.description.clients),
+            watch: network(ClientPlacement::Outside),
+            access: target.access(&addresses)?,
+            addresses,
+            disks: Disks::new(&members, needs),
+            clocks: Arc::new(Clocks::new(fabric.nodes(), needs.clocks)),
+            fabric,
+            target,
+            members,
+            membership: Arc::default(),
+        })
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = NodeId> + Clone + use<> {
+        NodeId::all(self.members.len())
+    }
+
+    fn location(&self, node: NodeId, network: &Arc<dyn Network>) -> ClientLocation {
+        ClientLocation {
+            node,
+            addresses: Arc::clone(&self.addresses),
+            network: Arc::clone(network),
+            access: Arc::clone(&self.access),
+        }
+    }
+
+    fn start_process(&self, node: NodeId, process: usize) -> Result<(), String> {
+        if !self.is_member(node) || self.members[node.0].lock().runs(process) {
+            return Ok(());
+        }
+        // Let the clients continue on other threads while this thread blocks.
+        block_in_place(|| self.start_stopped(node, process))
+    }
+
+    fn start_stopped(&self, node: NodeId, process: usize) -> Result<(), String> {
+        self.disks.check(node)?;
+        self.make_ready_to_start(node, process)?;
+        let member = &self.members[node.0];
+        let removed: Vec<NodeId> = self.all().filter(|node| !self.is_member(*node)).collect();
+        let mut state = member.lock();
+        let data = member.data();
+        let mut place = self.target.place(node, &self.addresses, &data);
+        place.removed = &removed;
+        let kind = &self.target.description.process[process];
+        let command = self.target.start_command(kind, &place, state.mode)?;
+        let [stdout, stderr] = self.logs(node, process);
+        let started = Spawn {
+            program: command.program,
+            args: command.args,
+            env: command.env,
+            cwd: Some(data),
+            namespace: self.fabric.namespace(node),
+            diversion: self.fabric.diversion(node),
+            stdout: Some(stdout),
+            stderr: Some(stderr),
+            clock: self.clocks.of(node),
+            user: self.user(process)?,
+        }
+        .start()
+        .map_err(|error| format!("cannot start {}: {error}", self.name(node, process)))?;
+        state.started(process, started);
+        Ok(())
+    }
+
+    /// The user that the process appears to run as.
+    fn user(&self, process: usize) -> Result<Option<User>, String> {
+        let user = self.target.description.process[process].user.as_deref();
+        user.map_or(Ok(None), User::named)
+    }
+
+    /// Paths of the process's stdout and stderr logs.
+    fn logs(&self, node: NodeId, process: usize) -> [PathBuf; 2] {
+        let prefix = match self.target.description.process[process].name.as_str() {
+            "" => String::new(),
+            name => format!("{name}-"),
+        };
+        let dir = self.members[node.0].dir();
+        ["stdout.log", "stderr.log"].map(|log| dir.join(format!("{prefix}{log}")))
+    }
+
+    /// The name of a process in messages: `NAME of n1`, or just `n1` for an unnamed process.
+    fn name(&self, node: NodeId, process: usize) -> String {
+        match self.target.description.process[process].name.as_str() {
+            "" => node.to_string(),
+            name => format!("{name} of {node}"),
+        }
+    }
+
+    /// Records unexpected process exits as crashes. If the node has an active disk or memory fault,
+    /// or was removed from the cluster, the exit is logged but does not count as a crash.
+    pub fn watch(&self) {
+        for (node, crash) in self.ended() {
+            if self.disks.is_sick(node)
+                || !self.is_member(node)
+                || self.members[node.0].lock().starved
+            {
+                tracing::info!("{crash}");
+                continue;
+            }
+            tracing::warn!("{crash}");
+            self.members[node.0].lock().crashes.push(crash);
+        }
+    }
+
+    /// Describes each unexpected exit since the last call, with a log excerpt.
+    fn ended(&self) -> Vec<(NodeId, String)> {
+        let mut all = Vec::new();
+        for node in self.all() {
+            for (process, ended) in self.members[node.0].lock().ended() {
+                let logs = self.logs(node, process);
+                let name = self.name(node, process);
+                let (log, excerpt) = (log::written(&logs).display(), log::failure_excerpt(&logs));
+                let crash = format!("{name} exited unexpectedly: {ended}; see {log}{excerpt}");
+                all.push((node, crash));
+            }
+        }
+        all
+    }
+
+    pub fn crashes(&self) -> Vec<String> {
+        let members = self.members.iter();
+        members.flat_map(|m| m.lock().crashes.clone()).collect()
+    }
+
+    pub fn stop(&self) {
+        // The cluster is shutting down, so ignore exits since the last poll.
+        self.ended();
+        self.run_stop_commands();
+        for node in self.all() {
+            if let Err(error) = self.kill(node) {
+                tracing::warn!("{error}");
+            }
+        }
+    }
+}
+
+impl System for Cluster {
+    fn nodes(&self) -> usize {
+        self.members.len()
+    }
+
+    fn connect(&self, node: NodeId) -> Box<dyn Client> {
+        self.target.connect(self.location(node, &self.clients))
+    }
+
+    fn complaints(&self, node: NodeId) -> Option<String> {
+        let log = self.members[node.0].dir().join(network::CLIENT_LOG);
+        let is_program = matches!(self.target.description.client, ClientKind::Command(_));
+        is_program.then(|| log::failure_excerpt(&[log]))
+    }
+
+    fn checks(&self) -> Vec<CheckRules> {
+        self.target.description.checks(&self.target.workload)
+    }
+
+    fn run_check<'a>(
+        &'a self,
+        name: &'a str,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<Output, String>> {
+        Box::pin(self.check_output(name, node))
+    }
+
+    fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(self.until_settled(within))
+    }
+}
+
+impl Deployment for Cluster {
+    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>> {
+        Box::pin(self.bring_up(within))
+    }
+
+    fn poll(&self) {
+        self.watch();
+    }
+
+    fn finish(&self) -> Ending {
+        let crashes = self.crashes();
+        self.stop();
+        Ending {
+            crashes,
+            damage: None,
+        }
+    }
+}
+
+impl Nodes for Cluster {
+    const STATUS_WITHIN: Duration = Duration::from_millis(300);
+
+    fn target(&self) -> &Target {
+        &self.target
+    }
+
+    fn monitor(&self, node: NodeId) -> ClientLocation {
+        self.location(node, &self.watch)
+    }
+
+    fn is_member(&self, node: NodeId) -> bool {
+        self.members[node.0].lock().mode != StartMode::Removed
+    }
+
+    async fn output(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        within: Duration,
+    ) -> Result<Output, String> {
+        let mut task = self.task(node, argv)?;
+        task.within = within;
+        tokio::task::spawn_blocking(|| task.output())
+            .await
+            .map_err(|error| error.to_string())?
+    }
+
+    async fn run_command(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        env: &[(&str, &str)],
+    ) -> Result<(), String> {
+        let mut task = self.task(node, argv)?;
+        for (name, value) in env {
+            task.set_env(name, value);
+        }
+        task.run_async().await.map_err(|failed| failed.why)
+    }
+}

@@ -1,0 +1,208 @@
+//! Runs a target's one-shot commands on a node: setup, wipe, stop and probes.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::process::ExitStatusExt;
+use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+use std::slice;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use super::clocks::Clocks;
+use super::{Cluster, log};
+use crate::common::shell::{OUTPUT_BYTES_MAX, Output};
+use crate::host::fabric::Fabric;
+use crate::host::process::{Process, Spawn, User};
+use crate::targets::NodeCommand;
+use crate::targets::description::Argv;
+use crate::targets::template::Template;
+use crate::topology::node::NodeId;
+
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+const COMMAND_POLL: Duration = Duration::from_millis(2);
+/// Shell exit codes for "not executable" and "not found".
+const NOT_EXECUTED: [i32; 2] = [126, 127];
+
+/// The reason a command or readiness probe failed.
+#[derive(Debug)]
+pub struct NotReady {
+    pub why: String,
+    /// The failure is permanent, so retrying is pointless.
+    pub hopeless: bool,
+}
+
+impl From<String> for NotReady {
+    fn from(why: String) -> NotReady {
+        NotReady {
+            why,
+            hopeless: false,
+        }
+    }
+}
+
+/// A command that is ready to run on a node. It can be started from any thread.
+pub struct NodeTask {
+    fabric: Arc<Fabric>,
+    clocks: Arc<Clocks>,
+    node: NodeId,
+    command: NodeCommand,
+    /// The user that the command appears to run as; the current user if `None`.
+    pub user: Option<User>,
+    pub within: Duration,
+    cwd: PathBuf,
+    log: PathBuf,
+}
+
+impl NodeTask {
+    pub fn set_env(&mut self, name: &str, value: &str) {
+        self.command.env.push((name.into(), value.into()));
+    }
+
+    /// Runs the command to completion. On failure or timeout, the error quotes its output.
+    pub fn run(&self) -> Result<(), NotReady> {
+        match self.wait(self.spawn())? {
+            Some(status) if status.success() => Ok(()),
+            Some(status) => {
+                let missing = status
+                    .code()
+                    .is_some_and(|code| NOT_EXECUTED.contains(&code));
+                Err(self.failed(missing, &format!("it ended with {status}")))
+            }
+            None => Err(self.failed(false, &format!("timed out after {:?}", self.within))),
+        }
+    }
+
+    /// Runs the command and returns its output, which is also appended to the log.
+    pub fn output(self) -> Result<Output, String> {
+        // Number the output files, because several commands may run on a node at once.
+        static NUMBER: AtomicU64 = AtomicU64::new(0);
+        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
+        let files =
+            ["out", "err"].map(|stream| self.log.with_extension(format!("{number}.{stream}")));
+        let [stdout, stderr] = files.clone().map(Some);
+        let status = self.wait(Spawn {
+            stdout,
+            stderr,
+            ..self.spawn()
+        });
+        let [stdout, stderr] = files.map(|file| {
+            let text = self.move_to_log(&file);
+            text.map_err(|error| format!("left unusable output in {}: {error}", file.display()))
+        });
+        let status = status.map_err(|failed| format!("could not run: {}", failed.why))?;
+        // Shells report a signal as 128 plus its number.
+        let code =
+            status.and_then(|status| status.code().or(status.signal().map(|signal| 128 + signal)));
+        Ok(Output {
+            status: code.unwrap_or(Output::KILLED),
+            stdout: stdout?,
+            stderr: stderr?,
+        })
+    }
+
+    fn move_to_log(&self, file: &Path) -> io::Result<String> {
+        if fs::metadata(file)?.len() > OUTPUT_BYTES_MAX {
+            return Err(io::Error::other(format!(
+                "more than {OUTPUT_BYTES_MAX} bytes; print a hash instead"
+            )));
+        }
+        let bytes = fs::read(file)?;
+        File::options()
+            .create(true)
+            .append(true)
+            .open(&self.log)?
+            .write_all(&bytes)?;
+        fs::remove_file(file)?;
+        // Escape binary output. A lossy conversion could make different outputs compare equal.
+        Ok(String::from_utf8(bytes)
+            .unwrap_or_else(|binary| binary.as_bytes().escape_ascii().to_string()))
+    }
+
+    /// Starts the command and waits for it to exit. Returns `None` on timeout.
+    fn wait(&self, spawn: Spawn<'_>) -> Result<Option<ExitStatus>, NotReady> {
+        let mut process = spawn
+            .start()
+            .map_err(|error| self.failed(true, &error.to_string()))?;
+        let start = Instant::now();
+        loop {
+            match process.try_exit_status() {
+                Ok(None) if start.elapsed() <= self.within => std::thread::sleep(COMMAND_POLL),
+                ended => return ended.map_err(|error| self.failed(false, &error.to_string())),
+            }
+        }
+    }
+
+    /// Starts the command and returns a pipe from its stdout.
+    pub fn start_with_stdout(&self) -> Result<(Process, OwnedFd), String> {
+        let started = self.spawn().start_piped();
+        let (process, _input, output) = started.map_err(|error| error.to_string())?;
+        Ok((process, output))
+    }
+
+    fn spawn(&self) -> Spawn<'_> {
+        Spawn {
+            program: self.command.program.clone(),
+            args: self.command.args.clone(),
+            env: self.command.env.clone(),
+            cwd: Some(self.cwd.clone()),
+            namespace: self.fabric.namespace(self.node),
+            diversion: self.fabric.diversion(self.node),
+            clock: self.clocks.of(self.node),
+            user: self.user.clone(),
+            stdout: Some(self.log.clone()),
+            stderr: Some(self.log.clone()),
+        }
+    }
+
+    fn failed(&self, hopeless: bool, how: &str) -> NotReady {
+        let program = self.command.program.display();
+        let wrote = log::failure_excerpt(slice::from_ref(&self.log));
+        NotReady {
+            why: format!("{program} failed on {}: {how}{wrote}", self.node),
+            hopeless,
+        }
+    }
+
+    /// Calls [`Self::run`] on a blocking thread.
+    pub async fn run_async(self) -> Result<(), NotReady> {
+        let ended = tokio::task::spawn_blocking(move || self.run()).await;
+        ended.unwrap_or_else(|error| Err(error.to_string().into()))
+    }
+}
+
+impl Cluster {
+    /// Prepares to run one of the target's commands on a node. Output goes to `commands.log`.
+    pub(super) fn task(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
+        let member = &self.members[node.0];
+        let data = member.data();
+        let place = self.target.place(node, &self.addresses, &data);
+        Ok(NodeTask {
+            fabric: Arc::clone(&self.fabric),
+            clocks: Arc::clone(&self.clocks),
+            node,
+            command: self.target.command(argv, &place)?,
+            user: None,
+            within: COMMAND_TIMEOUT,
+            log: member.dir().join("commands.log"),
+            cwd: data,
+        })
+    }
+
+    /// Runs the command on every node. Does nothing if `argv` is empty.
+    pub(super) fn run_everywhere(&self, argv: &Argv) -> Result<(), String> {
+        if argv.is_empty() {
+            return Ok(());
+        }
+        self.all()
+            .try_for_each(|node| self.task(node, argv)?.run().map_err(|failed| failed.why))
+    }
+
+    pub(super) fn run_stop_commands(&self) {
+        if let Err(error) = self.run_everywhere(&self.target.description.stop) {
+            tracing::warn!("the stop command failed: {error}");
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The nodes' disks.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use super::Cluster;
+use super::member::Member;
+use crate::faults::Needs;
+use crate::faults::disk_fault::DiskFault;
+use crate::faults::testbed::{Contents, PowerCut};
+use crate::host::disk::{Disk, Forgotten};
+use crate::topology::node::NodeId;
+
+/// One virtual disk per node, or an error that explains why the run has no virtual disks.
+pub struct Disks(Result<Vec<Disk>, String>);
+
+/// Name of a disk's backing directory, next to the node's data directory.
+const BACKING: &str = "disk";
+
+impl Disks {
+    /// Virtual disks slow down every file operation, so they are mounted only if the plan needs
+    /// them.
+    pub fn new(members: &[Member], needs: Needs) -> Disks {
+        if !needs.disks {
+            return Disks(Err(
+                "the nodes in this run write to the host's disk, not to virtual disks".to_owned(),
+            ));
+        }
+        let mount = |member: &Member| {
+            let backing: &Path = &member.dir().join(BACKING);
+            Disk::mount(&member.data(), backing, needs.strict_names)
+        };
+        let disks: Result<_, _> = members.iter().map(mount).collect();
+        Disks(disks.map_err(|error| error.to_string()))
+    }
+
+    /// Fails if the node's disk was not remounted after a power cut.
+    pub fn check(&self, node: NodeId) -> Result<(), String> {
+        match &self.0 {
+            Ok(disks) if !disks[node.0].is_mounted() => Err(format!(
+                "the disk of {node} was not remounted after a power cut"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Syncs the node's whole disk, so that its contents survive power cuts.
+    pub fn sync(&self, node: NodeId) -> Result<(), String> {
+        let Ok(disks) = &self.0 else {
+            return Ok(());
+        };
+        let synced = disks[node.0].sync_all();
+        synced.map_err(|error| format!("cannot sync the disk of {node}: {error}"))
+    }
+
+    /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
+    /// Fails if the node has no virtual disk.
+    pub fn trouble(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
+        let disks = self.0.as_ref().map_err(String::clone)?;
+        let health = disks[node.0].health();
+        health.set(trouble);
+        Ok(health.met())
+    }
+
+    pub fn is_sick(&self, node: NodeId) -> bool {
+        let disks = self.0.as_ref();
+        disks.is_ok_and(|disks| !disks[node.0].health().is_good())
+    }
+
+    pub fn heal_all(&self) {
+        self.0
+            .iter()
+            .flatten()
+            .for_each(|disk| disk.health().set(None));
+    }
+}
+
+/// Deletes a directory's contents. Adds the deleted files and bytes to `removed`.
+pub(super) fn empty(dir: &Path, removed: &mut Contents) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        let path = entry.path();
+        if entry.file_type()?.is_dir() {
+            empty(&path, removed)?;
+            fs::remove_dir(path)?;
+        } else {
+            removed.files += 1;
+            removed.bytes += entry.metadata()?.len();
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}
+
+impl Cluster {
+    pub(super) fn power_off(
+        &self,
+        node: NodeId,
+        tear: Option<u64>,
+    ) -> Result<Option<PowerCut>, String> {
+        let disks = self.disks.0.as_ref().map_err(String::clone)?;
+        let Some(killed) = self.members[node.0].lock().kill(node)? else {
+            return Ok(None);
+        };
+        let forgotten = disks[node.0].cut_power(tear);
+        let forgotten = forgotten.map_err(|error| format!("the disk of {node}: {error}"))?;
+        let observed = match forgotten {
+            Forgotten::NOTHING => format!("{killed} with no unsynced data"),
+            Forgotten {
+                files,
+                bytes,
+                names,
+            } => format!(
+                "{killed}, losing unsynced data (bytes: {bytes}, files: {files}, \
+                 directory changes: {names})"
+            ),
+        };
+        Ok(Some(PowerCut {
+            observed,
+            forgot: forgotten != Forgotten::NOTHING,
+        }))
+    }
+}

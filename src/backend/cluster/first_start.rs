@@ -1,0 +1,49 @@
+//! Initializes a node before its first start, and again after the node loses its disk.
+
+use std::fs;
+use std::time::Duration;
+
+use super::Cluster;
+use crate::topology::node::NodeId;
+
+/// This timeout is long because some `init` commands copy all data from another node.
+const INIT_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl Cluster {
+    /// Writes the process's files and runs its `init` command. This happens once per disk.
+    pub(super) fn make_ready_to_start(&self, node: NodeId, process: usize) -> Result<(), String> {
+        let member = &self.members[node.0];
+        let data = member.data();
+        let cannot = |error| format!("cannot read {}: {error}", data.display());
+        if fs::read_dir(&data).map_err(cannot)?.next().is_none() {
+            member.lock().initialised.clear();
+        }
+        if !member.lock().initialised.insert(process) {
+            return Ok(());
+        }
+        let made = self.initialise(node, process);
+        if made.is_err() {
+            member.lock().initialised.remove(&process);
+        }
+        made
+    }
+
+    fn initialise(&self, node: NodeId, process: usize) -> Result<(), String> {
+        let data = self.members[node.0].data();
+        let kind = &self.target.description.process[process];
+        let place = self.target.place(node, &self.addresses, &data);
+        for (name, text) in &kind.files {
+            let path = data.join(name);
+            fs::write(&path, self.target.render(text, &place))
+                .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        }
+        if !kind.init.is_empty() {
+            let mut task = self.task(node, &kind.init)?;
+            task.user = self.user(process)?;
+            task.within = INIT_TIMEOUT;
+            task.run().map_err(|failed| failed.why)?;
+        }
+        // Sync the new files, because a real server would not lose power right after installation.
+        self.disks.sync(node)
+    }
+}

@@ -1,0 +1,149 @@
+//! Implements [`Testbed`] for existing hosts.
+
+use std::io;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use super::host::on_each;
+use super::{Hosts, lock};
+use crate::backend::cluster::nodes::Nodes;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LinkCounters;
+use crate::faults::link::impositions::Imposed;
+use crate::faults::testbed::{FaultStep, Moment, Pause, StartMode, Testbed};
+use crate::topology::node::NodeId;
+
+impl Testbed for Hosts {
+    /// A fallback only: plans with unsupported faults are rejected before the run starts.
+    fn unsupported(&self, faults: &str) -> String {
+        format!("existing hosts do not support {faults}")
+    }
+
+    fn nodes(&self) -> usize {
+        self.hosts.len()
+    }
+
+    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
+        Box::pin(self.find_leader())
+    }
+
+    fn tells_leaders_every(&self) -> Option<Duration> {
+        self.leader_poll()
+    }
+
+    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(self.is_leader(node))
+    }
+
+    /// Runs the hooks. At the end of a fault, also returns an error if a host did not answer or
+    /// ended the fault early. The runner then reports the fault as indeterminate.
+    fn hooks<'a>(
+        &'a self,
+        moment: Moment,
+        family: &'a str,
+        selected: &'a [NodeId],
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let doubt = lock(&self.doubt).take_if(|_| moment == Moment::End);
+            self.run_hooks(moment, family, selected).await?;
+            doubt.map_or(Ok(()), Err)
+        })
+    }
+
+    fn clients_keep_to_their_node(&self) -> bool {
+        self.target.description.clients_keep_to_their_node()
+    }
+
+    fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.stop_store(node, "KILL")
+    }
+
+    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.stop_store(node, "TERM")
+    }
+
+    fn recovery_deadline(&self) -> Duration {
+        self.target.recovery_deadline
+    }
+
+    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            self.until_node_serves(node).await?;
+            self.until_one_leads(self.recovery_deadline()).await
+        })
+    }
+
+    fn start(&self, node: NodeId) -> Result<(), String> {
+        self.start_store(node)
+    }
+
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        match mode {
+            StartMode::Usual => self.start_store(node),
+            _ => Err(self.unsupported("changes to the start command")),
+        }
+    }
+
+    /// Lists no commands: the start command never changes, and logging it could leak a password.
+    fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
+        Ok(Vec::new())
+    }
+
+    fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
+        self.pause_store(node)
+    }
+
+    fn is_paused(&self, node: NodeId, pause: &Pause) -> bool {
+        lock(&self.stores[node.0]).is_still(pause)
+    }
+
+    fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String> {
+        if !self.is_paused(node, pause) {
+            return Ok(false);
+        }
+        self.resume_store(node).map(|()| true)
+    }
+
+    fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
+        self.impose_on_hosts(links, conditions)
+    }
+
+    fn lift(&self, imposed: Imposed) {
+        let mut active = lock(&self.conditions);
+        active.lift(imposed);
+        if let Err(problem) = self.install(&active) {
+            self.doubt(problem);
+        }
+    }
+
+    fn is_cut(&self, link: Link) -> bool {
+        lock(&self.conditions).of(link).cut
+    }
+
+    fn counters(&self, link: Link) -> LinkCounters {
+        self.count(link)
+    }
+
+    fn probe(&self, links: &[Link]) -> io::Result<()> {
+        self.ping(links).map_err(io::Error::other)
+    }
+
+    /// Undoes only this run's changes. A store that crashed stays down.
+    fn heal_all(&self) -> Result<(), String> {
+        let mut active = lock(&self.conditions);
+        active.lift_all();
+        let links = self.install(&active);
+        on_each(&self.hosts, |host| self.heal_store(host)).and(links)
+    }
+
+    fn run_fault_step<'a>(
+        &'a self,
+        fault: &'a str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(self.guarded_fault_step(fault, step, node))
+    }
+}

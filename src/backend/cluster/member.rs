@@ -1,0 +1,264 @@
+//! A node's processes and what state they are in.
+
+use std::collections::HashSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::faults::testbed::{Pause, StartMode};
+use crate::host::clock::Clock;
+use crate::host::process::{Process, ProcessError};
+use crate::topology::node::NodeId;
+
+const EXIT_POLL: Duration = Duration::from_millis(2);
+
+pub struct Member {
+    dir: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+pub struct State {
+    /// Running processes, in the order of the target file.
+    processes: Vec<Option<Process>>,
+    paused: bool,
+    /// The node was sent SIGTERM, and [`Member::stop`] is waiting for it to exit.
+    ending: bool,
+    /// A memory fault is active.
+    pub starved: bool,
+    /// Processes whose `init` has run on the current disk.
+    pub initialised: HashSet<usize>,
+    pub mode: StartMode,
+    /// Incremented each time the node starts.
+    incarnation: u64,
+    pub crashes: Vec<String>,
+}
+
+impl Member {
+    pub fn new(node: NodeId, dir: PathBuf, processes: usize) -> Result<Member, String> {
+        let data = dir.join("data");
+        fs::create_dir_all(&data)
+            .map_err(|error| format!("cannot create {} for {node}: {error}", data.display()))?;
+        let state = State {
+            processes: (0..processes).map(|_| None).collect(),
+            ..State::default()
+        };
+        Ok(Member {
+            dir,
+            state: Mutex::new(state),
+        })
+    }
+
+    /// The directory that holds the node's logs.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// The data directory, which survives a kill.
+    pub fn data(&self) -> PathBuf {
+        self.dir.join("data")
+    }
+
+    pub fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
+    }
+
+    /// Sends SIGTERM, then SIGKILL if the node has not exited after `within`. Releases the mutex
+    /// while waiting. Returns `None` if the node was already down or another fault killed it first.
+    pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
+        let cannot = |error| format!("cannot stop {node}: {error}");
+        let asked = Instant::now();
+        self.lock().ask_to_end().map_err(cannot)?;
+        while self.lock().is_ending().map_err(cannot)? && asked.elapsed() < within {
+            thread::sleep(EXIT_POLL);
+        }
+        let mut state = self.lock();
+        if state.ending { state.kill(node) } else { Ok(None) }
+    }
+}
+
+impl State {
+    pub fn runs(&self, process: usize) -> bool {
+        self.processes[process].is_some()
+    }
+
+    fn is_down(&self) -> bool {
+        self.processes.iter().all(Option::is_none)
+    }
+
+    fn running(&mut self) -> impl Iterator<Item = &mut Process> {
+        self.processes.iter_mut().flatten()
+    }
+
+    pub fn started(&mut self, process: usize, started: Process) {
+        if self.is_down() {
+            self.paused = false;
+            self.incarnation += 1;
+        }
+        self.processes[process] = Some(started);
+    }
+
+    fn ask_to_end(&mut self) -> Result<(), ProcessError> {
+        self.running()
+            .try_for_each(|process| process.ask_to_end())?;
+        self.ending = !self.is_down();
+        Ok(())
+    }
+
+    /// Whether any process is still running after SIGTERM.
+    fn is_ending(&mut self) -> Result<bool, ProcessError> {
+        let mut runs = false;
+        for process in self.running() {
+            runs |= !process.has_ended()?;
+        }
+        Ok(runs && self.ending)
+    }
+
+    /// Kills all remaining processes and describes how they exited; `None` if the node was down.
+    pub fn kill(&mut self, node: NodeId) -> Result<Option<String>, String> {
+        let mut observed = Vec::new();
+        for process in &mut self.processes {
+            let Some(mut process) = process.take() else {
+                continue;
+            };
+            let killed = process.kill();
+            let killed = killed.map_err(|error| format!("cannot stop {node}: {error}"))?;
+            let others = match killed.processes.saturating_sub(1) {
+                0 => String::new(),
+                others => format!(" and {others} more"),
+            };
+            let pid = process.pid();
+            observed.push(format!("{node} (pid {pid}{others}) {}", killed.status));
+        }
+        (self.paused, self.ending) = (false, false);
+        Ok((!observed.is_empty()).then(|| observed.join(", ")))
+    }
+
+    /// Pauses all processes. Returns `None` if the node is down or already paused.
+    pub fn pause(&mut self, node: NodeId) -> Result<Option<Pause>, String> {
+        if self.paused || self.is_down() {
+            return Ok(None);
+        }
+        let paused: Result<Vec<_>, _> = self.running().map(Process::pause).collect();
+        self.paused = true;
+        match paused {
+            Ok(observed) => Ok(Some(Pause {
+                incarnation: self.incarnation,
+                processes: observed.iter().map(|o| o.processes).sum(),
+                threads: observed.iter().map(|o| o.threads).sum(),
+            })),
+            // Do not leave the node partly paused.
+            Err(error) => {
+                let problem = format!("cannot pause {node}: {error}");
+                self.resume(node).and(Err(problem))
+            }
+        }
+    }
+
+    /// Whether the node is still paused and has not restarted since `pause`.
+    pub fn is_still(&self, pause: &Pause) -> bool {
+        self.paused && self.incarnation == pause.incarnation
+    }
+
+    /// Resumes the node if `pause` is still in effect. Returns true if the node was resumed.
+    pub fn resume_from(&mut self, node: NodeId, pause: &Pause) -> Result<bool, String> {
+        let still = self.is_still(pause);
+        if still {
+            self.resume(node)?;
+        }
+        Ok(still)
+    }
+
+    pub fn resume(&mut self, node: NodeId) -> Result<(), String> {
+        if !self.paused {
+            return Ok(());
+        }
+        let resumed = self.resume_processes();
+        self.paused = resumed.is_err();
+        resumed.map_err(|error| format!("cannot resume {node}: {error}"))
+    }
+
+    /// Resumes every process, even if resuming one of them fails.
+    fn resume_processes(&mut self) -> Result<(), ProcessError> {
+        let resumed: Vec<_> = self.running().map(Process::resume).collect();
+        resumed.into_iter().try_for_each(|one| one.map(drop))
+    }
+
+    pub fn cpu_time(&self) -> Result<Duration, String> {
+        let running = self.processes.iter().flatten();
+        running
+            .map(Process::cpu_time)
+            .sum::<Result<Duration, _>>()
+            .map_err(|e| e.to_string())
+    }
+
+    /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
+    /// during a pause fault.
+    pub fn hold_back(&mut self, node: NodeId, back: bool) -> Result<(), String> {
+        if self.paused {
+            return Ok(());
+        }
+        let stopped: Result<Vec<_>, _> =
+            if back { self.running().map(Process::pause).collect() } else { Ok(Vec::new()) };
+        if !back || stopped.is_err() {
+            // Do not leave the node partly stopped.
+            self.resume_processes()
+                .map_err(|error| format!("cannot resume {node}: {error}"))?;
+        }
+        stopped
+            .map(drop)
+            .map_err(|error| format!("cannot throttle {node}: {error}"))
+    }
+
+    /// Caps memory at its current usage, or removes the cap. Returns the usage in bytes.
+    pub fn refuse_memory(&mut self, node: NodeId, refuse: bool) -> Result<u64, String> {
+        if !refuse && !self.starved {
+            return Ok(0);
+        }
+        let running = self.processes.iter().flatten();
+        let refused = running.map(|process| process.refuse_memory(refuse));
+        let refused = refused.sum::<Result<u64, _>>();
+        // An exit during a memory fault does not count as a crash.
+        self.starved = refuse;
+        refused.map_err(|error| format!("cannot limit the memory of {node}: {error}"))
+    }
+
+    pub fn by_clock(&self, clock: &Clock) -> Result<usize, String> {
+        let running = self.processes.iter().flatten();
+        let clocked = running.map(|process| process.clocked(clock).map(|seen| seen.clocked));
+        clocked
+            .sum::<Result<usize, _>>()
+            .map_err(|error| error.to_string())
+    }
+
+    /// The concatenated command lines of all running processes.
+    pub fn commands(&self) -> Result<Vec<String>, String> {
+        let running = self.processes.iter().flatten();
+        let words: Result<Vec<_>, _> = running.map(Process::command).collect();
+        words
+            .map(|words| words.concat())
+            .map_err(|error| error.to_string())
+    }
+
+    /// Removes the processes that exited unexpectedly. Returns the index and exit status of each.
+    /// Ignores exits after SIGTERM, because [`Member::stop`] handles them.
+    pub fn ended(&mut self) -> Vec<(usize, String)> {
+        let mut all = Vec::new();
+        if self.ending {
+            return all;
+        }
+        for (at, slot) in self.processes.iter_mut().enumerate() {
+            let ended = match slot.as_mut().map(Process::try_exit_status) {
+                None | Some(Ok(None)) => continue,
+                Some(Ok(Some(status))) => status.to_string(),
+                Some(Err(error)) => error.to_string(),
+            };
+            *slot = None;
+            all.push((at, ended));
+        }
+        all
+    }
+}

@@ -1,0 +1,70 @@
+//! Opens client connections, either from the client network or from inside a node's namespace.
+
+use futures_util::future::BoxFuture;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tokio::net::unix::pipe;
+use tokio::net::{TcpSocket, TcpStream};
+
+use crate::host::fabric::Fabric;
+use crate::host::process::Spawn;
+use crate::targets::NodeCommand;
+use crate::targets::description::ClientPlacement;
+use crate::targets::location::{Network, Pipes};
+use crate::topology::node::NodeId;
+
+/// The log file for the stderr of client programs. Each node's directory has its own.
+pub const CLIENT_LOG: &str = "client.log";
+
+/// Connects a cluster's clients through its fabric.
+pub struct Clients {
+    pub fabric: Arc<Fabric>,
+    pub placement: ClientPlacement,
+    /// Parent of the per-node log directories.
+    pub logs: PathBuf,
+}
+
+impl Network for Clients {
+    fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>> {
+        Box::pin(async move {
+            match self.placement {
+                // Connect directly: the runtime's threads are already in the clients' namespace.
+                ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
+                ClientPlacement::Beside => {
+                    let to = self.fabric.route(node, to)?;
+                    let socket = self.fabric.tcp_socket(node)?;
+                    TcpSocket::from_std_stream(socket).connect(to).await
+                }
+            }
+        })
+    }
+
+    fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String> {
+        let (namespace, diversion) = match self.placement {
+            ClientPlacement::Outside | ClientPlacement::Moving => {
+                (self.fabric.hub_namespace(), None)
+            }
+            ClientPlacement::Beside => (self.fabric.namespace(node), self.fabric.diversion(node)),
+        };
+        let spawn = Spawn {
+            args: command.args,
+            env: command.env,
+            namespace,
+            diversion,
+            stderr: Some(self.logs.join(node.to_string()).join(CLIENT_LOG)),
+            ..Spawn::new(command.program)
+        };
+        // Loading a program may block on the disk, which must not stall other clients.
+        let started = tokio::task::block_in_place(|| spawn.start_piped());
+        let (process, input, output) = started.map_err(|error| error.to_string())?;
+        let no_pipe = |error: io::Error| format!("cannot open a pipe to a client: {error}");
+        Ok(Pipes {
+            input: Box::new(pipe::Sender::from_owned_fd(input).map_err(no_pipe)?),
+            output: Box::new(pipe::Receiver::from_owned_fd(output).map_err(no_pipe)?),
+            life: Box::new(process),
+        })
+    }
+}

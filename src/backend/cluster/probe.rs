@@ -1,0 +1,79 @@
+//! Readiness probes.
+
+use std::time::Duration;
+
+use hyper::{Method, Uri};
+
+use super::command::NotReady;
+use super::{Cluster, log};
+use crate::targets::description::Probe;
+use crate::targets::http::Http;
+use crate::topology::node::NodeId;
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The log probe searches this many bytes at the end of each log.
+const LOG_BYTES: u64 = 1 << 20;
+
+impl Cluster {
+    /// Runs the process's readiness probe once.
+    pub(super) async fn serves(&self, node: NodeId, process: usize) -> Result<(), NotReady> {
+        let Some(probe) = &self.target.description.process[process].ready else {
+            return Ok(());
+        };
+        let attempt = self.run_probe(node, process, probe);
+        match tokio::time::timeout(PROBE_TIMEOUT, attempt).await {
+            Ok(answer) => answer,
+            Err(_) => Err(format!("no answer within {PROBE_TIMEOUT:?}").into()),
+        }
+    }
+
+    async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
+        let data = self.members[node.0].data();
+        let place = self.target.place(node, &self.addresses, &data);
+        match probe {
+            Probe::Tcp(address) => {
+                let address = self.target.render(address, &place);
+                let connected = tokio::net::TcpStream::connect(&address).await;
+                connected
+                    .map(drop)
+                    .map_err(|error| format!("{address}: {error}").into())
+            }
+            Probe::Http(url) => {
+                let url = self.target.render(url, &place);
+                let answer = self.get(node, &url).await;
+                answer.map_err(|error| format!("{url}: {error}").into())
+            }
+            Probe::Command(argv) => self.task(node, argv)?.run_async().await,
+            Probe::Log(text) => {
+                let text = self.target.render(text, &place);
+                let logs = self.logs(node, process);
+                let found = logs
+                    .iter()
+                    .any(|l| log::end_of(l, LOG_BYTES).contains(&text));
+                found
+                    .then_some(())
+                    .ok_or_else(|| format!("the log does not contain {text:?}").into())
+            }
+        }
+    }
+
+    async fn get(&self, node: NodeId, url: &str) -> Result<(), String> {
+        let uri: Uri = url.parse().map_err(|error| format!("{error}"))?;
+        let authority = uri.authority().ok_or("the URL names no host")?;
+        let server = authority.as_str().parse();
+        let server = server.map_err(|_| "the URL's host must be {ip}:port".to_owned())?;
+        let path = uri.path_and_query().map_or("/", |path| path.as_str());
+        let mut location = self.location(node, &self.watch);
+        // A store that uses TLS may report its health on a port without TLS.
+        if location.access.tls.is_some() && uri.scheme_str() != Some("https") {
+            location.access = Default::default();
+        }
+        let mut http = Http::new(location, server);
+        let answer = http.ask(Method::GET, path, Vec::new()).await;
+        let status = answer.map_err(|error| error.to_string())?.status;
+        status
+            .is_success()
+            .then_some(())
+            .ok_or_else(|| status.to_string())
+    }
+}

@@ -1,0 +1,206 @@
+//! Implements [`Testbed`] for a cluster of real processes.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use super::nodes::Nodes;
+use super::{Cluster, disks};
+use crate::faults::disk_fault::DiskFault;
+use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::link::counters::LinkCounters;
+use crate::faults::link::impositions::Imposed;
+use crate::faults::skew::Skew;
+use crate::faults::testbed::{
+    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed,
+};
+use crate::topology::node::NodeId;
+
+/// Grace period between SIGTERM and SIGKILL.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Testbed for Cluster {
+    fn nodes(&self) -> usize {
+        self.members.len()
+    }
+
+    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
+        Box::pin(self.find_leader())
+    }
+
+    fn tells_leaders_every(&self) -> Option<Duration> {
+        self.leader_poll()
+    }
+
+    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(self.is_leader(node))
+    }
+
+    fn hooks<'a>(
+        &'a self,
+        moment: Moment,
+        family: &'a str,
+        selected: &'a [NodeId],
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(self.run_hooks(moment, family, selected))
+    }
+
+    fn clients_keep_to_their_node(&self) -> bool {
+        self.target.description.clients_keep_to_their_node()
+    }
+
+    fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.watch();
+        self.members[node.0].lock().kill(node)
+    }
+
+    fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String> {
+        self.watch();
+        self.power_off(node, tear)
+    }
+
+    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
+        // Record exits first, since a disk fault affects whether they count as crashes.
+        self.watch();
+        self.disks.trouble(node, trouble)
+    }
+
+    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.watch();
+        self.members[node.0].stop(node, STOP_TIMEOUT)
+    }
+
+    fn recovery_deadline(&self) -> Duration {
+        self.target.recovery_deadline
+    }
+
+    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(self.until_node_serves(node, self.recovery_deadline()))
+    }
+
+    fn data(&self, node: NodeId) -> Result<PathBuf, String> {
+        Ok(self.members[node.0].data())
+    }
+
+    fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
+        let data = self.members[node.0].data();
+        let mut removed = Contents::default();
+        let emptied = disks::empty(&data, &mut removed);
+        emptied.map_err(|error| format!("cannot empty {}: {error}", data.display()))?;
+        Ok(removed)
+    }
+
+    fn start(&self, node: NodeId) -> Result<(), String> {
+        (0..self.target.description.process.len())
+            .try_for_each(|process| self.start_process(node, process))
+    }
+
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        self.members[node.0].lock().mode = mode;
+        self.start(node)
+    }
+
+    fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        Box::pin(self.remove_by_others(node, true))
+    }
+
+    fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        self.watch();
+        self.members[node.0].lock().mode = StartMode::Removed;
+        Box::pin(self.remove_by_others(node, false))
+    }
+
+    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        Some(Arc::clone(&self.membership))
+    }
+
+    fn run_fault_step<'a>(
+        &'a self,
+        fault: &'a str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(self.fault_step(fault, step, node))
+    }
+
+    fn commands(&self, node: NodeId) -> Result<Vec<String>, String> {
+        self.members[node.0].lock().commands()
+    }
+
+    fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
+        self.watch();
+        self.members[node.0].lock().pause(node)
+    }
+
+    fn is_paused(&self, node: NodeId, pause: &Pause) -> bool {
+        self.members[node.0].lock().is_still(pause)
+    }
+
+    fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String> {
+        self.members[node.0].lock().resume_from(node, pause)
+    }
+
+    fn cpu_time(&self, node: NodeId) -> Result<Duration, String> {
+        self.members[node.0].lock().cpu_time()
+    }
+
+    fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String> {
+        self.members[node.0].lock().hold_back(node, back)
+    }
+
+    fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
+        // Record exits first, because whether an exit is a crash depends on the memory fault.
+        self.watch();
+        self.members[node.0].lock().refuse_memory(node, refuse)
+    }
+
+    fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
+        self.fabric.impose(links, conditions)
+    }
+
+    fn lift(&self, imposed: Imposed) {
+        self.fabric.lift(imposed);
+    }
+
+    fn is_cut(&self, link: Link) -> bool {
+        self.fabric.is_cut(link)
+    }
+
+    fn counters(&self, link: Link) -> LinkCounters {
+        self.fabric.counters(link)
+    }
+
+    fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String> {
+        self.clocks.set(node, skew)
+    }
+
+    fn clocks_ahead(&self) -> Vec<i64> {
+        self.clocks.ahead()
+    }
+
+    fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String> {
+        self.clock_seen(node)
+    }
+
+    fn probe(&self, links: &[Link]) -> io::Result<()> {
+        self.fabric.probe(links)
+    }
+
+    fn heal_all(&self) -> Result<(), String> {
+        let mut failures: Vec<String> = self.fabric.heal_all().err().into_iter().collect();
+        self.clocks.reset_all();
+        self.disks.heal_all();
+        self.watch();
+        for node in self.all() {
+            let refused = self.refuse_memory(node, false).map(drop);
+            let resumed = self.members[node.0].lock().resume(node);
+            let healed = [refused, resumed, self.start(node)];
+            failures.extend(healed.into_iter().filter_map(Result::err));
+        }
+        if failures.is_empty() { Ok(()) } else { Err(failures.join("; ")) }
+    }
+}

@@ -1,0 +1,72 @@
+//! The files through which the host and the guest of a virtual run communicate.
+//!
+//! A console or a socket would interrupt the guest at unpredictable moments. Files do not.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::PathBuf;
+
+use faultbench_checkers::history::events::Phase;
+use serde::{Deserialize, Serialize};
+
+use crate::backend::outcome::FinishedRun;
+use crate::runner::{LoadSoFar, Progress};
+use crate::verdict::run_dir::RunDir;
+
+pub const JOB: &str = "job.json";
+pub const PLAN: &str = "plan.json";
+/// The guest appends one [`Event`] per line.
+pub const EVENTS: &str = "events.jsonl";
+/// The standard error of faultbench in the guest.
+pub const STDERR: &str = "stderr";
+/// The host creates this file to end the load early.
+pub const STOP: &str = "stop";
+
+/// The directory of these files. The host removes it after the run.
+pub fn dir(run: &RunDir) -> PathBuf {
+    run.path().join("guest")
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Job {
+    pub program: PathBuf,
+    pub env: BTreeMap<String, String>,
+    pub keep_data: bool,
+    pub capture: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Event {
+    /// The guest's clock has advanced.
+    Heartbeat,
+    Phase(String),
+    Load(LoadSoFar),
+    Fault(String),
+    Finished(Box<FinishedRun>),
+    Failed(String),
+}
+
+impl Event {
+    pub fn send(&self, mut out: impl Write) {
+        let line = serde_json::to_string(self).expect("events are plain data") + "\n";
+        // Ignore errors. If the disk is full, the host reports that the guest sent no result.
+        let _ = out.write_all(line.as_bytes());
+    }
+}
+
+/// Sends progress to standard output, which is the file [`EVENTS`].
+pub struct ToHost;
+
+impl Progress for ToHost {
+    fn phase(&self, phase: Phase) {
+        Event::Phase(phase.name().to_owned()).send(std::io::stdout());
+    }
+
+    fn load(&self, load: LoadSoFar) {
+        Event::Load(load).send(std::io::stdout());
+    }
+
+    fn fault(&self, text: &str) {
+        Event::Fault(text.to_owned()).send(std::io::stdout());
+    }
+}

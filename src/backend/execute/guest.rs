@@ -1,0 +1,105 @@
+//! The guest's side of a run in virtual time. The first process sets up the system and starts a
+//! second process, which drives the cluster exactly as on a real machine.
+
+use std::error::Error;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP, ToHost};
+use super::{Options, drive};
+use crate::common::log;
+use crate::host::sandbox;
+use crate::host::uml::init;
+use crate::plan::Plan;
+use crate::verdict::Exit;
+use crate::verdict::analysis::Limits;
+use crate::verdict::run_dir::RunDir;
+
+const HEARTBEAT_EVERY: Duration = Duration::from_millis(100);
+
+/// The hidden command `faultbench guest`.
+pub fn main() -> Result<Exit, String> {
+    let run = RunDir::open(Path::new(init::SHARED));
+    if init::is_first_process() {
+        if let Err(error) = supervise(&run) {
+            // Write to the kernel log, because the first process has no standard error.
+            let _ = fs::write("/dev/kmsg", format!("<2>{error}\n"));
+        }
+        init::power_off();
+    } else {
+        execute(&run).map_err(|error| error.to_string())?;
+    }
+    Ok(Exit::Valid)
+}
+
+fn job(run: &RunDir) -> io::Result<Job> {
+    Ok(serde_json::from_slice(&fs::read(
+        exchange::dir(run).join(JOB),
+    )?)?)
+}
+
+fn supervise(run: &RunDir) -> io::Result<()> {
+    init::set_up()?;
+    // Keep the nodes' files in memory. On the host's disk, inode numbers and the order of directory
+    // entries would vary between runs.
+    init::mount_memory(&run.nodes())?;
+    let (job, exchange) = (job(run)?, exchange::dir(run));
+    let events = File::options().append(true).open(exchange.join(EVENTS))?;
+    let mut child = Command::new(&job.program)
+        .arg("guest")
+        .env_clear()
+        .envs(&job.env)
+        .stdout(events.try_clone()?)
+        .stderr(File::create(exchange.join(STDERR))?)
+        .spawn()?;
+    while child.try_wait()?.is_none() {
+        Event::Heartbeat.send(&events);
+        if fs::remove_file(exchange.join(STOP)).is_ok() {
+            kill(Pid::from_raw(child.id() as i32), Signal::SIGINT)?;
+        }
+        thread::sleep(HEARTBEAT_EVERY);
+    }
+    if let Err(error) = export_nodes(run, job.keep_data) {
+        Event::Failed(format!("cannot save the nodes' files: {error}")).send(&events);
+    }
+    Ok(())
+}
+
+/// Copies the nodes' files from the guest's memory to the host.
+fn export_nodes(run: &RunDir, keep_data: bool) -> io::Result<()> {
+    let in_memory = RunDir::open(Path::new("/run/export"));
+    init::move_mount(&run.nodes(), &in_memory.nodes())?;
+    if !keep_data {
+        in_memory.remove_data()?;
+    }
+    in_memory.copy(run.path())
+}
+
+fn execute(run: &RunDir) -> Result<(), Box<dyn Error>> {
+    let job = job(run)?;
+    let plan = Plan::read(&*fs::read(exchange::dir(run).join(PLAN))?)?;
+    sandbox::enter(sandbox::Options::default())?;
+    let options = Options {
+        store: run.path().to_owned(),
+        limits: Limits::default(),
+        keep_data: job.keep_data,
+        capture: job.capture,
+        fabric: None,
+        twice: false,
+        log: log::init(0),
+        progress: || Box::new(ToHost),
+        started: Instant::now(),
+    };
+    // Do not append to the host's log: its size varies, which would break determinism.
+    options.log.switch_to(&run.path().join("guest.log"))?;
+    let ran = drive(plan, run, &options).map(Box::new);
+    ran.map_or_else(Event::Failed, Event::Finished)
+        .send(io::stdout());
+    Ok(())
+}

@@ -1,0 +1,275 @@
+//! Finishes a run: checks its history and writes the results to its directory.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime};
+
+use faultbench_checkers::Op;
+use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::consistency::{Model, ModelSet};
+use faultbench_checkers::history::Pairing;
+use faultbench_checkers::registry::{Judged, Words};
+use serde::{Deserialize, Serialize};
+
+use crate::host::machine;
+use crate::plan::{Plan, Setting};
+use crate::report::html::lookup;
+use crate::report::html::survey::Survey;
+use crate::report::html::{self, PageContent};
+use crate::runner::RunFacts;
+use crate::targets;
+use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse, analyse_watched};
+use crate::verdict::explanation::Context;
+use crate::verdict::results::{RESULTS_VERSION, Results, Times};
+use crate::verdict::run_dir::RunDir;
+use crate::verdict::sentence;
+use crate::verdict::{self, VerdictInputs, clients, coverage, judge};
+
+/// Everything recorded about a run except its history.
+#[derive(Serialize, Deserialize)]
+pub struct FinishedRun {
+    pub facts: RunFacts,
+    /// Unexpected node exits.
+    pub crashes: Vec<String>,
+    /// Harness errors.
+    pub harness: Vec<String>,
+    pub network: String,
+    pub target_version: Option<String>,
+    pub times: Times,
+}
+
+pub struct Recording {
+    pub input: Box<dyn BufRead + Send>,
+    /// The history's name in error messages.
+    pub source: String,
+}
+
+impl Times {
+    /// `ready` is the cluster's startup time, and `begun` is when this process started.
+    pub fn of(facts: &RunFacts, ready: Option<Duration>, begun: Instant) -> Times {
+        let until = |first: Instant| millis(first.saturating_duration_since(begun));
+        Times {
+            first_op: facts.first_op.map(until),
+            ready: ready.map(millis),
+            load: millis(facts.load),
+            recovery: verdict::recovery_time(facts).map(millis),
+            analysis: 0,
+        }
+    }
+}
+
+impl FinishedRun {
+    /// Checks the history and fills `survey` for the report page.
+    pub fn judge(
+        mut self,
+        setting: Setting,
+        started: SystemTime,
+        history: Recording,
+        limits: Limits,
+        survey: &mut Survey,
+    ) -> Results {
+        let begun = Instant::now();
+        let analysis = self.analyse(&setting, history, limits, survey);
+        let analysis = analysis.unwrap_or_else(|error| {
+            let problem = format!("cannot check the recorded history: {error}");
+            self.harness.push(problem);
+            None
+        });
+        if let Some(analysis) = &analysis {
+            let silent = clients::never_answered(&self.facts, &analysis.statistics);
+            self.harness.extend(silent);
+        }
+        self.times.analysis = millis(begun.elapsed());
+        let verdict = judge(&VerdictInputs {
+            report: analysis.as_ref().map(|a| &a.report),
+            ok_ops: analysis.as_ref().map_or(0, |a| a.ok_ops),
+            facts: Some(&self.facts),
+            statistics: analysis.as_ref().map(|a| &a.statistics),
+            setting: Some(&setting),
+            crashes: &self.crashes,
+            harness: &self.harness,
+        });
+        let (report, statistics, mut warnings) = match analysis {
+            Some(a) => (Some(a.report), Some(a.statistics), a.warnings),
+            None => (None, None, Vec::new()),
+        };
+        warnings.extend(clients::warnings(&setting, &self.facts));
+        if verdict.exit() != verdict::Exit::Safety {
+            warnings.extend(statistics.as_ref().and_then(coverage::unfelt));
+        }
+        let mut results = Results {
+            version: RESULTS_VERSION,
+            faultbench: env!("CARGO_PKG_VERSION"),
+            build: crate::common::version::BUILD,
+            started: humantime::format_rfc3339_millis(started).to_string(),
+            sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
+            setting,
+            verdict,
+            report,
+            statistics,
+            warnings,
+            faults: self.facts.faults,
+            interrupted: self.facts.interrupted,
+            network: self.network,
+            machine: machine::describe(),
+            target_version: self.target_version,
+            virtual_time: None,
+            times_ms: self.times,
+            dir: String::new(),
+            explanations: Vec::new(),
+            messages: None,
+        };
+        results.sentence += &sentence::evidence(&results);
+        results
+    }
+
+    /// Returns `None` if the store did not start or the client was broken.
+    fn analyse(
+        &self,
+        setting: &Setting,
+        history: Recording,
+        limits: Limits,
+        survey: &mut Survey,
+    ) -> Result<Option<Analysis>, String> {
+        let request = Request::of_run(setting, limits)?;
+        let Recording { input, source } = history;
+        if self.facts.first_op.is_none() || self.facts.client_broken.is_some() {
+            if let Err(error) = survey.read(input, &source, request.read, &mut Pairing::default()) {
+                tracing::info!("cannot read the history for the report page: {error}");
+            }
+            return Ok(None);
+        }
+        let mut watch = |op: &Op, paired| survey.push(op, paired);
+        let analysis = analyse_watched(input, &source, &request, &mut watch);
+        analysis.map(Some).map_err(|error| error.to_string())
+    }
+}
+
+/// Creates the run directory and saves the plan in it.
+pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, String> {
+    let dir = RunDir::create(store, &plan.setting, started).map_err(|error| {
+        format!(
+            "cannot create a run directory in {}: {error}",
+            store.display()
+        )
+    })?;
+    plan.save(&dir.plan())?;
+    Ok(dir)
+}
+
+/// Writes the results and the report page to the run directory.
+pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, String> {
+    let mut results = Results {
+        dir: dir.path().display().to_string(),
+        ..results
+    };
+    explain(dir, &mut results);
+    let written = results.write(&dir.results());
+    written.map_err(|error| format!("cannot write {}: {error}", dir.results().display()))?;
+    tracing::info!(exit = results.verdict.exit_code, "{}", results.sentence);
+    write_page(dir, &results, survey)?;
+    Ok(results)
+}
+
+/// The lease duration. `None` for a custom target, whose `lease` option may mean something else.
+fn lease_s(setting: &Setting) -> Option<String> {
+    let name = Some(&setting.target).filter(|name| targets::is_built_in(name))?;
+    let default = targets::describe(name)
+        .ok()?
+        .options
+        .remove("lease")?
+        .default;
+    Some(setting.options.get("lease").cloned().unwrap_or(default))
+}
+
+/// Adds nodes, faults and operations to the findings. Also records which weaker models still hold.
+fn explain(dir: &RunDir, results: &mut Results) {
+    let verdict_bytes = results.sentence.len() - sentence::evidence(results).len();
+    let (Some(report), Some(statistics)) = (&mut results.report, &results.statistics) else {
+        return;
+    };
+    let context = Context {
+        words: &Words::default(),
+        statistics,
+        faults: &results.faults,
+    };
+    let history = dir
+        .history_reader()
+        .into_iter()
+        .flatten()
+        .map_while(Result::ok);
+    results.explanations = context.explain(&report.findings, history);
+    for (explanation, finding) in results.explanations.iter_mut().zip(&report.findings) {
+        if finding.anomaly == "two-holders"
+            && let Some(seconds) = lease_s(&results.setting)
+        {
+            let lease = format!(
+                ". A holder keeps renewing its {seconds} s lease until it learns that the lease is \
+                 lost"
+            );
+            explanation.text.insert_str(finding.summary.len(), &lease);
+        }
+    }
+    if report.validity == Validity::Invalid
+        && report.claims.len() <= 1
+        && !report.failed_a_command()
+        && let Some(models) = models_that_hold(dir, &results.setting)
+    {
+        let names: Vec<&str> = models.strongest().into_iter().map(Model::name).collect();
+        report.figure("strongest_standing", names);
+    }
+    results.sentence.truncate(verdict_bytes);
+    results.sentence += &sentence::evidence(results);
+}
+
+/// Checks a register history against each model weaker than linearizability, and returns the models
+/// that hold. Transaction checkers already include this information in their reports.
+fn models_that_hold(dir: &RunDir, setting: &Setting) -> Option<ModelSet> {
+    /// The time limit for these checks. Models that remain undecided are omitted from the report.
+    const BUDGET: Duration = Duration::from_millis(500);
+    let weaker = ModelSet::all()
+        .iter()
+        .filter(|model| *model > Model::Linearizable);
+    let setting = Setting {
+        consistency: weaker.map(|model| model.name().to_owned()).collect(),
+        ..setting.clone()
+    };
+    let limits = Limits {
+        wall: BUDGET,
+        examples: Examples::Unseen,
+        ..Limits::default()
+    };
+    let request = Request::of_run(&setting, limits).ok()?;
+    request
+        .asked
+        .model
+        .filter(|model| model.judged == Judged::Registers)?;
+    let input = Box::new(BufReader::new(File::open(dir.history()).ok()?));
+    let claims = analyse(input, "", &request).ok()?.report.claims;
+    let valid = claims
+        .iter()
+        .filter(|claim| claim.validity == Validity::Valid);
+    Some(
+        valid
+            .filter_map(|claim| Model::from_name(claim.model))
+            .collect(),
+    )
+}
+
+fn write_page(dir: &RunDir, results: &Results, survey: Survey) -> Result<(), String> {
+    let begun = Instant::now();
+    let setting = &results.setting;
+    let title = format!("{} {}", setting.target_name(), setting.workload);
+    let page = dir.page();
+    let details = lookup::details(survey, &dir.history(), results.report.as_ref());
+    let written = details
+        .and_then(|details| html::write(&page, &PageContent::of_run(&title, results), details));
+    written.map_err(|error| format!("cannot write {}: {error}", page.display()))?;
+    tracing::info!(took_ms = millis(begun.elapsed()), "page written");
+    Ok(())
+}
+
+fn millis(duration: Duration) -> u64 {
+    duration.as_millis() as u64
+}

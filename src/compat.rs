@@ -1,0 +1,154 @@
+//! The paths and names that earlier versions offered. Nothing in this crate uses them.
+//!
+//! [`root`] is re-exported by the crate, and each other module here by its namesake.
+
+/// Defines `$old` as a deprecated name for a type.
+macro_rules! renamed {
+    ($old:ident $(<$life:lifetime>)? => $new:ty) => {
+        #[doc(hidden)]
+        #[deprecated = concat!("renamed to `", stringify!($new), "`")]
+        pub type $old $(<$life>)? = $new;
+    };
+}
+
+pub mod root {
+    #[cfg(can_run)]
+    pub use crate::backend::{cluster, execute, maelstrom, simulation};
+    pub use crate::common::{log, seed, shell, version};
+    pub use crate::faults::skew;
+    pub use crate::report::{fixture, serve};
+    #[cfg(can_run)]
+    pub use crate::series::compare;
+    pub use crate::series::probe;
+    pub use crate::topology::node;
+    pub use crate::verdict::{analysis, explanation, glossary, results, run_dir as store};
+
+    pub mod gate {
+        #[cfg(can_run)]
+        pub use crate::series::campaign;
+        pub use crate::series::gate::*;
+
+        pub mod conduct {
+            pub use crate::series::gate::conduct::*;
+            renamed!(Ended<'a> => GateEvent<'a>);
+            renamed!(Conduct<'a> => GateRun<'a>);
+        }
+
+        pub mod record {
+            pub use crate::common::shell::{command, quote};
+            pub use crate::series::gate::record::*;
+        }
+    }
+
+    pub mod link {
+        pub use crate::faults::link::*;
+
+        pub mod impositions {
+            pub use crate::faults::link::impositions::*;
+            renamed!(Impositions => ActiveConditions);
+        }
+    }
+
+    #[cfg(can_run)]
+    pub mod outcome {
+        pub use crate::backend::outcome::*;
+        renamed!(Ran => FinishedRun);
+    }
+
+    pub mod shrink {
+        #[cfg(can_run)]
+        pub use crate::report::{shrinking as progress, shrunk as report};
+        pub use crate::series::shrink::*;
+
+        #[cfg(can_run)]
+        pub mod reruns {
+            pub use crate::series::shrink::reruns::*;
+            renamed!(Ended => StopReason);
+        }
+    }
+
+    pub mod trouble {
+        pub use crate::faults::disk_fault::*;
+        renamed!(Trouble => DiskFault);
+    }
+}
+
+pub mod faults {
+    renamed!(Strikes => crate::faults::Scope);
+
+    pub mod whom {
+        pub use crate::faults::selector::*;
+        renamed!(Whom => NodeSelector);
+        renamed!(Struck => SelectedNodes);
+    }
+}
+
+pub mod choice {
+    renamed!(Choice => crate::faults::choice::NodeChoice);
+}
+
+pub mod testbed {
+    renamed!(Manner => crate::faults::testbed::StartMode);
+}
+
+pub mod plan {
+    pub use crate::common::seed;
+}
+
+pub mod origin {
+    renamed!(Maker => crate::plan::origin::AssignedClient);
+}
+
+pub mod schedule {
+    renamed!(Rhythm => crate::plan::schedule::FaultTiming);
+}
+
+pub mod runner {
+    renamed!(Scene => crate::runner::RunContext);
+    renamed!(Parts => crate::runner::RunInputs);
+}
+
+pub mod targets {
+    pub mod seat {
+        pub use crate::targets::location::*;
+        renamed!(Seat => ClientLocation);
+    }
+}
+
+pub mod description {
+    renamed!(Seating => crate::targets::description::ClientPlacement);
+}
+
+pub mod verdict {
+    renamed!(Findings<'a> => crate::verdict::VerdictInputs<'a>);
+}
+
+#[cfg(can_run)]
+pub mod fabric {
+    renamed!(Choice => crate::host::fabric::FabricChoice);
+}
+
+#[cfg(can_run)]
+pub mod sandbox {
+    renamed!(KeptBy => crate::host::sandbox::ProcessTracking);
+}
+
+pub mod report {
+    #[cfg(can_run)]
+    pub use crate::report::shrinking as reruns;
+    pub use crate::verdict::sentence;
+}
+
+pub mod html {
+    renamed!(Story<'a> => crate::report::html::PageContent<'a>);
+}
+
+pub mod text {
+    use crate::verdict::Exit;
+    pub use crate::verdict::sentence::{of_history as says, of_run as sentence};
+
+    #[deprecated = "moved to `Exit::tally`"]
+    pub fn tally(exits: &[Exit]) -> String {
+        Exit::tally(exits)
+    }
+}

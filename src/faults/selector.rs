@@ -1,0 +1,339 @@
+//! Selects the nodes or links that a fault targets.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::testbed::Testbed;
+use crate::faults::link::{Link, between, largest_side, one_way};
+use crate::topology::node::{NodeId, names};
+
+/// Selects nodes or links. If a link fault selects nodes, it targets their links to other nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeSelector {
+    Nodes(Vec<NodeId>),
+    /// The leader at the time the fault starts.
+    Leader,
+    /// All but the leader.
+    Followers,
+    /// The larger side of the active partition, once that side has a leader.
+    MajoritySide,
+    /// Links between distant nodes on a ring. Cutting them gives each node a different majority.
+    MajorityRing(Vec<NodeId>),
+    /// Links between two sides, which stay connected only through `bridge`.
+    Bridge {
+        bridge: NodeId,
+        sides: [Vec<NodeId>; 2],
+    },
+    /// Links from the nodes in `from` to the nodes in `to`. The reverse direction is unaffected.
+    OneWay {
+        from: Vec<NodeId>,
+        to: Vec<NodeId>,
+    },
+    Links(Vec<Link>),
+}
+
+/// The nodes and links selected when a fault starts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SelectedNodes {
+    pub nodes: Vec<NodeId>,
+    pub links: Vec<Link>,
+    /// The selection as shown in messages.
+    pub nodes_in_words: String,
+    pub links_in_words: String,
+}
+
+impl NodeSelector {
+    /// The nodes that the selector names explicitly. Empty if the selector is a role.
+    pub fn named(&self) -> Vec<NodeId> {
+        match self {
+            NodeSelector::Nodes(nodes) | NodeSelector::MajorityRing(nodes) => nodes.clone(),
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
+                Vec::new()
+            }
+            NodeSelector::Bridge {
+                bridge,
+                sides: [a, b],
+            } => [&a[..], b, &[*bridge]].concat(),
+            NodeSelector::OneWay { from, to } => [&from[..], to].concat(),
+            NodeSelector::Links(links) => links.iter().flat_map(|l| [l.from, l.to]).collect(),
+        }
+    }
+
+    /// Renames the nodes, dropping any that `name` maps to `None`. Returns `None` if the result
+    /// would select nothing.
+    pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<NodeSelector> {
+        let some = |nodes: &[NodeId]| {
+            let nodes: Vec<NodeId> = nodes.iter().filter_map(|node| name(*node)).collect();
+            (!nodes.is_empty()).then_some(nodes)
+        };
+        let link = |link: &Link| {
+            Some(Link {
+                from: name(link.from)?,
+                to: name(link.to)?,
+            })
+        };
+        Some(match self {
+            NodeSelector::Nodes(nodes) => NodeSelector::Nodes(some(nodes)?),
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
+                self.clone()
+            }
+            NodeSelector::MajorityRing(ring) => NodeSelector::MajorityRing(some(ring)?),
+            NodeSelector::Bridge {
+                bridge,
+                sides: [a, b],
+            } => NodeSelector::Bridge {
+                bridge: name(*bridge)?,
+                sides: [some(a)?, some(b)?],
+            },
+            NodeSelector::OneWay { from, to } => NodeSelector::OneWay {
+                from: some(from)?,
+                to: some(to)?,
+            },
+            NodeSelector::Links(links) => {
+                let links: Vec<Link> = links.iter().filter_map(link).collect();
+                NodeSelector::Links((!links.is_empty()).then_some(links)?)
+            }
+        })
+    }
+
+    /// Whether the selector is a role, such as leader. Roles are resolved at run time.
+    pub fn is_role(&self) -> bool {
+        matches!(
+            self,
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide
+        )
+    }
+
+    /// How many nodes the role selects, given the cluster size. Zero for selectors without a role.
+    pub fn by_role(&self, nodes: usize) -> usize {
+        match self {
+            NodeSelector::Leader => 1,
+            NodeSelector::Followers => nodes - 1,
+            NodeSelector::MajoritySide => nodes / 2 + 1,
+            _ => 0,
+        }
+    }
+
+    /// The targeted links, given the cluster size. Empty if the selector is a role.
+    pub fn links(&self, nodes: usize) -> Vec<Link> {
+        match self {
+            NodeSelector::Nodes(selected) => border(selected, nodes),
+            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
+                Vec::new()
+            }
+            NodeSelector::MajorityRing(ring) => beyond_neighbours(ring),
+            NodeSelector::Bridge { sides: [a, b], .. } => between(a, b),
+            NodeSelector::OneWay { from, to } => one_way(from, to).collect(),
+            NodeSelector::Links(links) => links.clone(),
+        }
+    }
+
+    /// Resolves the selection against the running cluster. Fails if no node has the role.
+    pub async fn resolve(&self, testbed: &dyn Testbed) -> Result<SelectedNodes, String> {
+        let all = testbed.nodes();
+        let who = match self {
+            NodeSelector::Leader => vec![leader(testbed).await?],
+            NodeSelector::Followers => {
+                let leader = leader(testbed).await?;
+                NodeId::all(all).filter(|node| *node != leader).collect()
+            }
+            NodeSelector::MajoritySide => majority_side(testbed).await?,
+            named => {
+                let nodes = named.named();
+                let is_all = matches!(named, NodeSelector::Nodes(_)) && nodes.len() == all;
+                return Ok(SelectedNodes {
+                    nodes_in_words: names(&nodes),
+                    links_in_words: if is_all {
+                        "on every link".to_owned()
+                    } else {
+                        named.as_links()
+                    },
+                    nodes,
+                    links: named.links(all),
+                });
+            }
+        };
+        let named = names(&who);
+        Ok(SelectedNodes {
+            links_in_words: format!("between {self} ({named}) and the other nodes"),
+            nodes_in_words: named,
+            links: border(&who, all),
+            nodes: who,
+        })
+    }
+
+    pub fn as_links(&self) -> String {
+        if self.is_role() || matches!(self, NodeSelector::Nodes(_)) {
+            format!("between {self} and the other nodes")
+        } else {
+            self.to_string()
+        }
+    }
+}
+
+async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
+    let leader = testbed.leader().await;
+    leader.ok_or_else(|| "there is no leader".to_owned())
+}
+
+/// The nodes that cannot reach a majority because of a partition.
+pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
+    let nodes = testbed.nodes();
+    let majority = largest_side(nodes, |a, b| connected(testbed, a, b)).map(|side| {
+        if side.len() > nodes / 2 { side } else { Vec::new() }
+    });
+    let Some(majority) = majority else {
+        return Vec::new();
+    };
+    NodeId::all(nodes)
+        .filter(|node| !majority.contains(node))
+        .collect()
+}
+
+fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
+    one_way(&[a, b], &[a, b]).all(|link| !testbed.is_cut(link))
+}
+
+/// How long the larger side of a partition serves requests before the next fault hits that side.
+const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
+
+/// Returns the nodes on the larger side of a partition, after letting them serve requests for a
+/// while. The smaller side cannot make progress, so stopping the larger side immediately would be
+/// equivalent to stopping the whole cluster.
+async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
+    let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b))
+        .ok_or_else(|| "no partition divides the nodes".to_owned())?;
+    if !side.contains(&leader(testbed).await?) {
+        return Err("the larger side of the partition has no leader yet".to_owned());
+    }
+    tokio::time::sleep(SERVES_ALONE_FOR).await;
+    Ok(side)
+}
+
+impl fmt::Display for NodeSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            NodeSelector::Nodes(nodes) => f.write_str(&names(nodes)),
+            NodeSelector::Leader => f.write_str("the leader"),
+            NodeSelector::Followers => f.write_str("the followers"),
+            NodeSelector::MajoritySide => f.write_str("the larger side of a partition"),
+            NodeSelector::MajorityRing(ring) => {
+                let pairs = if ring.len() <= 5 { "non-neighbours" } else { "distant nodes" };
+                write!(f, "between {pairs} in the ring {}", names(ring))
+            }
+            NodeSelector::Bridge {
+                bridge,
+                sides: [a, b],
+            } => write!(
+                f,
+                "between {} and {}, with {bridge} reaching both",
+                names(a),
+                names(b)
+            ),
+            NodeSelector::OneWay { from, to } => {
+                write!(f, "one way from {} to {}", names(from), names(to))
+            }
+            NodeSelector::Links(links) => {
+                let links: Vec<_> = links.iter().map(Link::to_string).collect();
+                f.write_str(&links.join(" "))
+            }
+        }
+    }
+}
+
+/// The links between `selected` and the other nodes, or all links if there are no other nodes.
+fn border(selected: &[NodeId], nodes: usize) -> Vec<Link> {
+    let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
+        NodeId::all(nodes).partition(|node| selected.contains(node));
+    if outside.is_empty() {
+        return one_way(&inside, &inside).collect();
+    }
+    between(&inside, &outside)
+}
+
+/// How many neighbours a node must reach in each direction of the ring to form a majority.
+fn ring_reach(nodes: usize) -> usize {
+    (nodes / 2).div_ceil(2)
+}
+
+fn beyond_neighbours(ring: &[NodeId]) -> Vec<Link> {
+    let reach = ring_reach(ring.len());
+    let far = |link: &Link| {
+        let place = |node| ring.iter().position(|other| *other == node).unwrap_or(0);
+        let distance = place(link.from).abs_diff(place(link.to));
+        distance.min(ring.len() - distance) > reach
+    };
+    one_way(ring, ring).filter(far).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn nodes(indices: &[usize]) -> Vec<NodeId> {
+        indices.iter().map(|&i| NodeId(i)).collect()
+    }
+
+    fn reaches(links: &[Link], nodes: usize, from: usize) -> Vec<usize> {
+        let cut = |to| {
+            links.contains(&Link {
+                from: NodeId(from),
+                to: NodeId(to),
+            })
+        };
+        (0..nodes).filter(|&to| to != from && !cut(to)).collect()
+    }
+
+    #[test]
+    fn selecting_nodes_targets_their_links_to_the_rest() {
+        let links = NodeSelector::Nodes(nodes(&[0, 2])).links(5);
+        assert_eq!(links.len(), 12);
+        assert_eq!(reaches(&links, 5, 0), [2]);
+        assert_eq!(reaches(&links, 5, 4), [1, 3]);
+        assert_eq!(NodeSelector::Nodes(nodes(&[0, 1, 2])).links(3).len(), 6);
+    }
+
+    #[test]
+    fn a_bridge_reaches_both_sides() {
+        let links = NodeSelector::Bridge {
+            bridge: NodeId(2),
+            sides: [nodes(&[0, 1]), nodes(&[3, 4])],
+        }
+        .links(5);
+        assert_eq!(reaches(&links, 5, 2), [0, 1, 3, 4]);
+        assert_eq!(reaches(&links, 5, 0), [1, 2]);
+    }
+
+    #[test]
+    fn one_way_keeps_the_reverse_direction() {
+        let links = NodeSelector::OneWay {
+            from: nodes(&[0]),
+            to: nodes(&[1, 2]),
+        }
+        .links(3);
+        assert_eq!(reaches(&links, 3, 0), Vec::<usize>::new());
+        assert_eq!(reaches(&links, 3, 1), [0, 2]);
+    }
+
+    #[test]
+    fn ring_members_reach_different_majorities() {
+        for n in 4..=9 {
+            let links = NodeSelector::MajorityRing(NodeId::all(n).collect()).links(n);
+            let heard: BTreeSet<Vec<usize>> = (0..n)
+                .map(|i| {
+                    let mut heard = reaches(&links, n, i);
+                    assert!(heard.len() + 1 > n / 2, "n={n}: {i} reaches only {heard:?}");
+                    heard.push(i);
+                    heard.sort();
+                    heard
+                })
+                .collect();
+            assert_eq!(heard.len(), n, "n={n}");
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! A campaign is a gate derived from a target file: settings × workloads × faults, ordered so that
+//! the first minutes cover the combinations that most often reveal a bug.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use faultbench_workloads::workload_named;
+use serde::Serialize;
+
+use crate::series::gate::expect::{Expectation, Minimum};
+use crate::series::gate::file::Case;
+use crate::series::gate::record::Record;
+use crate::series::gate::seeds::Seeds;
+use crate::targets::description::Description;
+use crate::verdict::Exit;
+
+/// These workloads run first. They reveal lost writes, stale reads and broken isolation.
+const FIRST_WORKLOADS: [&str; 6] = ["set", "register", "list-append", "queue", "watch", "bank"];
+
+/// The request rate. It is low enough that a cluster and its client programs can share a few cores.
+const RATE_PER_S: u32 = 40;
+
+/// The combinations to test. Each list starts with its most promising entry.
+pub struct Matrix {
+    /// Each entry overrides one target option, as `NAME=VALUE`. `None` keeps the defaults.
+    pub settings: Vec<Option<String>>,
+    pub workloads: Vec<String>,
+    pub faults: Vec<String>,
+    pub rate_per_s: Option<u32>,
+    notices: Duration,
+}
+
+/// One combination, with its runs so far.
+#[derive(Serialize)]
+pub struct Combination {
+    pub setting: Option<String>,
+    pub workload: String,
+    pub fault: String,
+    #[serde(skip)]
+    pub case: Case,
+    pub runs: Vec<Record>,
+}
+
+#[derive(Serialize)]
+pub struct Campaign {
+    pub target: String,
+    pub combinations: Vec<Combination>,
+    /// Why combinations were left out, and why plans could not be shrunk.
+    pub notes: BTreeSet<String>,
+}
+
+impl Matrix {
+    /// The full matrix. The options in `fixed` do not vary.
+    pub fn of(target: &Description, fixed: &[&str]) -> Matrix {
+        let mut settings = vec![None];
+        for (name, option) in &target.options {
+            if !fixed.contains(&name.as_str()) {
+                let others = option
+                    .choices
+                    .iter()
+                    .filter(|choice| **choice != option.default);
+                settings.extend(others.map(|choice| Some(format!("{name}={choice}"))));
+            }
+        }
+        let mut workloads = target.workloads.clone();
+        workloads.sort_by_key(|name| {
+            FIRST_WORKLOADS
+                .iter()
+                .position(|first| first == name)
+                .unwrap_or(usize::MAX)
+        });
+        let victim = if target.is_leaderless() { "one" } else { "leader" };
+        let mut faults = ["partition", "pause", "kill"]
+            .map(|family| format!("{family}:{victim}"))
+            .to_vec();
+        faults.push("kill:all".to_owned());
+        let custom = target.fault.iter().filter(|(_, fault)| fault.in_all);
+        faults.extend(custom.map(|(name, _)| name.clone()));
+        Matrix {
+            settings,
+            workloads,
+            faults,
+            rate_per_s: None,
+            notices: target.notices.unwrap_or_default(),
+        }
+    }
+
+    /// All combinations, most promising first. `common` holds the arguments that all runs share.
+    pub fn combinations(&self, common: &[String], seeds: &[u64]) -> Vec<Combination> {
+        let mut ranked = Vec::new();
+        for (f, fault) in self.faults.iter().enumerate() {
+            for (w, workload) in self.workloads.iter().enumerate() {
+                for setting in &self.settings {
+                    let mut args = common.to_vec();
+                    args.extend(setting.iter().map(|setting| format!("--with={setting}")));
+                    args.extend(self.args(workload, fault));
+                    let label = setting.as_deref().unwrap_or("defaults");
+                    let case = Case {
+                        name: format!("{label}, {workload}, {fault}"),
+                        args,
+                        seeds: Seeds::These(seeds.to_vec()),
+                        expectation: Expectation {
+                            anomalies: Vec::new(),
+                            shown_min: 0,
+                            minimum: Minimum::default(),
+                            fixed_in: None,
+                        },
+                        is_part: false,
+                        about: String::new(),
+                    };
+                    let combination = Combination {
+                        setting: setting.clone(),
+                        workload: workload.clone(),
+                        fault: fault.clone(),
+                        case,
+                        runs: Vec::new(),
+                    };
+                    // Lower ranks run first. The fault's index counts double, so the campaign tries
+                    // new workloads and settings sooner than new faults.
+                    ranked.push((2 * f + w + usize::from(setting.is_some()), combination));
+                }
+            }
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked
+            .into_iter()
+            .map(|(_, combination)| combination)
+            .collect()
+    }
+
+    /// Each run has one fault, which lasts long enough for the target to detect it. The load
+    /// continues afterwards, because many bugs appear when a node rejoins.
+    fn args(&self, workload: &str, fault: &str) -> [String; 4] {
+        let notices_s = self.notices.as_millis().div_ceil(1000);
+        let (before_s, after_s) = (2, notices_s.clamp(2, 12));
+        let fault_s = notices_s + notices_s.clamp(3, 6);
+        let usual = workload_named(workload).map_or(RATE_PER_S, |kind| (kind.build)().rate_per_s());
+        [
+            format!("--workload={workload}"),
+            format!("--schedule={fault} at {before_s}s for {fault_s}s"),
+            format!("--time-limit={}s", before_s + fault_s + after_s),
+            format!(
+                "--rate={}",
+                self.rate_per_s.unwrap_or(usual.min(RATE_PER_S))
+            ),
+        ]
+    }
+}
+
+impl Campaign {
+    pub fn runs(&self) -> impl Iterator<Item = &Record> {
+        self.combinations
+            .iter()
+            .flat_map(|combination| &combination.runs)
+    }
+
+    /// Whether `next` can be skipped because of earlier results. After a violation with a
+    /// non-default setting, all combinations with that setting are skipped. After a violation with
+    /// the defaults, only the affected workload is skipped.
+    pub fn is_settled(&self, next: &Combination) -> bool {
+        let mut same_setting = self
+            .combinations
+            .iter()
+            .filter(|other| other.setting == next.setting);
+        next.runs.iter().any(Record::is_finding)
+            || same_setting.any(|other| {
+                let is_same_workload = other.workload == next.workload;
+                other.runs.iter().any(|run| match run.exit() {
+                    Exit::Safety => is_same_workload || next.setting.is_some(),
+                    _ => is_same_workload && run.ok_ops == 0,
+                })
+            })
+    }
+
+    /// For each kind of finding, the first run that showed it.
+    pub fn findings(&self) -> Vec<&Record> {
+        let mut kinds = BTreeSet::new();
+        self.runs()
+            .filter(|run| run.is_finding() && kinds.insert(run.anomalies.first().cloned()))
+            .collect()
+    }
+
+    /// The worst verdict. A campaign without runs never passes.
+    pub fn exit(&self) -> Exit {
+        self.runs()
+            .map(Record::exit)
+            .reduce(Exit::worse)
+            .unwrap_or(Exit::Coverage)
+    }
+}

@@ -1,0 +1,244 @@
+//! Compares the runs of a case with its expected result.
+
+use serde::{Deserialize, Serialize};
+
+use super::record::Record;
+use crate::common::typed::whole;
+use crate::targets::version::parts;
+use crate::verdict::Exit;
+
+/// The expected result of a case.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Expectation {
+    /// The expected anomalies; any other anomaly fails the case. If empty, all runs must be valid.
+    pub anomalies: Vec<String>,
+    /// How many runs must show an expected anomaly.
+    pub shown_min: u64,
+    pub minimum: Minimum,
+    /// The target version that fixed the anomalies. Runs of this or a later version must be valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fixed_in: Option<String>,
+}
+
+/// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
+/// gate also passes on a slow machine.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Minimum {
+    /// Operations that succeeded.
+    #[serde(default, deserialize_with = "whole")]
+    pub ok: u64,
+    /// Faults that were observed.
+    #[serde(default, deserialize_with = "whole")]
+    pub faults: u64,
+    /// Leader changes.
+    #[serde(default, deserialize_with = "whole")]
+    pub failovers: u64,
+    /// Operations that started during a fault and were served.
+    #[serde(default, deserialize_with = "whole", alias = "served_under_faults")]
+    pub served_under_faults: u64,
+}
+
+/// An unexpected result.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Surprise {
+    /// The gate's exit code for this result.
+    pub exit_code: u8,
+    pub problem: String,
+}
+
+impl Surprise {
+    fn new(exit: Exit, problem: impl Into<String>) -> Surprise {
+        Surprise {
+            exit_code: exit.code(),
+            problem: problem.into(),
+        }
+    }
+}
+
+/// The `expect` value for a case without anomalies.
+pub const VALID: &str = "valid";
+
+impl Expectation {
+    pub fn text(&self) -> String {
+        if self.anomalies.is_empty() {
+            VALID.to_owned()
+        } else {
+            self.anomalies.join(" or ")
+        }
+    }
+
+    /// Whether this version of the target should no longer show the anomalies.
+    pub fn is_fixed(&self, version: Option<&str>) -> bool {
+        let versions = self.fixed_in.as_deref().zip(version);
+        versions.is_some_and(|(fixed, version)| parts(version) >= parts(fixed))
+    }
+
+    pub fn surprise(&self, run: &Record) -> Option<Surprise> {
+        let known = |anomaly: &&String| self.anomalies.contains(anomaly);
+        let exit = run.exit();
+        match exit {
+            Exit::Safety if self.anomalies.is_empty() || self.is_fixed(run.version.as_deref()) => {
+                return Some(Surprise::new(exit, run.sentence.clone()));
+            }
+            Exit::Safety => {
+                if let Some(other) = run.anomalies.iter().find(|anomaly| !known(anomaly)) {
+                    let problem = format!("found {other}, but expected only {}", self.text());
+                    return Some(Surprise::new(exit, problem));
+                }
+                if !run.harness.is_empty() {
+                    return Some(Surprise::new(Exit::Harness, run.harness.join("; ")));
+                }
+            }
+            Exit::Valid => {}
+            _ => return Some(Surprise::new(exit, run.problem())),
+        }
+        self.too_little(run)
+    }
+
+    fn too_little(&self, run: &Record) -> Option<Surprise> {
+        let least = self.minimum;
+        let service = run.service.clone().unwrap_or_default();
+        let counts = [
+            (run.ok_ops, least.ok, "operations succeeded"),
+            (run.faults_observed, least.faults, "faults were observed"),
+            (service.failovers, least.failovers, "failovers occurred"),
+            (
+                service.served_under_faults,
+                least.served_under_faults,
+                "operations were served under faults",
+            ),
+        ];
+        let short = counts.iter().find(|(happened, least, _)| happened < least);
+        short.map(|(happened, least, what)| {
+            let problem = format!("{happened} {what}; the gate requires at least {least}");
+            Surprise::new(Exit::Coverage, problem)
+        })
+    }
+
+    /// Checks that an expected anomaly occurred in enough of a case's runs.
+    pub fn missing(&self, runs: &[&Record]) -> Option<Surprise> {
+        let is_fixed = |run: &&Record| self.is_fixed(run.version.as_deref());
+        if self.anomalies.is_empty() || runs.iter().any(is_fixed) {
+            return None;
+        }
+        let shown = runs.iter().filter(|run| run.exit() == Exit::Safety).count() as u64;
+        (shown < self.shown_min).then(|| {
+            let problem = format!(
+                "expected {} in at least {} of {} runs, but found it in {shown}",
+                self.text(),
+                self.shown_min,
+                runs.len()
+            );
+            Surprise::new(Exit::Coverage, problem)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::gate::record::tests::record;
+    use crate::series::gate::service::Service;
+
+    fn expecting(anomalies: &[&str], shown_min: u64) -> Expectation {
+        Expectation {
+            anomalies: anomalies.iter().map(ToString::to_string).collect(),
+            shown_min,
+            fixed_in: None,
+            minimum: Minimum {
+                ok: 10,
+                faults: 1,
+                ..Minimum::default()
+            },
+        }
+    }
+
+    fn code(surprise: Option<Surprise>) -> Option<u8> {
+        surprise.map(|surprise| surprise.exit_code)
+    }
+
+    #[test]
+    fn a_fixed_version_must_be_valid() {
+        let (valid, lost) = (record(Exit::Valid, &[]), record(Exit::Safety, &["lost"]));
+        let mut expectation = expecting(&["lost"], 1);
+        for (fixed_in, is_fixed) in [("1.2", true), ("1.10", false)] {
+            expectation.fixed_in = Some(fixed_in.into());
+            assert_eq!(expectation.missing(&[&valid]).is_none(), is_fixed);
+            assert_eq!(expectation.surprise(&lost).is_some(), is_fixed);
+        }
+    }
+
+    #[test]
+    fn only_valid_runs_meet_the_default_expectation() {
+        let expectation = expecting(&[], 1);
+        assert_eq!(expectation.surprise(&record(Exit::Valid, &[])), None);
+        for exit in [
+            Exit::Safety,
+            Exit::Unknown,
+            Exit::Liveness,
+            Exit::Coverage,
+            Exit::Harness,
+        ] {
+            let surprise = expectation.surprise(&record(exit, &["lost"]));
+            assert_eq!(code(surprise), Some(exit.code()));
+        }
+        assert_eq!(expectation.missing(&[]), None);
+    }
+
+    #[test]
+    fn exactly_the_expected_anomaly_must_occur() {
+        let expectation = expecting(&["lost", "stale"], 2);
+        let (lost, other) = (
+            record(Exit::Safety, &["lost"]),
+            record(Exit::Safety, &["lost", "duplicated"]),
+        );
+        assert_eq!(expectation.surprise(&lost), None);
+        assert_eq!(
+            code(expectation.surprise(&other)),
+            Some(Exit::Safety.code())
+        );
+        let fine = record(Exit::Valid, &[]);
+        assert_eq!(expectation.surprise(&fine), None);
+        assert_eq!(expectation.missing(&[&lost, &lost, &fine]), None);
+        let missing = expectation.missing(&[&lost, &fine, &fine]);
+        assert_eq!(code(missing), Some(Exit::Coverage.code()));
+    }
+
+    #[test]
+    fn harness_failure_overrides_an_expected_anomaly() {
+        let mut broken = record(Exit::Safety, &["lost"]);
+        broken.harness.push("disk full".into());
+        let surprise = expecting(&["lost"], 1).surprise(&broken);
+        assert_eq!(code(surprise), Some(Exit::Harness.code()));
+    }
+
+    #[test]
+    fn runs_below_the_minimum_are_not_covered() {
+        let expectation = expecting(&[], 1);
+        let mut idle = record(Exit::Valid, &[]);
+        idle.ok_ops = 9;
+        assert_eq!(
+            code(expectation.surprise(&idle)),
+            Some(Exit::Coverage.code())
+        );
+        let mut calm = record(Exit::Valid, &[]);
+        calm.faults_observed = 0;
+        assert_eq!(
+            code(expectation.surprise(&calm)),
+            Some(Exit::Coverage.code())
+        );
+        let mut expectation = expectation;
+        expectation.minimum.failovers = 1;
+        let mut unmoved = record(Exit::Valid, &[]);
+        let surprise = expectation
+            .surprise(&unmoved)
+            .expect("no failover occurred");
+        assert!(surprise.problem.contains("failovers"), "{surprise:?}");
+        unmoved.service = Some(Service {
+            failovers: 1,
+            ..Service::default()
+        });
+        assert_eq!(expectation.surprise(&unmoved), None);
+    }
+}

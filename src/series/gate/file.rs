@@ -1,0 +1,355 @@
+//! The gate file: `faultbench run` options in TOML. Any option can be a list of alternatives.
+//!
+//! ```toml
+//! [run]                                # defaults for every case
+//! time-limit = "10s"
+//!
+//! [[case]]
+//! workload = ["bank", "register"]      # a list creates one case per value
+//! nemesis = "partition,kill"
+//! seeds = "1-5"
+//!
+//! [[case]]
+//! workload = "bank"
+//! bug = "split-transfer"
+//! expect = "wrong-total"
+//! ```
+
+use std::collections::HashSet;
+
+use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
+
+use super::expect::{Expectation, Minimum, VALID};
+use super::resources::Resources;
+use super::seeds::{RUNS_MAX, SeedList, Seeds};
+use crate::common::names::same;
+use crate::common::typed::Whole;
+use crate::targets::version;
+use crate::verdict::glossary;
+
+/// The options that form a case's default name. They precede all other options, in this order.
+const NAMING_OPTIONS: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis", "with"];
+
+/// One combination of options in the matrix, with the seeds to run.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Case {
+    /// Unique in the gate.
+    pub name: String,
+    /// Arguments of `faultbench run`, except the seed.
+    pub args: Vec<String>,
+    pub seeds: Seeds,
+    pub expectation: Expectation,
+    /// Whether some of the case's seeds belong to other shards.
+    #[serde(skip)]
+    pub is_part: bool,
+    /// An optional explanation of the expected result.
+    pub about: String,
+}
+
+impl Case {
+    /// An option's value, or `None` if the case uses the default.
+    pub fn option(&self, name: &str) -> Option<&str> {
+        let flag = format!("--{name}=");
+        self.args.iter().find_map(|arg| arg.strip_prefix(&flag))
+    }
+
+    /// Replaces the seeds. Every new seed must give the expected result.
+    pub fn reseed(&mut self, seeds: &SeedList) {
+        self.seeds = Seeds::These(seeds.0.clone());
+        self.expectation.shown_min = seeds.0.len() as u64;
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum GateFileError {
+    #[error("not a gate file: {0}")]
+    Toml(#[from] toml::de::Error),
+    #[error("the file has no [[case]]; a gate needs at least one")]
+    Empty,
+    #[error("case {case}: {problem}")]
+    Case { case: String, problem: String },
+    #[error("the gate has more than {RUNS_MAX} runs; use fewer seeds or shorter lists")]
+    TooMany,
+}
+
+#[derive(Debug)]
+pub struct Gate {
+    pub cases: Vec<Case>,
+    /// Worker resources for `--on`.
+    pub on: Resources,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct GateFile {
+    #[serde(default)]
+    on: Resources,
+    #[serde(default)]
+    run: Table,
+    #[serde(default)]
+    case: Vec<RawCase>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct RawCase {
+    name: Option<String>,
+    #[serde(default = "one_seed")]
+    seeds: Seeds,
+    #[serde(default)]
+    expect: Expect,
+    #[serde(alias = "at_least")]
+    at_least: Option<Whole>,
+    fixed_in: Option<String>,
+    #[serde(default)]
+    minimum: Minimum,
+    #[serde(default)]
+    about: String,
+    #[serde(flatten)]
+    options: Table,
+}
+
+fn one_seed() -> Seeds {
+    Seeds::These(vec![1])
+}
+
+#[derive(Deserialize, Default)]
+#[serde(
+    untagged,
+    expecting = "expected \"valid\", or an anomaly such as \"lost\", or a list of anomalies"
+)]
+enum Expect {
+    #[default]
+    Nothing,
+    One(String),
+    AnyOf(Vec<String>),
+}
+
+/// Parses a gate file and expands its matrix.
+pub fn parse(text: &str) -> Result<Gate, GateFileError> {
+    let file: GateFile = toml::from_str(text)?;
+    if file.case.is_empty() {
+        return Err(GateFileError::Empty);
+    }
+    let mut cases = Vec::new();
+    let mut runs: u64 = 0;
+    for (n, raw) in file.case.iter().enumerate() {
+        let wrong = |problem: String| GateFileError::Case {
+            case: raw.name.clone().unwrap_or_else(|| (n + 1).to_string()),
+            problem,
+        };
+        let seeds = raw.seeds.count().map(|count| count as u64);
+        let expectation = expectation(raw, seeds).map_err(wrong)?;
+        let options = options(&file.run, &raw.options).map_err(wrong)?;
+        let more = count(&options).saturating_mul(seeds.unwrap_or(1));
+        runs = runs.saturating_add(more);
+        if runs > RUNS_MAX {
+            return Err(GateFileError::TooMany);
+        }
+        let points = points(&options).into_iter().map(|point| Case {
+            name: name(raw.name.as_deref(), &options, &point),
+            args: point.iter().flat_map(OptionValue::args).collect(),
+            seeds: raw.seeds.clone(),
+            expectation: expectation.clone(),
+            is_part: false,
+            about: raw.about.clone(),
+        });
+        cases.extend(points);
+    }
+    let mut names = HashSet::new();
+    match cases.iter().find(|case| !names.insert(case.name.as_str())) {
+        None => Ok(Gate { cases, on: file.on }),
+        Some(twin) => Err(GateFileError::Case {
+            case: twin.name.clone(),
+            problem: "another case has the same name; give each its own `name`".to_owned(),
+        }),
+    }
+}
+
+/// `seeds` is the number of seeds, or `None` if the case is open-ended.
+fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String> {
+    let expected = match &raw.expect {
+        Expect::Nothing => &[][..],
+        Expect::One(name) => std::slice::from_ref(name),
+        Expect::AnyOf(names) => names,
+    };
+    let valid = expected.iter().filter(|name| same(name, VALID)).count();
+    let expected = match valid {
+        0 => expected,
+        _ if valid == expected.len() => &[],
+        _ => return Err("`expect` takes \"valid\" or anomalies, not both".to_owned()),
+    };
+    let anomalies = expected.iter().map(|name| glossary::anomaly_name(name));
+    let anomalies: Vec<String> = anomalies.collect::<Result<_, _>>()?;
+    let at_least = raw.at_least.map(|Whole(seeds)| seeds);
+    let shown_min = match (at_least, anomalies.is_empty()) {
+        (Some(_), true) => {
+            return Err(
+                "`at-least` counts seeds that show an anomaly, but `expect` names no anomalies"
+                    .to_owned(),
+            );
+        }
+        (Some(least), false) if least == 0 || seeds.is_some_and(|seeds| least > seeds) => {
+            let most = seeds.map(|seeds| format!(", and at most {seeds}"));
+            return Err(format!(
+                "at-least is {least}; expected 1 or more{}",
+                most.unwrap_or_default()
+            ));
+        }
+        (least, _) => least.or(seeds).unwrap_or(1),
+    };
+    if raw
+        .fixed_in
+        .as_ref()
+        .is_some_and(|fixed| version::parts(fixed).is_empty())
+    {
+        return Err("`fixed-in` takes a version number such as \"4.1\"".to_owned());
+    }
+    Ok(Expectation {
+        anomalies,
+        shown_min,
+        minimum: raw.minimum,
+        fixed_in: raw.fixed_in.clone(),
+    })
+}
+
+type Axis = (String, Vec<Setting>);
+
+#[derive(Debug, Clone)]
+enum Setting {
+    /// A switch that is on.
+    On,
+    Value(String),
+    /// `NAME=VALUE` pairs. Each gets its own flag, as in `--with wait=1 --with min-replicas=1`.
+    Pairs(Vec<String>),
+}
+
+#[derive(Debug, Clone)]
+struct OptionValue<'a> {
+    option: &'a str,
+    setting: &'a Setting,
+}
+
+impl OptionValue<'_> {
+    fn args(&self) -> Vec<String> {
+        let flag = format!("--{}", self.option);
+        // Use `--flag=value`, because a value may start with a dash.
+        let with = |value: &String| format!("{flag}={value}");
+        match self.setting {
+            Setting::On => vec![flag],
+            Setting::Value(value) => vec![with(value)],
+            Setting::Pairs(pairs) => pairs.iter().map(with).collect(),
+        }
+    }
+
+    fn label(&self) -> String {
+        match self.setting {
+            Setting::On => self.option.to_owned(),
+            Setting::Value(value) => value.clone(),
+            Setting::Pairs(pairs) => pairs.join(" "),
+        }
+    }
+}
+
+/// Combines the common options with the case's own options, which take precedence. The result lists
+/// `NAMING_OPTIONS` first.
+fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
+    // A plan file defines all settings, so the common options do not apply.
+    let mut all = if own.contains_key("plan") { Table::new() } else { common.clone() };
+    all.extend(own.clone());
+    let mut axes = Vec::new();
+    for (typed, value) in all {
+        // Also accept `--time-limit` and `time_limit`.
+        let option = typed.trim_start_matches('-').replace('_', "-");
+        let values = match value {
+            Value::Boolean(false) => continue,
+            Value::Array(list) if list.is_empty() => {
+                return Err(format!(
+                    "{option} is an empty list; add a value or remove it"
+                ));
+            }
+            Value::Array(list) => list,
+            one => vec![one],
+        };
+        let values = values.into_iter().map(|value| setting(&option, value));
+        let values = values.collect::<Result<_, _>>()?;
+        axes.push((option, values));
+    }
+    let rank = |option: &str| NAMING_OPTIONS.iter().position(|name| *name == option);
+    axes.sort_by_key(|(option, _)| rank(option).unwrap_or(NAMING_OPTIONS.len()));
+    Ok(axes)
+}
+
+fn setting(option: &str, value: Value) -> Result<Setting, String> {
+    let table = match value {
+        Value::Boolean(true) => return Ok(Setting::On),
+        Value::Table(table) => table,
+        other => return scalar(option, other).map(Setting::Value),
+    };
+    let pair = |(name, value)| {
+        let value = scalar(&format!("{option}.{name}"), value)?;
+        Ok(format!("{name}={value}"))
+    };
+    table
+        .into_iter()
+        .map(pair)
+        .collect::<Result<_, _>>()
+        .map(Setting::Pairs)
+}
+
+fn scalar(option: &str, value: Value) -> Result<String, String> {
+    match value {
+        Value::String(text) => Ok(text),
+        Value::Integer(number) => Ok(number.to_string()),
+        Value::Float(number) => Ok(number.to_string()),
+        other => Err(format!(
+            "{option} has type {}; expected a string, a number, true, a list, or a table",
+            other.type_str()
+        )),
+    }
+}
+
+fn count(axes: &[Axis]) -> u64 {
+    let lengths = axes.iter().map(|(_, values)| values.len() as u64);
+    lengths.fold(1, u64::saturating_mul)
+}
+
+/// Returns every combination of option values. The last option varies fastest.
+fn points(axes: &[Axis]) -> Vec<Vec<OptionValue<'_>>> {
+    let mut points = vec![Vec::new()];
+    for (option, values) in axes {
+        points = points
+            .iter()
+            .flat_map(|point: &Vec<OptionValue<'_>>| {
+                values.iter().map(move |setting| {
+                    let mut longer = point.clone();
+                    longer.push(OptionValue { option, setting });
+                    longer
+                })
+            })
+            .collect();
+    }
+    points
+}
+
+/// Builds a case's name from `given` and the options that vary. If `given` is `None`, the name
+/// starts with the values of `NAMING_OPTIONS`.
+fn name(given: Option<&str>, axes: &[Axis], point: &[OptionValue<'_>]) -> String {
+    let differs = |option: &str| {
+        let mut axes = axes.iter();
+        axes.any(|(name, values)| name == option && values.len() > 1)
+    };
+    let is_shown =
+        |option: &str| given.is_none() && NAMING_OPTIONS.contains(&option) || differs(option);
+    let label = point.iter().filter(|choice| is_shown(choice.option));
+    let label = label.map(OptionValue::label);
+    let parts: Vec<String> = given.map(str::to_owned).into_iter().chain(label).collect();
+    if parts.is_empty() {
+        return "defaults".to_owned();
+    }
+    parts.join(" ")
+}
+
+#[cfg(test)]
+mod tests;

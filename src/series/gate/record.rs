@@ -1,0 +1,224 @@
+//! The journal record of one run. It does not say whether the result was expected, because
+//! expectations may change before a gate is resumed.
+
+use std::time::{Duration, SystemTime};
+
+use faultbench_checkers::check::report::Report;
+use serde::{Deserialize, Serialize};
+
+use super::service::Service;
+use crate::common::shell::command;
+use crate::verdict::Exit;
+use crate::verdict::glossary;
+use crate::verdict::results::Results;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Record {
+    pub case: String,
+    pub seed: u64,
+    /// Arguments of `faultbench run`, except the seed.
+    pub args: Vec<String>,
+    pub exit_code: u8,
+    pub sentence: String,
+    /// The distinct anomalies found, most significant first.
+    pub anomalies: Vec<String>,
+    /// Liveness and coverage problems.
+    pub problems: Vec<String>,
+    /// Failures of faultbench itself.
+    pub harness: Vec<String>,
+    pub ok_ops: u64,
+    pub faults_observed: u64,
+    pub seconds: f64,
+    /// Start time, as RFC 3339 in UTC; empty in legacy journals.
+    #[serde(default)]
+    pub started: String,
+    /// The version of faultbench.
+    #[serde(default = "first_version")]
+    pub faultbench: String,
+    /// The run directory, if it was kept.
+    pub dir: Option<String>,
+    /// The version that the target reports, if any.
+    #[serde(default)]
+    pub version: Option<String>,
+    /// Time of the first finding, in seconds since the start of the run.
+    #[serde(default)]
+    pub shows_at_s: Option<f64>,
+    /// Only for set and queue workloads.
+    #[serde(default)]
+    pub elements: Option<Elements>,
+    /// `None` if the run has no statistics or the record predates this field.
+    #[serde(default)]
+    pub service: Option<Service>,
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+/// The only faultbench version that wrote journals without a version field.
+fn first_version() -> String {
+    "0.1.0".to_owned()
+}
+
+/// Element counts of a set or queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Elements {
+    pub acknowledged: u64,
+    /// Acknowledged elements that were lost.
+    pub lost: u64,
+}
+
+impl Elements {
+    fn of(report: &Report) -> Option<Elements> {
+        let figure = |name: &str| report.figures.get(name)?.as_u64();
+        Some(Elements {
+            acknowledged: figure("adds_ok").or(figure("acknowledged"))?,
+            lost: figure("lost")?,
+        })
+    }
+
+    pub fn lost_percent(self) -> f64 {
+        100.0 * self.lost as f64 / self.acknowledged.max(1) as f64
+    }
+}
+
+impl Record {
+    pub fn of(case: &str, args: &[String], results: &Results, took: Duration) -> Record {
+        let findings = results.report.iter().flat_map(|report| &report.findings);
+        let mut anomalies: Vec<String> = Vec::new();
+        for finding in findings {
+            debug_assert!(
+                glossary::anomaly(finding.anomaly).is_some(),
+                "{} is missing from docs/reference/glossary.md, so no gate can name it in `expect`",
+                finding.anomaly
+            );
+            if !anomalies.iter().any(|name| name == finding.anomaly) {
+                anomalies.push(finding.anomaly.to_owned());
+            }
+        }
+        let times = results.report.iter().flat_map(|report| &report.findings);
+        let first_shown = times.filter_map(|finding| finding.time).min();
+        let functions = results.statistics.iter().flat_map(|s| &s.overall.functions);
+        let verdict = &results.verdict;
+        let parts = [&verdict.liveness, &verdict.coverage];
+        let observed = results.faults.iter().filter(|fault| fault.observed());
+        Record {
+            case: case.to_owned(),
+            seed: results.setting.seed,
+            args: args.to_vec(),
+            exit_code: verdict.exit_code,
+            sentence: results.sentence.clone(),
+            anomalies,
+            problems: parts
+                .iter()
+                .flat_map(|part| part.problems.clone())
+                .collect(),
+            harness: verdict.harness.problems.clone(),
+            ok_ops: functions.map(|function| function.ok).sum(),
+            faults_observed: observed.count() as u64,
+            seconds: took.as_secs_f64(),
+            started: results.started.clone(),
+            faultbench: results.faultbench.to_owned(),
+            dir: Some(results.dir.clone()),
+            version: results.target_version.clone(),
+            shows_at_s: first_shown.map(|nanoseconds| nanoseconds as f64 / 1e9),
+            elements: results.report.as_ref().and_then(Elements::of),
+            service: results.statistics.as_ref().map(Service::of),
+            warnings: results.warnings.clone(),
+        }
+    }
+
+    /// The record of a run in which the harness failed before producing results.
+    pub fn broken(
+        case: &str,
+        args: &[String],
+        seed: u64,
+        problem: String,
+        took: Duration,
+    ) -> Record {
+        Record {
+            case: case.to_owned(),
+            seed,
+            args: args.to_vec(),
+            exit_code: Exit::Harness.code(),
+            sentence: problem.clone(),
+            anomalies: Vec::new(),
+            problems: Vec::new(),
+            harness: vec![problem],
+            ok_ops: 0,
+            faults_observed: 0,
+            seconds: took.as_secs_f64(),
+            started: humantime::format_rfc3339_millis(SystemTime::now() - took).to_string(),
+            faultbench: env!("CARGO_PKG_VERSION").to_owned(),
+            dir: None,
+            version: None,
+            shows_at_s: None,
+            elements: None,
+            service: None,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The run's verdict. An unknown exit code counts as a harness failure.
+    pub fn exit(&self) -> Exit {
+        Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
+    }
+
+    /// Whether the run had a safety violation, or a liveness failure after some calls succeeded.
+    pub fn is_finding(&self) -> bool {
+        self.exit() == Exit::Safety || self.exit() == Exit::Liveness && self.ok_ops > 0
+    }
+
+    /// The run's first problem. Falls back to the summary sentence if no problem was recorded.
+    pub fn problem(&self) -> String {
+        let all = self.harness.iter().chain(&self.problems);
+        all.into_iter().next().unwrap_or(&self.sentence).clone()
+    }
+
+    pub fn command(&self) -> String {
+        format!("{} --seed {}", command(&self.args), self.seed)
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+
+    pub fn record(exit: Exit, anomalies: &[&str]) -> Record {
+        Record {
+            case: "raft bank".into(),
+            seed: 1,
+            args: vec!["--workload=bank".into(), "--nemesis=partition:n1>n2".into()],
+            exit_code: exit.code(),
+            sentence: "example verdict".into(),
+            anomalies: anomalies.iter().map(ToString::to_string).collect(),
+            problems: Vec::new(),
+            harness: Vec::new(),
+            ok_ops: 100,
+            faults_observed: 2,
+            seconds: 1.5,
+            started: "2026-01-01T12:00:00.000Z".into(),
+            faultbench: "1.0.0".into(),
+            dir: Some("store/raft-bank/run".into()),
+            version: Some("1.2.3".into()),
+            shows_at_s: None,
+            elements: None,
+            service: None,
+            warnings: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn the_command_can_be_given_to_a_shell() {
+        assert_eq!(
+            record(Exit::Valid, &[]).command(),
+            "faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1"
+        );
+        assert_eq!(crate::common::shell::quote("it's"), r"'it'\''s'");
+    }
+
+    #[test]
+    fn unknown_exit_code_is_a_harness_failure() {
+        let mut odd = record(Exit::Valid, &[]);
+        odd.exit_code = 77;
+        assert_eq!(odd.exit(), Exit::Harness);
+    }
+}

@@ -1,0 +1,205 @@
+//! The result of a gate: every case with its runs, and the exit code.
+
+use std::path::Path;
+
+use serde::Serialize;
+
+use super::expect::Surprise;
+use super::file::Case;
+use super::record::Record;
+use super::records::Records;
+use crate::common::names::counted;
+use crate::common::shell::quote;
+use crate::verdict::Exit;
+use crate::verdict::run_dir::RunDir;
+
+#[derive(Debug, Clone, Serialize)]
+pub struct RunOutcome {
+    #[serde(flatten)]
+    pub record: Record,
+    pub surprise: Option<Surprise>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct CaseOutcome {
+    pub name: String,
+    /// The expected result, as text.
+    pub expected: String,
+    pub runs: Vec<RunOutcome>,
+    pub planned: usize,
+    /// Set if an expected anomaly occurred too rarely.
+    pub missing: Option<Surprise>,
+    /// The case is inconclusive, because some runs are unfinished or belong to another shard.
+    pub cut_short: bool,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Summary {
+    pub cases: Vec<CaseOutcome>,
+    pub planned: usize,
+}
+
+impl RunOutcome {
+    pub fn of(case: &Case, record: &Record) -> RunOutcome {
+        let mut record = record.clone();
+        // The directory is missing if the run went as expected or stayed on another machine.
+        record.dir = record.dir.filter(|dir| Path::new(dir).exists());
+        RunOutcome {
+            surprise: case.expectation.surprise(&record),
+            record,
+        }
+    }
+
+    /// The command that replays the minimized plan, if there is one.
+    pub fn replay(&self) -> Option<String> {
+        let smallest = RunDir::open(Path::new(self.record.dir.as_ref()?)).smallest();
+        let smallest = smallest.exists().then(|| smallest.display().to_string())?;
+        Some(format!("faultbench replay {}", quote(&smallest)))
+    }
+}
+
+impl CaseOutcome {
+    pub fn of(case: &Case, records: &Records) -> CaseOutcome {
+        let records = records.of(case);
+        // A case without a fixed number of seeds needs at least one run. If the case is split
+        // across shards, that run may be in another shard.
+        let least = usize::from(!case.is_part);
+        let planned = case.seeds.count().unwrap_or(records.len().max(least));
+        let cut_short = records.len() < planned || case.is_part;
+        let missing = case.expectation.missing(&records).filter(|_| !cut_short);
+        let runs = records.iter().map(|record| RunOutcome::of(case, record));
+        CaseOutcome {
+            name: case.name.clone(),
+            expected: case.expectation.text(),
+            runs: runs.collect(),
+            planned,
+            missing,
+            cut_short,
+        }
+    }
+
+    pub fn surprises(&self) -> impl Iterator<Item = &Surprise> {
+        let of_runs = self.runs.iter().filter_map(|run| run.surprise.as_ref());
+        of_runs.chain(&self.missing)
+    }
+
+    pub fn exits(&self) -> Vec<Exit> {
+        self.runs.iter().map(|run| run.record.exit()).collect()
+    }
+
+    pub fn seconds(&self) -> f64 {
+        self.runs.iter().map(|run| run.record.seconds).sum()
+    }
+}
+
+impl Summary {
+    /// Compares the records with the cases' expectations.
+    pub fn of(cases: &[Case], records: &Records) -> Summary {
+        let outcomes = cases.iter().map(|case| CaseOutcome::of(case, records));
+        let cases: Vec<CaseOutcome> = outcomes.collect();
+        Summary {
+            planned: cases.iter().map(|case| case.planned).sum(),
+            cases,
+        }
+    }
+
+    pub fn ended(&self) -> usize {
+        self.cases.iter().map(|case| case.runs.len()).sum()
+    }
+
+    pub fn complete(&self) -> bool {
+        self.ended() == self.planned
+    }
+
+    pub fn surprises(&self) -> impl Iterator<Item = &Surprise> {
+        self.cases.iter().flat_map(CaseOutcome::surprises)
+    }
+
+    pub fn headline(&self) -> String {
+        let runs = counted(self.ended(), "run");
+        let surprises = match self.surprises().count() {
+            0 if self.complete() => "all as expected".to_owned(),
+            0 => "nothing unexpected so far".to_owned(),
+            count => counted(count, "unexpected result"),
+        };
+        let left = self.planned - self.ended();
+        let stopped = match left {
+            0 => String::new(),
+            _ => format!("; stopped with {left} left"),
+        };
+        format!("gate: {runs}, {surprises}{stopped}")
+    }
+
+    /// The exit code of the worst unexpected result. An incomplete gate never passes.
+    pub fn exit(&self) -> Exit {
+        let least = if self.complete() { Exit::Valid } else { Exit::Coverage };
+        let surprises = self.surprises();
+        let exits = surprises.map(|s| Exit::from_code(s.exit_code).unwrap_or(Exit::Harness));
+        exits.fold(least, Exit::worse)
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+    use crate::series::gate::file;
+    use crate::series::gate::record::tests::record;
+    use crate::series::gate::seeds::Seeds;
+
+    fn case(name: &str, anomalies: &[&str], records: Vec<Record>) -> CaseOutcome {
+        let mut case = file::parse("[[case]]").unwrap().cases.remove(0);
+        case.name = name.into();
+        case.seeds = Seeds::These(records.iter().map(|record| record.seed).collect());
+        case.expectation.anomalies = anomalies.iter().map(ToString::to_string).collect();
+        let mut known = Records::default();
+        for record in records {
+            case.args.clone_from(&record.args);
+            known.add(Record {
+                case: name.into(),
+                ..record
+            });
+        }
+        let mut outcome = CaseOutcome::of(&case, &known);
+        for run in &mut outcome.runs {
+            run.record.dir = Some("store/raft-bank/run".into());
+        }
+        outcome
+    }
+
+    /// Two failing cases: `set` loses data unexpectedly, and `bank` lacks its expected anomaly.
+    pub fn summary() -> Summary {
+        let mut lost = record(Exit::Safety, &["lost"]);
+        lost.seed = 2;
+        lost.sentence = "2 of 9 elements were lost".into();
+        let fine = record(Exit::Valid, &[]);
+        Summary {
+            cases: vec![
+                case("raft <set>", &[], vec![fine.clone(), lost]),
+                case("raft bank", &["wrong-total"], vec![fine]),
+            ],
+            planned: 3,
+        }
+    }
+
+    #[test]
+    fn worst_unexpected_result_sets_the_exit_code() {
+        assert_eq!(summary().exit(), Exit::Safety);
+        let mut missing = summary();
+        missing.cases.remove(0);
+        missing.planned = 1;
+        assert_eq!(missing.exit(), Exit::Coverage);
+        missing.cases.clear();
+        assert_eq!(missing.exit(), Exit::Coverage, "it is not complete");
+        missing.planned = 0;
+        assert_eq!(missing.exit(), Exit::Valid);
+    }
+
+    #[test]
+    fn open_ended_case_needs_at_least_one_run() {
+        let mut gate = file::parse("[[case]]\nseeds = '1-'").unwrap();
+        let exit = |cases: &[Case]| Summary::of(cases, &Records::default()).exit();
+        assert_eq!(exit(&gate.cases), Exit::Coverage);
+        gate.cases[0].is_part = true;
+        assert_eq!(exit(&gate.cases), Exit::Valid, "another shard has its runs");
+    }
+}

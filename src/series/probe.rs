@@ -1,0 +1,138 @@
+//! Probes a target: runs a workload's example calls and reads the responses from the history.
+
+use std::path::Path;
+
+use faultbench_checkers::{Op, OpType, Process, Value};
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+
+use crate::plan::{Plan, PlanError, Setting};
+use crate::targets::json;
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+
+#[derive(Debug, Serialize)]
+pub struct Probed {
+    pub workload: String,
+    pub exit_code: u8,
+    /// The verdict in one sentence.
+    pub sentence: String,
+    pub problems: Vec<String>,
+    pub calls: Vec<Exchange>,
+    pub dir: String,
+}
+
+/// A request and its response, in the format of the client protocol.
+#[derive(Debug, PartialEq, Serialize)]
+pub struct Exchange {
+    pub node: String,
+    pub question: Json,
+    /// Null if the run ended before the response arrived.
+    pub answer: Json,
+    #[serde(skip)]
+    process: Process,
+}
+
+/// A plan with one call of each kind in the setting's workload.
+pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
+    let examples = setting.examples()?;
+    Plan::of_calls(setting, examples)
+}
+
+/// Reads the requests and responses up to the end of the load phase.
+pub fn read(results: &Results) -> Result<Probed, String> {
+    let run = RunDir::open(Path::new(&results.dir));
+    let mut calls = Vec::new();
+    for op in run.read_history()? {
+        if op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == HEAL {
+            break;
+        }
+        note(&mut calls, &op);
+    }
+    let verdict = &results.verdict;
+    let parts = [&verdict.harness, &verdict.liveness, &verdict.coverage];
+    Ok(Probed {
+        workload: results.setting.workload.clone(),
+        exit_code: verdict.exit_code,
+        sentence: results.sentence.clone(),
+        problems: parts
+            .into_iter()
+            .flat_map(|part| part.problems.clone())
+            .collect(),
+        calls,
+        dir: results.dir.clone(),
+    })
+}
+
+/// The history is read only up to this phase, because later phases have no new kinds of calls.
+const HEAL: Option<&str> = Some("heal");
+
+/// Records an event. If a call was retried, only the last attempt is kept.
+fn note(calls: &mut Vec<Exchange>, op: &Op) {
+    if op.process.client().is_none() {
+        return;
+    }
+    if op.kind != OpType::Invoke {
+        let mut calls = calls.iter_mut();
+        if let Some(call) = calls.find(|call| call.process == op.process && call.answer.is_null()) {
+            call.answer = answer(op, &call.question["value"]);
+        }
+        return;
+    }
+    let mut question = json!({ "f": op.f, "value": json::of(&op.value) });
+    if let Some(key) = &op.key {
+        question["key"] = json::of(key);
+    }
+    let node = op.node.as_deref().unwrap_or_default().to_owned();
+    calls.retain(|call| (&call.node, &call.question) != (&node, &question));
+    calls.push(Exchange {
+        node,
+        question,
+        answer: Json::Null,
+        process: op.process.clone(),
+    });
+}
+
+fn answer(op: &Op, asked: &Json) -> Json {
+    let mut answer = json!({ "type": op.kind.name() });
+    let value = json::of(&op.value);
+    // A completion that has no result echoes the call's arguments. Omit the echo.
+    if op.kind == OpType::Ok && (value != *asked || value.is_null()) {
+        answer["value"] = value;
+    }
+    if let Some(error) = &op.error {
+        answer["error"] = json::of(error);
+    }
+    answer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn op(process: i64, kind: OpType, f: &'static str, value: Value) -> Op {
+        Op {
+            kind,
+            process: Process::Client(process),
+            f: f.into(),
+            value,
+            node: Some("n1".into()),
+            ..Op::default()
+        }
+    }
+
+    #[test]
+    fn only_the_last_attempt_is_reported() {
+        let mut calls = Vec::new();
+        for (process, end) in [(0, OpType::Info), (1, OpType::Ok)] {
+            note(
+                &mut calls,
+                &op(process, OpType::Invoke, "add", Value::Int(1)),
+            );
+            note(&mut calls, &op(process, end, "add", Value::Int(1)));
+        }
+        note(&mut calls, &op(1, OpType::Invoke, "read", Value::Nil));
+        let answers: Vec<String> = calls.iter().map(|call| call.answer.to_string()).collect();
+        assert_eq!(answers, [r#"{"type":"ok"}"#, "null"]);
+    }
+}

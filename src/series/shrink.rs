@@ -1,0 +1,214 @@
+//! Minimizes a failing plan.
+//!
+//! In a plan, times are absolute and each call carries its own value, so events can be removed
+//! independently. The search first finds the shortest failing prefix. It then removes faults,
+//! calls, transaction steps and nodes by delta debugging (Zeller & Hildebrandt, *Simplifying and
+//! isolating failure-inducing input*, IEEE TSE 2002). Finally, it shortens and weakens the
+//! remaining faults. One removal can enable another, so these passes repeat until nothing changes.
+//!
+//! A [`Trial`] runs each candidate and decides whether it fails.
+
+pub mod example;
+pub mod odds;
+#[cfg(can_run)]
+pub mod of_run;
+pub mod recorded;
+#[cfg(can_run)]
+pub mod reruns;
+#[cfg(can_run)]
+mod simulations;
+pub mod smaller;
+pub mod violation;
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hasher};
+
+use faultbench_checkers::check::shrink::least;
+
+use crate::plan::Plan;
+use crate::topology::node::NodeId;
+
+/// Limits on the gap between events, tried in order. 200 ms is enough for a call to finish. 1500 ms
+/// is enough for nodes to detect a fault. `u64::MAX` keeps the original gaps.
+const GAPS_MS: [u64; 3] = [200, 1500, u64::MAX];
+
+/// Runs candidate plans.
+pub trait Trial {
+    /// Returns whether the plan reproduces the failure, or `None` to stop the search.
+    fn still_fails(&mut self, plan: &Plan) -> Option<bool>;
+}
+
+impl<F: FnMut(&Plan) -> Option<bool>> Trial for F {
+    fn still_fails(&mut self, plan: &Plan) -> Option<bool> {
+        self(plan)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Smallest {
+    /// The smallest plan that was seen to fail.
+    pub plan: Plan,
+    /// True if no call, fault or node can be removed; false if the search stopped early.
+    pub is_least: bool,
+}
+
+/// Shrinks the first failing plan in `starts`. Returns `None` if no plan fails before `trial` stops
+/// the search.
+///
+/// The last plan in `starts` is the original. The earlier plans are guesses at a smaller plan, for
+/// example just the calls that a finding cites. A correct guess skips most of the search.
+pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
+    let mut starts = starts.iter();
+    let start = loop {
+        let start = starts.next()?;
+        if trial.still_fails(start)? {
+            break start;
+        }
+    };
+    let mut search = Search {
+        best: start.clone(),
+        rejected: HashSet::new(),
+        trial,
+    };
+    let ended = search.minimize();
+    Some(Smallest {
+        plan: search.best,
+        is_least: ended.is_some(),
+    })
+}
+
+/// Search state. Each step returns `None` once the trial stops the search.
+struct Search<'a> {
+    /// The smallest failing plan found so far.
+    best: Plan,
+    /// Hashes of the plans that passed. The search does not retry these plans.
+    rejected: HashSet<u64>,
+    trial: &'a mut dyn Trial,
+}
+
+impl Search<'_> {
+    fn minimize(&mut self) -> Option<()> {
+        self.adopt(smaller::with_room(&self.best))?;
+        self.without_idling()?;
+        self.shortest_prefix()?;
+        loop {
+            let before = self.best.clone();
+            self.fewer_faults()?;
+            self.without_idling()?;
+            self.fewer_calls()?;
+            self.without_idling()?;
+            self.fewer_steps()?;
+            self.fewer_nodes()?;
+            self.shorter_and_milder()?;
+            if self.best == before {
+                return Some(());
+            }
+        }
+    }
+
+    /// Adopts the candidate if it still fails, and returns whether it was adopted.
+    fn adopt(&mut self, candidate: Plan) -> Option<bool> {
+        if candidate == self.best {
+            return Some(false);
+        }
+        let hash = hash(&candidate);
+        if self.rejected.contains(&hash) {
+            return Some(false);
+        }
+        let fails = self.trial.still_fails(&candidate)?;
+        if fails {
+            self.best = candidate;
+        } else {
+            self.rejected.insert(hash);
+        }
+        Some(fails)
+    }
+
+    /// Removes idle time, which speeds up later trials.
+    fn without_idling(&mut self) -> Option<()> {
+        for gap_ms in GAPS_MS {
+            if self.adopt(smaller::without_idling(&self.best, gap_ms))? {
+                break;
+            }
+        }
+        Some(())
+    }
+
+    /// Bisects for the shortest failing prefix.
+    fn shortest_prefix(&mut self) -> Option<()> {
+        let whole = self.best.clone();
+        let (mut fine, mut fails) = (0, whole.ops.len());
+        while fails - fine > 1 {
+            let middle = fine + (fails - fine) / 2;
+            if self.adopt(smaller::beginning(&whole, middle))? {
+                fails = middle;
+            } else {
+                fine = middle;
+            }
+        }
+        Some(())
+    }
+
+    /// Tries removing all items at once, then falls back to delta debugging.
+    fn fewer<T: Clone>(&mut self, all: Vec<T>, with: impl Fn(&Plan, &[T]) -> Plan) -> Option<()> {
+        let whole = self.best.clone();
+        if all.is_empty() || self.adopt(with(&whole, &[]))? {
+            return Some(());
+        }
+        let mut kept = all;
+        least(&mut kept, &mut |kept| self.adopt(with(&whole, kept)))
+    }
+
+    fn fewer_faults(&mut self) -> Option<()> {
+        self.fewer(self.best.faults.clone(), smaller::with_faults)
+    }
+
+    fn fewer_calls(&mut self) -> Option<()> {
+        self.fewer(self.best.ops.clone(), smaller::with_ops)
+    }
+
+    /// Removes individual steps from transactions.
+    fn fewer_steps(&mut self) -> Option<()> {
+        self.fewer(smaller::steps(&self.best), smaller::with_steps)
+    }
+
+    /// Removes nodes that receive no calls, starting with the last node.
+    fn fewer_nodes(&mut self) -> Option<()> {
+        for node in (0..self.best.setting.nodes).rev() {
+            if let Some(candidate) = smaller::without_node(&self.best, NodeId(node)) {
+                self.adopt(candidate)?;
+            }
+        }
+        Some(())
+    }
+
+    fn shorter_and_milder(&mut self) -> Option<()> {
+        self.adopt(smaller::on_a_good_network(&self.best))?;
+        for n in 0..self.best.faults.len() {
+            self.repeat_while_failing(|plan| smaller::with_shorter_fault(plan, n))?;
+            self.repeat_while_failing(|plan| smaller::with_milder_fault(plan, n))?;
+        }
+        Some(())
+    }
+
+    fn repeat_while_failing(&mut self, next: impl Fn(&Plan) -> Option<Plan>) -> Option<()> {
+        while let Some(candidate) = next(&self.best) {
+            if !self.adopt(candidate)? {
+                break;
+            }
+        }
+        Some(())
+    }
+}
+
+fn hash(plan: &Plan) -> u64 {
+    let mut bytes = Vec::new();
+    let written = plan.write(&mut bytes);
+    written.expect("writing to a Vec cannot fail");
+    let mut hasher = DefaultHasher::new();
+    hasher.write(&bytes);
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests;

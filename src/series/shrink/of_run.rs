@@ -1,0 +1,266 @@
+//! Shrinks the plan of a run that found a violation.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::time::{Duration, Instant};
+
+use faultbench_checkers::check::report::Report;
+use serde::Serialize;
+
+use super::recorded::Recorded;
+use super::reruns::{Reproduction, Reruns, Settings, StopReason, Watch, was_not_live};
+use super::simulations::{self, Simulations};
+use super::violation::Violation;
+use super::{Smallest, smallest};
+use crate::common::names::counted;
+use crate::plan::Plan;
+use crate::plan::origin::AssignedClient;
+use crate::verdict::analysis::{Examples, Limits, Request, analyse};
+use crate::verdict::explanation::Explanation;
+use crate::verdict::run_dir::RunDir;
+
+/// The number of runs used to measure the reproduction rate.
+const MEASURED_RUNS: usize = 20;
+/// The number of runs that confirm the result in virtual time.
+const CONFIRMING_RUNS: usize = 2;
+/// The minimum reproduction rate. If a plan's rate is lower, the next larger plan is tried.
+const SHARE_MIN: f64 = 0.8;
+/// The percentage of the time limit that is reserved for measuring the reproduction rate.
+const MEASURING_PERCENT: u32 = 15;
+
+/// A minimized plan.
+#[derive(Debug, Clone, Serialize)]
+pub struct Shrunk {
+    /// The directory of the run.
+    pub run: String,
+    /// The file of the smallest plan, for `faultbench replay`.
+    pub file: String,
+    #[serde(skip)]
+    pub plan: Plan,
+    pub violation: Violation,
+    /// One failing run of the plan, with the answer to each call.
+    pub example: Explanation,
+    /// The numbers of calls and injected faults in the original run.
+    pub calls_before: usize,
+    pub faults_before: usize,
+    pub calls: usize,
+    pub faults: usize,
+    pub reproduction: Reproduction,
+    /// Whether the search established that no call, fault or node can be removed.
+    pub is_least: bool,
+    pub runs: usize,
+    pub seconds: f64,
+}
+
+/// Why shrinking produced no plan.
+#[derive(Debug, thiserror::Error)]
+pub enum ShrinkError {
+    /// The run does not exist or has no violation.
+    #[error("{0}")]
+    Unfit(String),
+    #[error("could not reproduce {violation} reliably in {}", counted(*.runs, "run"))]
+    Rare { violation: Violation, runs: usize },
+    #[error(
+        "the search stopped after {}, before it reproduced {violation}; allow more time with --within",
+        counted(*.runs, "run")
+    )]
+    TooSoon { violation: Violation, runs: usize },
+    /// Runs failed for reasons unrelated to the violation.
+    #[error("{0}")]
+    Broken(String),
+}
+
+/// Shrinks a run's plan within the time limit and saves the result in the run directory.
+pub fn shrink(
+    run: &RunDir,
+    within: Duration,
+    settings: Settings,
+    watch: &dyn Watch,
+) -> Result<Shrunk, ShrinkError> {
+    let started = Instant::now();
+    if run.is_going_on() {
+        let run = run.path().display();
+        let problem = format!("{run} is still running or is already being shrunk");
+        return Err(ShrinkError::Unfit(problem));
+    }
+    // Continue even if locking fails, although concurrent searches could then interfere.
+    let _held = run.hold();
+    let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
+    let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
+    let violation = violation(run, &report)?;
+    let same = report.findings.iter();
+    let same: Vec<_> = same
+        .filter(|found| found.anomaly == violation.anomaly)
+        .collect();
+    let history = run.read_history().map_err(ShrinkError::Unfit)?;
+    let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
+    let mut starts = recorded.starts(&same);
+    if plan.setting.is_deterministic() {
+        // Fall back to the original plan. The run is deterministic, so that plan must fail again.
+        starts.push(plan.clone());
+    }
+    let until = started + within;
+    let found = if plan.setting.simulated {
+        by_simulation(&starts, &violation, until, watch)
+    } else {
+        by_running(&starts, &violation, until, settings, watch)
+    }?;
+    // Do not renumber clients in virtual time, where any change may hide the failure.
+    let is_virtual = found.plan.setting.virtual_time.is_some();
+    let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
+    let file = run.smallest();
+    plan.save(&file).map_err(ShrinkError::Broken)?;
+    Ok(Shrunk {
+        run: run.path().display().to_string(),
+        file: file.display().to_string(),
+        calls_before: recorded.plan.ops.len(),
+        faults_before: recorded.plan.faults.len(),
+        calls: plan.ops.len(),
+        faults: plan.faults.len(),
+        plan,
+        example: found.example,
+        reproduction: found.reproduction,
+        is_least: found.is_least,
+        runs: found.runs,
+        seconds: started.elapsed().as_secs_f64(),
+        violation,
+    })
+}
+
+/// The failure to preserve. A safety violation takes precedence over a liveness failure.
+fn violation(run: &RunDir, report: &Report) -> Result<Violation, ShrinkError> {
+    let not_live = || was_not_live(run).then(Violation::not_live);
+    Violation::of(report).or_else(not_live).ok_or_else(|| {
+        let (run, validity) = (run.path().display(), report.validity.name());
+        ShrinkError::Unfit(format!(
+            "{run}: the verdict is `{validity}`, so there is no violation to shrink"
+        ))
+    })
+}
+
+struct Found {
+    plan: Plan,
+    example: Explanation,
+    reproduction: Reproduction,
+    is_least: bool,
+    runs: usize,
+}
+
+/// Simulation is deterministic, so each candidate runs only once.
+fn by_simulation(
+    starts: &[Plan],
+    violation: &Violation,
+    until: Instant,
+    watch: &dyn Watch,
+) -> Result<Found, ShrinkError> {
+    let mut simulations = Simulations::new(violation, until, watch);
+    let found = smallest(starts, &mut simulations);
+    let runs = simulations.runs;
+    match found {
+        Some(Smallest { plan, is_least }) => Ok(Found {
+            example: simulations::example(&plan, violation).unwrap_or_default(),
+            plan,
+            reproduction: Reproduction {
+                shown: 1,
+                runs: 1,
+                anomalies: simulations.anomalies,
+            },
+            is_least,
+            runs,
+        }),
+        None => Err(ShrinkError::TooSoon {
+            violation: violation.clone(),
+            runs,
+        }),
+    }
+}
+
+/// Repeats each candidate until the result is clear, then measures the reproduction rate.
+fn by_running(
+    starts: &[Plan],
+    violation: &Violation,
+    until: Instant,
+    settings: Settings,
+    watch: &dyn Watch,
+) -> Result<Found, ShrinkError> {
+    let left = until.saturating_duration_since(Instant::now());
+    let search_until = until - left * MEASURING_PERCENT / 100;
+    let reruns = Reruns::new(violation, settings, watch, search_until);
+    let mut reruns = reruns.map_err(ShrinkError::Broken)?;
+    let Some(Smallest { is_least, .. }) = smallest(starts, &mut reruns) else {
+        let (violation, runs) = (violation.clone(), reruns.runs);
+        return Err(match reruns.ended.take() {
+            Some(StopReason::Broken(problem)) => ShrinkError::Broken(problem),
+            Some(_) => ShrinkError::TooSoon { violation, runs },
+            None => ShrinkError::Rare { violation, runs },
+        });
+    };
+    let (best, reproduction) = smallest_reliable(&mut reruns, until);
+    let (plan, example) = reruns.failed[best].clone();
+    Ok(Found {
+        is_least: is_least && best + 1 == reruns.failed.len(),
+        plan,
+        example,
+        reproduction,
+        runs: reruns.runs,
+    })
+}
+
+/// Checks the run's history again.
+fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String> {
+    let limits = Limits {
+        wall: within,
+        examples: Examples::Unseen,
+        ..Limits::default()
+    };
+    let request = Request::of_run(&plan.setting, limits)?;
+    let path = run.history();
+    let source = path.display().to_string();
+    let file = File::open(&path).map_err(|error| format!("{source}: cannot open it: {error}"))?;
+    let analysis = analyse(Box::new(BufReader::new(file)), &source, &request);
+    analysis
+        .map(|analysis| analysis.report)
+        .map_err(|error| error.to_string())
+}
+
+/// Picks the smallest plan whose reproduction rate reaches `SHARE_MIN`. If no plan qualifies, picks
+/// the plan with the highest rate. After an interrupt, simply picks the smallest plan.
+fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
+    let mut smallest_first = (0..reruns.failed.len()).rev();
+    if reruns.ended == Some(StopReason::Interrupted) {
+        let smallest = smallest_first.next().expect("a plan failed");
+        return (smallest, Reproduction::default());
+    }
+    reruns.until = until;
+    let misses_max = ((1.0 - SHARE_MIN) * MEASURED_RUNS as f64).round() as usize;
+    let is_hopeless = |seen: &Reproduction| seen.runs - seen.shown > misses_max;
+    let mut best: Option<(usize, Reproduction)> = None;
+    for at in smallest_first {
+        let plan = reruns.failed[at].0.clone();
+        let runs = if plan.setting.is_deterministic() { CONFIRMING_RUNS } else { MEASURED_RUNS };
+        let seen = reruns.measure(&plan, runs, is_hopeless);
+        let is_enough = seen.share() >= SHARE_MIN || reruns.ended.is_some();
+        let before = best.as_ref().map(|(_, before)| before.share());
+        if before.is_none_or(|before| seen.share() > before) {
+            best = Some((at, seen));
+        }
+        if is_enough {
+            break;
+        }
+    }
+    best.expect("a plan failed")
+}
+
+/// Renumbers the clients from 1.
+fn with_clients_from_one(mut plan: Plan) -> Plan {
+    let mut clients: Vec<AssignedClient> = plan.ops.iter().filter_map(|op| op.by).collect();
+    clients.sort_unstable();
+    clients.dedup();
+    for by in plan.ops.iter_mut().filter_map(|op| op.by.as_mut()) {
+        let place = clients
+            .binary_search(by)
+            .expect("every client was collected");
+        by.client = place as u64 + 1;
+    }
+    plan
+}

@@ -1,0 +1,396 @@
+//! Reconstructs the plan that a run actually followed, including clients, times and leaders.
+//!
+//! A generated plan gives each call to whichever client is free. The reconstructed plan assigns
+//! each call to its actual client and drops unsent calls, so a replay closely matches the run.
+
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::ops::Range;
+
+use faultbench_checkers::check::report::Finding;
+use faultbench_checkers::formats::json_lines;
+use faultbench_checkers::history::Pairing;
+use faultbench_checkers::history::events::{HARNESS, LEADER, Phase, Timeline};
+use faultbench_checkers::{Op, OpType, Process, Value};
+use faultbench_workloads::Call;
+
+use super::smaller;
+use crate::plan::origin::{AssignedClient, Origin};
+use crate::plan::schedule::PlannedFault;
+use crate::plan::{Plan, PlannedOp};
+use crate::topology::node::NodeId;
+
+/// How many findings to try, one at a time. Some findings reproduce more reliably than others.
+const FINDINGS_TRIED_MAX: usize = 4;
+
+/// The number of faults to try individually, each with a sample of calls.
+const FAULTS_TRIED_MAX: usize = 3;
+const SAMPLED_CALLS: usize = 50;
+/// A call is considered related to a fault if it starts within this margin of the fault.
+const FAULT_MARGIN_NS: i64 = 300_000_000;
+
+/// A reconstructed plan with the recorded times of its events.
+pub struct Recorded {
+    pub plan: Plan,
+    /// The recorded events of each entry in `plan.ops`.
+    calls: Vec<Events>,
+    /// When each fault was really active. Injecting and healing take time, so faults lag the plan.
+    in_place: Vec<Range<i64>>,
+    /// Leader changes.
+    leaders: Vec<(i64, NodeId)>,
+    load_begin: i64,
+}
+
+/// The events of a call, by index in the history. Times are in nanoseconds since the start.
+struct Events {
+    indices: Vec<u64>,
+    begin: i64,
+    end: i64,
+}
+
+/// The calls involved in a finding. `begin..end` is the time from the first call to the violation.
+struct Excerpt {
+    calls: Vec<usize>,
+    begin: i64,
+    end: i64,
+}
+
+impl Recorded {
+    /// Fails if the history does not match the plan or has no load phase.
+    pub fn of(plan: &Plan, history: &[Op]) -> Result<Recorded, String> {
+        let mut timeline = Timeline::default();
+        let mut leaders = Vec::new();
+        for op in history {
+            timeline.push(op);
+            leaders.extend(new_leader(op));
+        }
+        let begin_of = |phase| {
+            let mut phases = timeline.phases().iter();
+            phases
+                .find(|(entered, _)| *entered == phase)
+                .map(|(_, at)| *at)
+        };
+        let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
+        // Adapt the plan to the first elected leader, as the run did (see `Plan::led_by`).
+        let plan = plan.clone();
+        let plan = match leaders.first() {
+            Some((_, leader)) => plan.led_by(*leader),
+            None => plan,
+        };
+        let mut recorded = Recorded {
+            plan,
+            calls: Vec::new(),
+            in_place: Vec::new(),
+            leaders,
+            load_begin,
+        };
+        recorded.take_calls(history)?;
+        for fault in std::mem::take(&mut recorded.plan.faults) {
+            let mut seen = timeline.windows().iter();
+            if let Some(window) = seen.find(|window| window.fault == u64::from(fault.id)) {
+                let lifted = window.end.unwrap_or_else(|| recorded.time(fault.end_ms));
+                recorded.in_place.push(window.begin..lifted);
+                recorded.plan.faults.push(fault);
+            }
+        }
+        recorded.plan.setting.asked.clear();
+        recorded.plan.setting.origin = Some(Origin {
+            leader: recorded.leader_at(load_begin),
+            calls: match &recorded.plan.setting.origin {
+                Some(origin) => origin.calls,
+                None => recorded.calls.len() as u64,
+            },
+        });
+        Ok(recorded)
+    }
+
+    /// Replaces the planned calls with the calls recorded in the load phase.
+    fn take_calls(&mut self, history: &[Op]) -> Result<(), String> {
+        // Accept probes too: workers send these unplanned calls after repeated failures.
+        let workload = self.plan.setting.workload().ok();
+        let probe = workload.map(|workload| workload.probe());
+        let planned = self.plan.ops.iter().map(|op| &op.call);
+        let known = probe.iter().chain(planned).map(|call| {
+            let signature = signature(call.f().into(), call.key(), call.value());
+            (signature, call.clone())
+        });
+        let known: HashMap<Vec<u8>, Call> = known.collect();
+        self.plan.ops.clear();
+        let mut pairing = Pairing::default();
+        let mut places: HashMap<usize, usize> = HashMap::new();
+        // Track phases by event order. In virtual time, timestamps can tie at a phase boundary.
+        let mut timeline = Timeline::default();
+        for op in history {
+            timeline.push(op);
+            let is_load = matches!(timeline.phases().last(), Some((Phase::Load, _)));
+            let paired = pairing.place(op).map_err(|error| error.to_string())?;
+            let (Some(call), Some(time)) = (paired.call(), op.time) else {
+                pairing.take(op, paired);
+                continue;
+            };
+            if let Some(place) = places.get(&call.number) {
+                let events = &mut self.calls[*place];
+                events.indices.push(op.index);
+                events.end = time;
+            } else if op.kind == OpType::Invoke && is_load {
+                let call_made =
+                    known.get(&signature(op.f.clone(), op.key.clone(), op.value.clone()));
+                // A lost lock is recorded as a release, which the plan may not contain.
+                if call_made.is_none() && op.f == "release" {
+                    pairing.take(op, paired);
+                    continue;
+                }
+                let (Some(call_made), Some(by)) = (call_made, maker(op)) else {
+                    let f = &op.f;
+                    return Err(format!("operation {} ({f}) is not in the plan", op.index));
+                };
+                places.insert(call.number, self.calls.len());
+                self.plan.ops.push(PlannedOp {
+                    at_us: (time - self.load_begin) as u64 / 1000,
+                    by: Some(by),
+                    call: call_made.clone(),
+                });
+                self.calls.push(Events {
+                    indices: vec![op.index],
+                    begin: time,
+                    end: i64::MAX,
+                });
+            }
+            pairing.take(op, paired);
+        }
+        Ok(())
+    }
+
+    /// Returns small plans that are likely to reproduce the findings. The full plan comes last.
+    pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
+        let mut starts = Vec::new();
+        for finding in findings.iter().take(FINDINGS_TRIED_MAX) {
+            let excerpt = self.excerpt(finding);
+            starts.extend([self.after_faults(&excerpt), self.only(&self.plan, &excerpt)]);
+        }
+        let first = findings.first().map(|first| self.excerpt(first));
+        starts.extend(first.map(|first| self.after_faults(&self.on_its_keys(&first))));
+        let faults = self.plan.faults.iter().take(FAULTS_TRIED_MAX);
+        starts.extend(faults.map(|fault| self.after_faults(&self.sample_around(fault))));
+        starts.push(self.plan.clone());
+        starts.retain(|plan| !plan.ops.is_empty());
+        starts.dedup();
+        starts
+    }
+
+    fn excerpt(&self, finding: &Finding) -> Excerpt {
+        let named: HashSet<u64> = finding.events().collect();
+        let is_named = |n: &usize| self.calls[*n].indices.iter().any(|at| named.contains(at));
+        let calls: Vec<usize> = (0..self.calls.len()).filter(is_named).collect();
+        let ends = calls.iter().map(|n| self.calls[*n].end);
+        Excerpt {
+            begin: calls.first().map_or(i64::MAX, |n| self.calls[*n].begin),
+            end: ends.chain(finding.time).max().unwrap_or(i64::MIN),
+            calls,
+        }
+    }
+
+    /// Selects all calls on the finding's keys, because a reproduction may need writes that the
+    /// finding does not cite. The selection starts shortly before the finding or the first
+    /// overlapping fault, whichever began earlier.
+    fn on_its_keys(&self, excerpt: &Excerpt) -> Excerpt {
+        let key = |n: &usize| self.plan.ops[*n].call.key();
+        let keys: Vec<_> = excerpt.calls.iter().map(key).collect();
+        let overlapping = self.in_place.iter();
+        let overlapping =
+            overlapping.filter(|fault| fault.start < excerpt.end && fault.end > excerpt.begin);
+        let begin = overlapping
+            .map(|fault| fault.start)
+            .min()
+            .unwrap_or(excerpt.begin);
+        let begin = begin.min(excerpt.begin).saturating_sub(FAULT_MARGIN_NS);
+        let is_part = |n: &usize| {
+            (begin..excerpt.end).contains(&self.calls[*n].begin) && keys.contains(&key(n))
+        };
+        Excerpt {
+            calls: (0..self.calls.len()).filter(is_part).collect(),
+            begin,
+            end: excerpt.end,
+        }
+    }
+
+    /// Samples the calls around a fault. A few calls are enough to show the fault's direct effect.
+    /// Failures that need many concurrent calls are usually races and rarely reproduce.
+    fn sample_around(&self, fault: &PlannedFault) -> Excerpt {
+        let begin = self.time(fault.start_ms) - FAULT_MARGIN_NS;
+        let end = self.time(fault.end_ms) + FAULT_MARGIN_NS;
+        let calls = 0..self.calls.len();
+        let calls = calls.filter(|n| (begin..end).contains(&self.calls[*n].begin));
+        let all: Vec<usize> = calls.collect();
+        let some = 0..all.len().min(SAMPLED_CALLS);
+        Excerpt {
+            calls: some
+                .map(|n| all[n * all.len() / all.len().min(SAMPLED_CALLS)])
+                .collect(),
+            begin,
+            end,
+        }
+    }
+
+    /// Keeps only the calls in `excerpt` and the faults that overlap them.
+    fn only(&self, plan: &Plan, excerpt: &Excerpt) -> Plan {
+        let faults = plan.faults.iter().zip(&self.in_place);
+        let faults = faults.filter(|(fault, in_place)| {
+            self.time(fault.start_ms) < excerpt.end && in_place.end > excerpt.begin
+        });
+        let faults: Vec<_> = faults.map(|(fault, _)| fault.clone()).collect();
+        let mut ops: Vec<_> = excerpt.calls.iter().map(|n| plan.ops[*n].clone()).collect();
+        ops.sort_by_key(|op| op.at_us);
+        let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
+        // A removed fault may have changed the leader, so record who leads when `small` starts.
+        let starts = faults.iter().map(|fault| self.time(fault.start_ms));
+        if let Some(origin) = &mut small.setting.origin {
+            origin.leader = self.leader_at(starts.min().unwrap_or(excerpt.begin));
+        }
+        smaller::without_idling(&small, u64::MAX)
+    }
+
+    /// Like `only`, but removes races between calls and faults. If a call overlapped the start or
+    /// end of a fault, the call is moved to just after that event.
+    fn after_faults(&self, excerpt: &Excerpt) -> Plan {
+        let faults = self.plan.faults.iter().zip(&self.in_place);
+        let changes = faults.flat_map(|(fault, in_place)| {
+            [
+                (fault.start_ms, in_place.start),
+                (fault.end_ms, in_place.end),
+            ]
+        });
+        let changes: Vec<(u64, i64)> = changes.collect();
+        let mut plan = self.plan.clone();
+        for n in &excerpt.calls {
+            let Events { begin, end, .. } = self.calls[*n];
+            let overlaps =
+                |(from_ms, until): &&(u64, i64)| begin < *until && end > self.time(*from_ms);
+            if let Some((from_ms, _)) = changes.iter().find(overlaps) {
+                plan.ops[*n].at_us = plan.ops[*n].at_us.max(from_ms * 1000 + 1);
+            }
+        }
+        smaller::with_room(&self.only(&plan, excerpt))
+    }
+
+    /// Converts plan time to history time.
+    fn time(&self, ms: u64) -> i64 {
+        self.load_begin + ms as i64 * 1_000_000
+    }
+
+    /// The leader at `time`. For a time before the first election, returns the first leader.
+    fn leader_at(&self, time: i64) -> Option<NodeId> {
+        let before = self.leaders.iter().rev().find(|(since, _)| *since <= time);
+        before.or(self.leaders.first()).map(|(_, leader)| *leader)
+    }
+}
+
+/// The serialized invocation, used to match recorded calls to planned calls.
+fn signature(f: Cow<'static, str>, key: Option<Value>, value: Value) -> Vec<u8> {
+    let op = Op {
+        kind: OpType::Invoke,
+        process: Process::Client(0),
+        f,
+        value,
+        key,
+        ..Op::default()
+    };
+    let mut line = Vec::new();
+    json_lines::write(&op, &mut line);
+    line
+}
+
+fn maker(op: &Op) -> Option<AssignedClient> {
+    Some(AssignedClient {
+        client: u64::try_from(op.process.client()?).ok()?,
+        node: op.node.as_ref()?.parse().ok()?,
+    })
+}
+
+fn new_leader(op: &Op) -> Option<(i64, NodeId)> {
+    let is_it = matches!(&op.process, Process::Named(name) if name == HARNESS) && op.f == LEADER;
+    let leads = is_it && op.value.get("leads") == Some(&Value::Bool(true));
+    let node = op.value.get("node").filter(|_| leads)?.as_name()?;
+    Some((op.time?, node.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Cursor;
+
+    use faultbench_checkers::formats::{self, ReadOptions};
+
+    use super::*;
+    use crate::plan::Setting;
+    use crate::plan::tests::setting;
+
+    /// Three `add` calls are planned. The second call races with the partition, and its element is
+    /// lost. The third call never runs.
+    const HISTORY: &str = r#"
+{"index":0,"time":1000000000,"type":"info","process":"harness","f":"phase","value":{"phase":"load"}}
+{"index":1,"time":1001000000,"type":"info","process":"harness","f":"leader","value":{"node":"n2","leads":true}}
+{"index":2,"time":1010000000,"type":"invoke","process":4,"f":"add","value":1,"node":"n1"}
+{"index":3,"time":1012000000,"type":"ok","process":4,"f":"add","value":1,"node":"n1"}
+{"index":4,"time":1470000000,"type":"invoke","process":5,"f":"add","value":2,"node":"n2"}
+{"index":5,"time":1500000000,"type":"info","process":"nemesis","f":"partition","value":{"fault":1,"event":"begin","what":"partition"}}
+{"index":6,"time":1502000000,"type":"ok","process":5,"f":"add","value":2,"node":"n2"}
+{"index":7,"time":1900000000,"type":"info","process":"nemesis","f":"partition","value":{"fault":1,"event":"end","what":"partition"}}
+{"index":8,"time":2000000000,"type":"info","process":"harness","f":"phase","value":{"phase":"heal"}}
+{"index":9,"time":2100000000,"type":"invoke","process":9,"f":"read","value":null,"node":"n1"}
+{"index":10,"time":2110000000,"type":"ok","process":9,"f":"read","value":[1],"node":"n1"}
+"#;
+
+    fn recorded() -> Recorded {
+        let fault =
+            r#"{"id": 1, "start_ms": 480, "end_ms": 880, "fault": "partition", "on": "leader"}"#;
+        let op = |element| PlannedOp {
+            at_us: 0,
+            by: None,
+            call: Call::Add { element },
+        };
+        let plan = Plan {
+            setting: Setting {
+                workload: "set".into(),
+                ..setting()
+            },
+            faults: vec![serde_json::from_str(fault).unwrap()],
+            ops: [1, 2, 3].map(op).into(),
+        };
+        let input = Box::new(Cursor::new(HISTORY.trim_start()));
+        let history = formats::open(input, "", ReadOptions::default()).unwrap();
+        let history: Vec<Op> = history.map(Result::unwrap).collect();
+        Recorded::of(&plan, &history).unwrap()
+    }
+
+    #[test]
+    fn reconstructed_plan_matches_the_history() {
+        let plan = recorded().plan;
+        let calls = plan.ops.iter().map(|op| (op.at_us, op.by.unwrap()));
+        let by = |client, node| AssignedClient {
+            client,
+            node: NodeId(node),
+        };
+        assert!(calls.eq([(10_000, by(4, 0)), (470_000, by(5, 1))]));
+        assert_eq!(plan.faults.len(), 1);
+        let origin = plan.setting.origin.unwrap();
+        assert_eq!((origin.leader, origin.calls), (Some(NodeId(1)), 2));
+    }
+
+    #[test]
+    fn racing_calls_are_first_moved_after_the_fault() {
+        let lost = Finding {
+            anomaly: "lost",
+            summary: String::new(),
+            ops: vec![6, 10],
+            time: Some(2_110_000_000),
+            details: serde_json::Value::Null,
+        };
+        let starts = recorded().starts(&[&lost]);
+        let fault_at = |plan: &Plan| plan.faults[0].start_ms * 1000;
+        let [after, before] = [&starts[0], &starts[1]];
+        assert_eq!((after.ops.len(), before.ops.len()), (1, 1));
+        assert!(after.ops[0].at_us >= fault_at(after) + 99_000, "{after:?}");
+        assert!(before.ops[0].at_us < fault_at(before), "{before:?}");
+        assert_eq!(starts.last(), Some(&recorded().plan));
+    }
+}

@@ -1,0 +1,81 @@
+//! The violation that shrinking must preserve.
+
+use std::fmt;
+
+use faultbench_checkers::Op;
+use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::history::events::{Phase, Timeline};
+use serde::Serialize;
+
+use crate::verdict::explanation::Explanation;
+
+/// Explains a run's first liveness problem. Returns `None` if there is none, or if the cluster
+/// failed before the load began: such a failure does not depend on the plan.
+pub fn liveness_failure(problems: &[String], history: &[Op]) -> Option<Explanation> {
+    let problem = problems.first()?;
+    let mut timeline = Timeline::default();
+    for op in history {
+        timeline.push(op);
+    }
+    let has_load = timeline
+        .phases()
+        .iter()
+        .any(|(phase, _)| *phase == Phase::Load);
+    has_load.then(|| Explanation {
+        cause: None,
+        anomaly: Violation::not_live().anomaly,
+        title: "Not live".to_owned(),
+        text: problem.clone(),
+        operations: Vec::new(),
+    })
+}
+
+/// Identifies a violation by checker and anomaly. Other failures do not count as reproductions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Violation {
+    /// For example, `linearizable`.
+    pub checker: String,
+    /// For example, `lost`.
+    pub anomaly: String,
+}
+
+impl Violation {
+    /// A node crashed, or the store did not recover.
+    pub fn not_live() -> Violation {
+        Violation {
+            checker: "liveness".to_owned(),
+            anomaly: "not-live".to_owned(),
+        }
+    }
+
+    /// The report's first violation, if any.
+    pub fn of(report: &Report) -> Option<Violation> {
+        let finding = report.findings.first();
+        let finding = finding.filter(|_| report.validity == Validity::Invalid)?;
+        Some(Violation {
+            checker: report.checker.to_owned(),
+            anomaly: finding.anomaly.to_owned(),
+        })
+    }
+
+    /// Whether any finding of the report matches this violation.
+    pub fn is_in(&self, report: &Report) -> bool {
+        let anomalies = report.findings.iter().map(|finding| finding.anomaly);
+        report.validity == Validity::Invalid && self.is_among(report.checker, anomalies)
+    }
+
+    /// Whether `checker` and one of `anomalies` match this violation.
+    pub fn is_among<'a>(
+        &self,
+        checker: &str,
+        mut anomalies: impl Iterator<Item = &'a str>,
+    ) -> bool {
+        self.checker == checker && anomalies.any(|anomaly| anomaly == self.anomaly)
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.anomaly)
+    }
+}

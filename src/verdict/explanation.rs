@@ -1,0 +1,217 @@
+//! Human-readable findings: the checker's message plus the nodes, fault and operations involved.
+//!
+//! Checkers do not track nodes or faults, so this module looks them up after the check.
+
+mod fault;
+pub mod operations;
+
+use faultbench_checkers::Op;
+use faultbench_checkers::check::report::Finding;
+use faultbench_checkers::registry::Words;
+use faultbench_checkers::statistics::Statistics;
+use serde::{Deserialize, Serialize};
+
+use self::operations::Operation;
+use crate::runner::faults::FaultRecord;
+use crate::verdict::analysis::Analysis;
+use crate::verdict::glossary;
+
+/// The maximum number of cited events to look up per finding. Wrong answers get the same limit.
+const EVENTS_MAX: usize = 16;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Explanation {
+    pub anomaly: String,
+    /// The anomaly's common name and the nodes that gave a wrong answer, as in "Stale read on n3".
+    pub title: String,
+    /// The finding's summary, followed by a sentence about the faults at that time.
+    pub text: String,
+    pub operations: Vec<Operation>,
+    /// The usual cause of such a finding and its remedy, if the glossary has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+/// Information about a history that is needed to explain its findings.
+pub struct Context<'a> {
+    pub words: &'a Words,
+    pub statistics: &'a Statistics,
+    /// The run's fault records. Empty if only the history is available.
+    pub faults: &'a [FaultRecord],
+}
+
+impl Context<'_> {
+    pub fn of(analysis: &Analysis) -> Context<'_> {
+        Context {
+            words: &analysis.words,
+            statistics: &analysis.statistics,
+            faults: &[],
+        }
+    }
+
+    /// Explains each finding, reading the history once.
+    pub fn explain(
+        &self,
+        findings: &[Finding],
+        history: impl Iterator<Item = Op>,
+    ) -> Vec<Explanation> {
+        let wanted = findings.iter().flat_map(events).collect();
+        let found = operations::find(history, self.words, wanted);
+        findings
+            .iter()
+            .map(|finding| self.explain_one(finding, &found))
+            .collect()
+    }
+
+    fn explain_one(&self, finding: &Finding, found: &[Operation]) -> Explanation {
+        let mut explanation = Explanation::bare(finding);
+        let (events, wrong) = (events(finding), finding.wrong());
+        for operation in found {
+            let indices = operation.indices;
+            if indices.iter().any(|index| events.contains(index)) {
+                let label = indices.iter().find_map(|index| finding.label(*index));
+                explanation.operations.push(Operation {
+                    label: label.map(str::to_owned),
+                    wrong: indices.iter().any(|index| wrong.contains(index)),
+                    steps: relevant_steps(operation, finding),
+                    notes: notes(operation, finding),
+                    ..operation.clone()
+                });
+            }
+        }
+        let subjects = subjects(&explanation.operations, finding);
+        let title = &explanation.title;
+        let mut circumstances = self.circumstances(&subjects).into_iter();
+        let cause = circumstances.find_map(|it| glossary::usual_cause(&format!("{title} {it}")));
+        explanation.cause = cause.map(str::to_owned).or(explanation.cause);
+        let wrong = || subjects.iter().filter(|op| op.wrong);
+        let last = wrong().next_back();
+        if let Some(leader) = last.and_then(|op| self.forwarded_to(op)) {
+            let node = nodes(last.into_iter()).unwrap_or_default();
+            explanation.title += &format!(" via {node} (leader: {leader})");
+        } else if let Some(nodes) = nodes(wrong()) {
+            explanation.title += &format!(" on {nodes}");
+        }
+        if let Some(fault) = self.fault_sentence(&subjects, finding.time) {
+            explanation.text += &format!(" {fault}");
+        }
+        explanation
+    }
+}
+
+impl Explanation {
+    /// Explains a finding without looking up its operations.
+    pub fn bare(finding: &Finding) -> Explanation {
+        let usual = || glossary::anomaly(finding.anomaly).map(|entry| entry.title);
+        let title = finding.title().or_else(usual).unwrap_or(finding.anomaly);
+        Explanation {
+            anomaly: finding.anomaly.to_owned(),
+            title: title.to_owned(),
+            cause: glossary::usual_cause(title).map(str::to_owned),
+            text: format!("{}.", finding.summary),
+            operations: Vec::new(),
+        }
+    }
+
+    /// Pairs findings with the explanations in `known`. Remaining findings get a bare explanation.
+    pub fn of_each<'a>(
+        findings: &'a [Finding],
+        known: &'a [Explanation],
+    ) -> impl Iterator<Item = (&'a Finding, Explanation)> {
+        findings.iter().enumerate().map(|(n, finding)| {
+            (
+                finding,
+                known
+                    .get(n)
+                    .cloned()
+                    .unwrap_or_else(|| Explanation::bare(finding)),
+            )
+        })
+    }
+}
+
+/// Copies the operations. If an operation's answer is about a node, such as the leader it names,
+/// the copy is attributed to that node.
+fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
+    // A finding from a failed check command has a time but no operations.
+    if finding.details["check"].is_string() {
+        return vec![Operation {
+            begin_ns: finding.time,
+            ..Operation::default()
+        }];
+    }
+    let mut subjects = operations.to_vec();
+    for op in &mut subjects {
+        if let Some(node) = finding.reported_node(op.indices[1]) {
+            op.node = Some(operations::cell(node));
+        }
+    }
+    subjects
+}
+
+/// Returns the finding's remarks about `operation`, as `(call described, remark)` pairs.
+fn notes(operation: &Operation, finding: &Finding) -> Vec<(String, String)> {
+    let [first, last] = operation.indices;
+    let mut notes: Vec<(String, String)> = Vec::new();
+    for (key, text) in finding.notes(first).chain(finding.notes(last)) {
+        let call = match key {
+            Some(key) => format!("read key {}", operations::cell(key)),
+            None => operation.steps[0].0.clone(),
+        };
+        let mut reads = operation.steps.iter().filter(|step| step.0 == call);
+        // If repeated reads of a key differ, the remark may be true of only one of them.
+        let is_clear = reads
+            .next()
+            .is_some_and(|one| reads.all(|other| other == one));
+        if is_clear && notes.iter().all(|note| note.0 != call) {
+            notes.push((call, operations::cell(text)));
+        }
+    }
+    notes
+}
+
+/// Keeps a transaction's steps on keys that the finding mentions, and collapses the other steps.
+fn relevant_steps(operation: &Operation, finding: &Finding) -> Vec<(String, String)> {
+    let text = format!(
+        "{} {}",
+        finding.summary,
+        finding.proof().unwrap_or_default()
+    );
+    let is_named = |key: &str| {
+        let mut mentions = text.split("key ").filter_map(|rest| rest.strip_prefix(key));
+        mentions.any(|rest| !rest.starts_with(char::is_alphanumeric))
+    };
+    let mut steps = operation.steps.clone();
+    steps.retain(|(call, _)| {
+        call.rsplit_once("key ")
+            .is_none_or(|(_, key)| is_named(key))
+    });
+    let folded = operation.steps.len() - steps.len();
+    if steps.is_empty() || folded < 2 {
+        return operation.steps.clone();
+    }
+    steps.push((format!("({folded} steps on other keys)"), String::new()));
+    steps
+}
+
+fn events(finding: &Finding) -> Vec<u64> {
+    let wrong = finding.wrong().into_iter().take(EVENTS_MAX);
+    finding
+        .ops
+        .iter()
+        .copied()
+        .take(EVENTS_MAX)
+        .chain(wrong)
+        .collect()
+}
+
+/// Lists the operations' nodes, as in "n1, n2 and n4". Returns `None` if no nodes were recorded.
+fn nodes<'a>(operations: impl Iterator<Item = &'a Operation>) -> Option<String> {
+    let mut nodes: Vec<&str> = operations.filter_map(|op| op.node.as_deref()).collect();
+    nodes.sort_by_key(|node| (node.len(), *node));
+    nodes.dedup();
+    crate::common::names::joined(&nodes)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,265 @@
+//! Describes when a finding occurred relative to the faults. The text never claims a cause.
+
+use faultbench_checkers::history::events::FaultWindow;
+
+use super::Context;
+use super::operations::{Operation, cell, shortened};
+use crate::runner::faults::FaultRecord;
+use crate::topology::node::NodeId;
+
+/// The maximum number of faults to name in one sentence.
+const FAULTS_MAX: usize = 2;
+/// The maximum length of a fault's description. Recorded histories may have very long ones.
+const FAULT_CHARS_MAX: usize = 160;
+
+impl Context<'_> {
+    /// Names the most relevant fault. Faults after `detected_ns` are irrelevant. Returns `None` if
+    /// the history lacks faults or timestamps.
+    pub(super) fn fault_sentence(
+        &self,
+        operations: &[Operation],
+        detected_ns: Option<i64>,
+    ) -> Option<String> {
+        let windows = &self.statistics.windows;
+        let (begin, end) = whole_span(operations)?;
+        let whole = (
+            begin,
+            detected_ns.map_or(end, |time| time.clamp(begin, end.max(begin))),
+        );
+        let wrong = || operations.iter().rev().filter(|op| op.wrong);
+        let others = operations
+            .iter()
+            .filter(|op| !op.wrong && op.begin_ns <= Some(whole.1));
+        for op in wrong().chain(others) {
+            if let Some(window) = self.isolation(op) {
+                let call = op
+                    .label
+                    .clone()
+                    .unwrap_or_else(|| format!("the call \"{}\"", op.steps[0].0));
+                let (cut_off, time) = (self.cut_off(op, window), time(window));
+                return Some(format!("During {call}, {cut_off} (partition, {time})."));
+            }
+        }
+        // The latest wrong answer is the one that completes the violation.
+        let only = operations.iter().filter(|_| operations.len() == 1);
+        let during = |op| windows.iter().filter(move |window| is_during(window, op));
+        for mut active in wrong().chain(only).map(during) {
+            let Some(faults) = list(active.clone()) else {
+                continue;
+            };
+            let note = active.find_map(|window| self.note(window, operations));
+            return Some(format!(
+                "Fault at the time: {faults}.{}",
+                note.unwrap_or_default()
+            ));
+        }
+        let between = windows.iter().filter(|window| overlaps(window, whole));
+        for window in between.clone().rev() {
+            let mut later = wrong().filter(|op| op.begin_ns > Some(window.begin));
+            if let Some(op) = later.find(|op| self.isolates(window, op.node.as_deref())) {
+                let (cut_off, time) = (self.cut_off(op, window), time(window));
+                return Some(format!("Earlier, {cut_off} (partition, {time})."));
+            }
+        }
+        let at = wrong().find_map(|op| op.begin_ns).unwrap_or(whole.0);
+        let distance = |window: &&FaultWindow| window.begin.abs_diff(at);
+        if let Some(window) = between.min_by_key(distance) {
+            let note = self.note(window, operations).unwrap_or_default();
+            return Some(format!(
+                "Fault between these calls: {}.{note}",
+                describe(window)
+            ));
+        }
+        let earlier = windows.iter().filter(|window| window.begin < whole.0);
+        let when = format!("the problem appeared at {:.2} s", whole.1 as f64 / 1e9);
+        match earlier.max_by_key(|window| window.end) {
+            Some(window) => Some(format!(
+                "No fault was active when {when}. The previous fault was {}.",
+                describe(window)
+            )),
+            None => (!windows.is_empty())
+                .then(|| format!("No fault was involved: {when}, before the first fault.")),
+        }
+    }
+
+    /// Circumstances that may change a finding's usual cause, most specific first. The glossary
+    /// lists the causes.
+    pub(super) fn circumstances(&self, operations: &[Operation]) -> Vec<String> {
+        let Some(wrong) = operations.iter().rfind(|op| op.wrong) else {
+            return Vec::new();
+        };
+        // The preceding call wrote or read the value that the wrong answer missed.
+        let missed = operations
+            .iter()
+            .rfind(|op| op.indices < wrong.indices && op.end_ns.is_some());
+        let since_missed = missed.and_then(|op| op.begin_ns.zip(wrong.end_ns));
+        let windows = self.statistics.windows.iter();
+        let windows = windows.filter(|it| since_missed.is_some_and(|span| overlaps(it, span)));
+        let was_stopped = windows
+            .clone()
+            .any(|it| self.stops(it, wrong.node.as_deref()));
+        let missed_was_isolated = missed.is_some_and(|op| self.isolation(op).is_some());
+        [
+            (self.isolation(wrong).is_some(), "on an isolated node"),
+            (missed_was_isolated, "after a call to an isolated node"),
+            (was_stopped, "on a node that was stopped"),
+        ]
+        .into_iter()
+        .filter(|(applies, _)| *applies)
+        .map(|(_, circumstance)| circumstance.to_owned())
+        .chain(windows.map(|window| format!("under a {} fault", window.family)))
+        .collect()
+    }
+
+    /// Returns the leader if `op` is a write that a follower probably forwarded to that leader.
+    pub(super) fn forwarded_to(&self, op: &Operation) -> Option<&str> {
+        let (node, leader) = (op.node.as_deref()?, self.leader_at(op.begin_ns?)?);
+        let separates = |window: &FaultWindow| {
+            self.stops(window, Some(leader))
+                || self.stops(window, Some(node))
+                || self.isolates(window, Some(node)) != self.isolates(window, Some(leader))
+        };
+        let mut active = self
+            .statistics
+            .windows
+            .iter()
+            .filter(|it| is_during(it, op));
+        let is_write = op.steps.iter().all(|(_, answer)| answer == "ok");
+        (is_write && node != leader && !active.any(separates)).then_some(leader)
+    }
+
+    fn stops(&self, window: &FaultWindow, node: Option<&str>) -> bool {
+        self.record(window)
+            .is_some_and(|fault| contains(&fault.stopped, node))
+    }
+
+    fn record(&self, window: &FaultWindow) -> Option<&FaultRecord> {
+        self.faults
+            .iter()
+            .find(|fault| u64::from(fault.id) == window.fault)
+    }
+
+    /// Whether the fault is a partition that cut `node` off from the majority.
+    fn isolates(&self, window: &FaultWindow, node: Option<&str>) -> bool {
+        self.record(window).is_some_and(|fault| {
+            fault.family == "partition" && contains(&fault.minority_side, node)
+        })
+    }
+
+    /// The partition that isolated the operation's node during the operation.
+    fn isolation(&self, op: &Operation) -> Option<&FaultWindow> {
+        let mut windows = self.statistics.windows.iter();
+        windows.find(|window| is_during(window, op) && self.isolates(window, op.node.as_deref()))
+    }
+
+    fn leader_at(&self, time: i64) -> Option<&str> {
+        let mut leaders = self.statistics.leaders.iter();
+        Some(&leaders.rfind(|leader| leader.since <= time)?.node)
+    }
+
+    /// Describes how a partition isolated the operation's node.
+    fn cut_off(&self, op: &Operation, window: &FaultWindow) -> String {
+        let node = op.node.as_deref().unwrap_or_default();
+        let then = op
+            .begin_ns
+            .map_or(window.begin, |begin| begin.max(window.begin))
+            .min(window.end.unwrap_or(i64::MAX));
+        match self.leader_at(then) {
+            Some(leader) if leader == node => {
+                format!("the leader {node} was cut off from the majority")
+            }
+            Some(leader) if self.isolates(window, Some(leader)) => {
+                format!("{node} and the leader {leader} were cut off from the majority")
+            }
+            Some(leader) if self.leader_at(window.begin) == Some(node) => {
+                format!("the old leader {node} was cut off from the new leader {leader}")
+            }
+            Some(leader) => format!("{node} was cut off from the leader {leader}"),
+            None => format!("{node} was cut off from the majority"),
+        }
+    }
+
+    /// Explains how a fault relates to the operations, unless the fault's name makes that clear.
+    fn note(&self, window: &FaultWindow, operations: &[Operation]) -> Option<String> {
+        let wrong = operations.iter().rfind(|op| op.wrong)?;
+        if window.family == "clock" && window.end.is_some() && window.end < wrong.end_ns {
+            let way = if window.what.contains("jump=-") { "forward " } else { "" };
+            return Some(format!(
+                " When the fault ended, the clocks jumped {way}to the correct time."
+            ));
+        }
+        let (node, begin) = (wrong.node.as_deref()?, wrong.begin_ns?);
+        let is_active = is_during(window, wrong);
+        // Some partitions, such as rings, do not split the cluster into a majority and a minority.
+        let has_sides = self
+            .record(window)
+            .is_some_and(|it| it.family == "partition" && !it.minority_side.is_empty());
+        let mut note = String::new();
+        if is_active && has_sides && !self.isolates(window, Some(node)) {
+            note += &format!(" {node} was on the majority side.");
+        }
+        // Report only leader changes between the start of the fault and the start of the call.
+        let first = self.leader_at(window.begin.min(begin));
+        note += &match self.leader_at(begin) {
+            None => String::new(),
+            Some(leader) if is_active && node != leader && self.stops(window, Some(leader)) => {
+                format!(" {node} answered while the leader {leader} was stopped.")
+            }
+            Some(leader) => match first.filter(|first| *first != leader) {
+                Some(first) => format!(" {leader} had replaced {first} as the leader."),
+                None => format!(" {leader} was the leader."),
+            },
+        };
+        if let Some(leader) = self.forwarded_to(wrong) {
+            note += &format!(" {node} probably just forwarded the call to {leader}.");
+        }
+        Some(note)
+    }
+}
+
+fn contains(nodes: &[NodeId], name: Option<&str>) -> bool {
+    nodes.iter().any(|node| Some(&*node.to_string()) == name)
+}
+
+fn span(operation: &Operation) -> Option<(i64, i64)> {
+    let begin = operation.begin_ns?;
+    Some((begin, operation.end_ns.unwrap_or(begin)))
+}
+
+fn whole_span(operations: &[Operation]) -> Option<(i64, i64)> {
+    let spans = operations.iter().filter_map(span);
+    spans.reduce(|all, span| (all.0.min(span.0), all.1.max(span.1)))
+}
+
+fn is_during(window: &FaultWindow, op: &Operation) -> bool {
+    span(op).is_some_and(|span| overlaps(window, span))
+}
+
+fn overlaps(window: &FaultWindow, (begin, end): (i64, i64)) -> bool {
+    window.begin <= end && window.end.is_none_or(|healed| begin <= healed)
+}
+
+fn list<'a>(mut windows: impl Iterator<Item = &'a FaultWindow>) -> Option<String> {
+    let mut names: Vec<String> = windows.by_ref().take(FAULTS_MAX).map(describe).collect();
+    match windows.count() {
+        0 => {}
+        more => names.push(format!("and {more} more")),
+    }
+    (!names.is_empty()).then(|| names.join("; "))
+}
+
+fn describe(window: &FaultWindow) -> String {
+    let mut name = shortened(window.what.clone(), FAULT_CHARS_MAX);
+    if !name.contains(&window.family) {
+        name = format!("{} {name}", cell(&window.family));
+    }
+    format!("{} ({})", name.trim_end(), time(window))
+}
+
+fn time(window: &FaultWindow) -> String {
+    let begin = window.begin as f64 / 1e9;
+    match window.end {
+        Some(end) => format!("{begin:.2}–{:.2} s", end as f64 / 1e9),
+        None => format!("from {begin:.2} s"),
+    }
+}

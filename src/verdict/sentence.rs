@@ -1,0 +1,255 @@
+//! Builds the verdict line, which says whether the promise was kept and which models still hold.
+
+use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
+
+use crate::common::names::counted;
+use crate::plan::Setting;
+use crate::runner::RunFacts;
+use crate::targets;
+use crate::verdict::explanation::Explanation;
+use crate::verdict::results::Results;
+use crate::verdict::{Exit, Part, Verdict};
+
+/// Describes the verdict of a run. For a violation, the caller appends [`evidence`].
+pub fn of_run(
+    setting: &Setting,
+    verdict: &Verdict,
+    report: Option<&Report>,
+    facts: &RunFacts,
+) -> String {
+    let target = match &setting.bug {
+        Some(bug) => format!("{} with the bug {bug}", setting.target_name()),
+        None => setting.target_name().to_owned(),
+    };
+    let promise = report.map_or("consistency", |report| report.promise.as_str());
+    let faults = faults_phrase(setting, facts, verdict.exit());
+    let nodes = counted(setting.nodes, "node");
+    let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
+    match verdict.exit() {
+        Exit::Valid
+            if setting.promised.is_some() && report.is_some_and(|r| !r.claims.is_empty()) =>
+        {
+            match names(with(Validity::Valid).strongest()) {
+                Some(kept) => format!("{target} kept {kept} in this run, on {nodes} {faults}"),
+                None => format!(
+                    "{target} kept no consistency model on {nodes} {faults}, and promises none"
+                ),
+            }
+        }
+        Exit::Valid if !unpromised(setting).is_empty() => format!(
+            "{target} showed no violation of {promise} on {nodes} {faults}. {target} makes no such \
+             promise, so other runs may fail"
+        ),
+        Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
+        Exit::Safety if report.is_some_and(Report::failed_a_command) => {
+            format!("{target} failed a check {faults}")
+        }
+        Exit::Safety => format!(
+            "{target}{} {} {faults}",
+            options(setting),
+            violation(setting, with(Validity::Invalid), promise)
+        ),
+        Exit::Unknown => {
+            let why = report.and_then(|report| report.unknown.as_deref());
+            let why = why.unwrap_or("there is no history to check");
+            format!("cannot decide whether {target} kept its promise of {promise}: {why}")
+        }
+        Exit::Liveness if facts.first_op.is_none() => {
+            format!(
+                "{target} did not start: {}",
+                first_problem(&verdict.liveness)
+            )
+        }
+        Exit::Liveness => format!(
+            "{target} did not serve when it had to: {}",
+            first_problem(&verdict.liveness)
+        ),
+        Exit::Coverage => format!(
+            "too little happened to judge {target}: {}",
+            first_problem(&verdict.coverage)
+        ),
+        Exit::Harness | Exit::Usage => format!(
+            "{target} is not judged: {}",
+            first_problem(&verdict.harness)
+        ),
+    }
+}
+
+/// Formats the target options that the user chose, as in ` (isolation=read-committed)`.
+fn options(setting: &Setting) -> String {
+    let chosen = setting.options.iter();
+    let chosen: Vec<String> = chosen
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    // Omit a Maelstrom run's options, because they include all defaults and the program's path.
+    if chosen.is_empty() || setting.target == faultbench_workloads::maelstrom::TARGET {
+        String::new()
+    } else {
+        format!(" ({})", chosen.join(", "))
+    }
+}
+
+/// Names the violated models. Says "broke its promise" only for models that the target promises.
+fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
+    if broken.is_empty() {
+        broken = models(&setting.consistency);
+    }
+    let promised = broken.without(unpromised(setting));
+    // With an option such as `isolation=read-committed`, the usual promise may not apply.
+    let broke = if options(setting).is_empty() {
+        "broke its promise of"
+    } else {
+        "did not provide"
+    };
+    match (names(promised.iter()), names(broken.iter())) {
+        (None, Some(broken)) => {
+            format!("violated {broken} consistency, which it does not promise,")
+        }
+        (Some(some), _) if setting.consistency.len() > 1 => format!("{broke} {some}"),
+        _ => format!("{broke} {promise}"),
+    }
+}
+
+/// The end of a run's one-sentence summary: the models that still hold, then the first finding.
+pub fn evidence(results: &Results) -> String {
+    match &results.report {
+        Some(report) if results.verdict.exit() == Exit::Safety => {
+            still_holds(report) + &first_finding(report, &results.explanations)
+        }
+        _ => String::new(),
+    }
+}
+
+/// A run's verdict line without the first finding, for reports that list findings separately.
+pub(crate) fn headline(results: &Results) -> &str {
+    let finding = results
+        .report
+        .as_ref()
+        .map(|report| first_finding(report, &results.explanations));
+    finding
+        .and_then(|finding| results.sentence.strip_suffix(&finding))
+        .unwrap_or(&results.sentence)
+}
+
+/// The verdict of a recorded history.
+pub fn of_history(report: &Report) -> String {
+    let promise = &report.promise;
+    match (
+        report.validity,
+        names(claims(report, Validity::Invalid).iter()),
+    ) {
+        (Validity::Valid, _) => format!("keeps the promise of {promise}"),
+        (Validity::Invalid, Some(broken)) if report.claims.len() > 1 => {
+            format!("breaks {broken}{}", still_holds(report))
+        }
+        (Validity::Invalid, _) => format!("breaks the promise of {promise}{}", still_holds(report)),
+        (Validity::Unknown, _) => report.unknown.clone().unwrap_or_default(),
+    }
+}
+
+/// Formats the first finding of a violation, for appending to the verdict line.
+pub(crate) fn first_finding(report: &Report, known: &[Explanation]) -> String {
+    match Explanation::of_each(&report.findings, known).next() {
+        Some((_, first)) if report.validity == Validity::Invalid => {
+            format!(". {}: {}", first.title, first.text)
+        }
+        _ => String::new(),
+    }
+}
+
+fn still_holds(report: &Report) -> String {
+    let standing = report
+        .figures
+        .get("strongest_standing")
+        .and_then(|names| names.as_array());
+    let standing = models(
+        standing
+            .into_iter()
+            .flatten()
+            .filter_map(|name| name.as_str()),
+    );
+    let strongest = standing.or(claims(report, Validity::Valid)).strongest();
+    let names: Vec<&str> = strongest.into_iter().map(Model::name).collect();
+    let holds = match names.len() {
+        0 => return String::new(),
+        1 => "This guarantee still holds",
+        _ => "These guarantees still hold",
+    };
+    format!(". {holds}: `--consistency {}`", names.join(","))
+}
+
+/// The checked models that go beyond the target's promises.
+fn unpromised(setting: &Setting) -> ModelSet {
+    let described = || {
+        Some(models(
+            targets::describe(&setting.target)
+                .ok()?
+                .promised(&setting.workload)?,
+        ))
+    };
+    let promised = setting.promised.as_ref().map(models).or_else(described);
+    let promised = promised
+        .unwrap_or_else(ModelSet::all)
+        .iter()
+        .map(weaker_or_equal);
+    promised.fold(models(&setting.consistency), ModelSet::without)
+}
+
+fn claims(report: &Report, validity: Validity) -> ModelSet {
+    models(
+        report
+            .claims
+            .iter()
+            .filter(|claim| claim.validity == validity)
+            .map(|claim| claim.model),
+    )
+}
+
+fn models(names: impl IntoIterator<Item = impl AsRef<str>>) -> ModelSet {
+    names
+        .into_iter()
+        .filter_map(|name| Model::from_name(name.as_ref()))
+        .collect()
+}
+
+fn names(models: impl IntoIterator<Item = Model>) -> Option<String> {
+    let names: Vec<&str> = models.into_iter().map(Model::name).collect();
+    crate::common::names::joined(&names)
+}
+
+/// Formats the first line of the first problem, followed by the number of other problems.
+fn first_problem(part: &Part) -> String {
+    let first = part.problems.first().map_or("", String::as_str);
+    let first = first.lines().next().unwrap_or_default();
+    match part.problems.len() {
+        0 | 1 => first.to_owned(),
+        all => format!("{first} (and {} more)", all - 1),
+    }
+}
+
+fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
+    let cut_short = if facts.interrupted {
+        format!(", interrupted after {:.1} s", facts.load.as_secs_f64())
+    } else {
+        String::new()
+    };
+    let mut kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
+    if kinds.is_empty() {
+        // A shrunk plan can have faults but no `--nemesis` setting.
+        kinds.extend(facts.faults.iter().map(|fault| fault.family.to_owned()));
+        kinds.dedup();
+    }
+    if kinds.is_empty() {
+        let run = if exit == Exit::Safety { "in a run " } else { "" };
+        return format!("{run}without faults{cut_short}");
+    }
+    let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
+    // A violation may occur while no fault is active, so avoid "under". The finding has the timing.
+    let count = if exit == Exit::Safety {
+        format!("in a run with {}", counted(observed, "fault"))
+    } else {
+        format!("under {}", counted(observed, "observed fault"))
+    };
+    format!("{count} ({}){cut_short}", kinds.join(", "))
+}
