@@ -9,6 +9,7 @@ pub mod commands;
 mod initial;
 pub(crate) mod kept;
 pub(crate) mod keys;
+pub mod name;
 pub(crate) mod per_key;
 pub mod report;
 pub mod shrink;

@@ -11,7 +11,7 @@ mod tally;
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::Op;
 use crate::history::Paired;
@@ -29,7 +29,8 @@ use tally::Tally;
 pub use tally::{FunctionStatistics, Latency};
 
 /// Statistics for the whole run, a phase, a fault window or a node.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Scope {
     pub name: String,
     /// Nanoseconds since the start of the run, or `None` if the history has no times.
@@ -40,7 +41,8 @@ pub struct Scope {
     pub availability: Availability,
 }
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Statistics {
     pub overall: Scope,
     pub phases: Vec<Scope>,
@@ -48,14 +50,18 @@ pub struct Statistics {
     pub faults: Vec<Scope>,
     pub windows: Vec<FaultWindow>,
     /// The longest outages for each fault.
+    #[serde(default)]
     pub outages: Vec<Outages>,
     /// Empty if the history names no nodes.
     pub nodes: Vec<Scope>,
     /// The successive leaders, if the history records any.
+    #[serde(default)]
     pub leaders: Vec<Leader>,
-    /// The number of [`observations`] made after the first successful update.
+    /// The number of values read after the first successful update.
+    #[serde(default)]
     pub observations: u64,
     /// One entry per injected fault.
+    #[serde(default)]
     pub exposure: Vec<Exposure>,
     /// Present only if requested.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,7 +75,8 @@ pub struct Statistics {
 }
 
 /// Measures the client activity that could have revealed a violation caused by a fault.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Exposure {
     /// The number of observations from the start of the fault to the end of the history.
     pub observations: u64,

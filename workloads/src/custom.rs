@@ -16,6 +16,7 @@ pub const KEYS_MAX: usize = 10_000;
 const DEFAULT_RATE_PER_S: u32 = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct CustomWorkload {
     /// A built-in model, or the path of a model program. If `None`, only `[[check]]` entries apply.
@@ -32,6 +33,7 @@ pub struct CustomWorkload {
 
 /// A template for calls. Its key and value may contain rules, such as `{ range = [0, 9] }`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Pattern {
     #[serde(deserialize_with = "crate::name::deserialize")]

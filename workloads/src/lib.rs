@@ -16,7 +16,6 @@ pub mod leader_election;
 pub mod lock;
 pub mod maelstrom;
 pub mod monotonic;
-pub mod name;
 pub mod outcome;
 pub mod queue;
 pub mod register;
@@ -29,6 +28,7 @@ pub mod watch;
 mod workload;
 
 pub use call::{Call, CustomCall, Step, ints};
+pub use faultbench_checkers::check::name;
 pub use outcome::{Failure, Outcome};
 pub use table::{WORKLOADS, workload_named};
 pub use workload::{Claim, Workload, WorkloadKind};

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::check::budget::Exhausted;
+use crate::check::name::{self, Name};
 use crate::check::words::{Moment, paragraph};
 use crate::consistency::Model;
 use crate::history::Warnings;
@@ -18,7 +19,8 @@ pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's 
 pub(crate) const NO_READS: &str =
     "the history has no reads, so nothing could contradict the writes";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Validity {
     Valid,
@@ -46,10 +48,12 @@ impl Validity {
 }
 
 /// An anomaly with its evidence.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Finding {
     /// The anomaly's conventional name in kebab-case, such as `lost` or `wrong-total`.
-    pub anomaly: &'static str,
+    #[serde(deserialize_with = "name::deserialize")]
+    pub anomaly: Name,
     /// One to three plain sentences, without an initial capital or a final period.
     pub summary: String,
     /// History indices of the operations involved.
@@ -180,39 +184,44 @@ impl Finding {
 }
 
 /// A checker's verdict with its evidence.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Report {
     /// The checker's name: `bank`, `linearizable`, `set`.
-    pub checker: &'static str,
+    #[serde(deserialize_with = "name::deserialize")]
+    pub checker: Name,
     /// The property that was checked, as a noun phrase: "a constant total of 80".
     pub promise: String,
     pub validity: Validity,
     /// The verdict for each claimed consistency model.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<Claim>,
     /// Names of the assumptions made about the store.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub assumed: Vec<&'static str>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(deserialize_with = "name::deserialize_all")]
+    pub assumed: Vec<Name>,
     /// The reason for an `unknown` verdict.
     pub unknown: Option<String>,
     /// True if the history could not have revealed a violation, even in a broken store.
     #[serde(skip)]
     pub shows_nothing: bool,
-    /// Up to [`Report::FINDINGS_MAX`] findings, most important first. `figures` has the totals.
+    /// A limited number of findings, most important first. `figures` has the totals.
     pub findings: Vec<Finding>,
     /// Counts and measurements, keyed by name.
     pub figures: serde_json::Map<String, serde_json::Value>,
     /// Problems in the history that did not prevent the check.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Operation orders that prove the history valid. Empty unless a witness was requested.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub witness: Vec<Witness>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Claim {
-    pub model: &'static str,
+    #[serde(deserialize_with = "name::deserialize")]
+    pub model: Name,
     pub validity: Validity,
 }
 
@@ -226,15 +235,16 @@ impl Claim {
 }
 
 /// An order of operations that produces the recorded results, verified by replay.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Witness {
     /// The object's key, or null if the history has a single object.
     pub key: serde_json::Value,
     /// The completion index of each operation. If an operation took effect but never completed, its
     /// invocation index is used instead.
     pub ops: Vec<u64>,
-    /// The object's state after each of the first [`Witness::STATES_MAX`] operations.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    /// The object's state after each operation, up to a limit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub states: Vec<String>,
 }
 

@@ -90,7 +90,8 @@ impl Phase {
 }
 
 /// The interval during which a fault was active.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FaultWindow {
     /// The fault's 1-based number in its plan. Without a plan, faults are numbered by start time.
     pub fault: u64,
@@ -104,7 +105,8 @@ pub struct FaultWindow {
 }
 
 /// A node that became leader.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Leader {
     pub node: String,
     /// Nanoseconds since the start of the run.

@@ -7,7 +7,7 @@
 //! would hide an outage. This problem is called *coordinated omission*; wrk2 and HdrHistogram
 //! address it in latency measurements. [`ClientTime`] assigns each operation its weight.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::history::by_int::{ByInt, slot};
 use crate::history::names::NameId;
@@ -15,13 +15,16 @@ use crate::history::plural::counted;
 use crate::{Op, OpType, Value};
 
 /// Operation counts and client time, both in total and for served operations.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Availability {
     pub served: u64,
     pub invoked: u64,
     /// The total time of all clients in nanoseconds, or 0 if the history has no timestamps.
+    #[serde(default)]
     pub client_ns: u64,
     /// The part of `client_ns` that belongs to served operations.
+    #[serde(default)]
     pub served_ns: u64,
     /// `-log10(1 - share)`, or `None` if nothing was invoked. See [`Availability::share`].
     pub nines: Option<f64>,

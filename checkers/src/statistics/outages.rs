@@ -10,7 +10,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::history::by_int::slot;
 use crate::history::events::{FaultWindow, Timeline};
@@ -22,7 +22,8 @@ use crate::history::sorting::sort_few;
 const AFTERMATH_NS: i64 = 5_000_000_000;
 
 /// An interval without service.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Outage {
     /// Nanoseconds since the start of the run.
     pub begin: i64,
@@ -49,7 +50,8 @@ impl Outage {
 }
 
 /// The longest outages under one fault.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Outages {
     /// The longest outage across all clients, or `None` if there were no requests.
     pub all: Option<Outage>,

@@ -15,7 +15,7 @@ mod overwritten;
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Timeline;
 use super::tally::{Latency, record};
@@ -29,7 +29,8 @@ pub use convergence::Convergence;
 /// A placeholder position for an event that never happened.
 const NEVER: u32 = u32::MAX;
 
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Staleness {
     pub overall: Stale,
     /// One entry per node. Empty if the history names no nodes.
@@ -65,7 +66,8 @@ impl Staleness {
 }
 
 /// The staleness of a group of reads.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Stale {
     pub name: String,
     pub reads: u64,
@@ -78,7 +80,8 @@ pub struct Stale {
 }
 
 /// The reads that missed `from..=to` writes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Bucket {
     pub from: u64,
     pub to: Option<u64>,

@@ -1,7 +1,7 @@
 //! Counts and latencies of one part of a run.
 
 use hdrhistogram::Histogram;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::OpType;
 use crate::history::by_int::slot;
@@ -17,7 +17,8 @@ const SIGNIFICANT_DIGITS: u8 = 2;
 const NS_MAX: u64 = 3_600_000_000_000;
 
 /// Percentiles of a duration, such as operation latency, in nanoseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Latency {
     pub p50: u64,
     pub p95: u64,
@@ -38,7 +39,8 @@ impl Latency {
     }
 }
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FunctionStatistics {
     pub f: String,
     pub invoked: u64,

@@ -1,13 +1,14 @@
 //! Checks whether replicas agree on each key once writes and faults have stopped.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{NEVER, Read, Write};
 use crate::history::plural::counted;
 use crate::history::sorting::sort_by_number;
 
 /// The number of keys on which replicas did and did not converge.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Convergence {
     /// Keys on which the last reads from all nodes agree.
     pub converged: u64,

@@ -1,4 +1,4 @@
-//! Interns names from user files, so that they have the same type as built-in names.
+//! Interns names that are read from files, so that they have the same type as built-in names.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -22,4 +22,9 @@ pub fn intern(name: &str) -> Name {
 
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Name, D::Error> {
     String::deserialize(deserializer).map(|name| intern(&name))
+}
+
+pub fn deserialize_all<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Name>, D::Error> {
+    let names = Vec::<String>::deserialize(deserializer)?;
+    Ok(names.iter().map(|name| intern(name)).collect())
 }
