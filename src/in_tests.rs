@@ -17,6 +17,7 @@ use crate::report::{explanation, text};
 use crate::verdict::Exit;
 use crate::verdict::analysis::Limits;
 use crate::verdict::explanation::Explanation;
+use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 
 /// A `faultbench run` command. The run happens in a separate process, because a test's threads
@@ -40,27 +41,30 @@ pub struct Run {
 /// The result of one seed. Its `Display` output includes the finding, the path of the report page,
 /// and the command that repeats the run.
 #[derive(Debug, Clone, Deserialize)]
+#[serde(from = "Results")]
 #[non_exhaustive]
 pub struct RunResult {
     pub setting: Setting,
-    #[serde(rename = "verdict", deserialize_with = "exit")]
     pub exit: Exit,
     /// The verdict in one sentence.
     pub sentence: String,
-    #[serde(default, rename = "explanations")]
     pub findings: Vec<Explanation>,
     pub warnings: Vec<String>,
     /// The run's directory, which has the history and the complete `results.json`.
     pub dir: PathBuf,
 }
 
-fn exit<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Exit, D::Error> {
-    #[derive(Deserialize)]
-    struct Verdict {
-        exit_code: u8,
+impl From<Results> for RunResult {
+    fn from(results: Results) -> RunResult {
+        RunResult {
+            setting: results.setting,
+            exit: Exit::from_code(results.verdict.exit_code).unwrap_or(Exit::Harness),
+            sentence: results.sentence,
+            findings: results.explanations,
+            warnings: results.warnings,
+            dir: results.dir.into(),
+        }
     }
-    Verdict::deserialize(from)
-        .map(|verdict| Exit::from_code(verdict.exit_code).unwrap_or(Exit::Harness))
 }
 
 impl Run {

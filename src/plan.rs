@@ -39,6 +39,7 @@ pub const PLAN_VERSION: u32 = 2;
 
 /// The inputs from which a plan is generated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Setting {
     pub version: u32,

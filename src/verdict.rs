@@ -119,6 +119,7 @@ impl Exit {
 
 /// One part of a verdict. It passes if it has no problems.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Part {
     pub problems: Vec<String>,
 }
@@ -129,7 +130,8 @@ impl Part {
     }
 }
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Verdict {
     pub safety: Validity,
     pub liveness: Part,

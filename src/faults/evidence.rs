@@ -47,6 +47,7 @@ impl Injected for Active {
 
 /// Whether a fault took effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Evidence {
     /// The fault was injected and its effect was observed.

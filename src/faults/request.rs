@@ -28,7 +28,9 @@ use crate::topology::node::NodeId;
 
 /// One `--nemesis` entry: a family with an optional mode, strength and choice of nodes.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String")]
+#[cfg_attr(feature = "schemas", schemars(with = "String"))]
 pub struct Request {
     family: &'static Family,
     /// `None` allows any mode.

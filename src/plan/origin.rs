@@ -12,6 +12,7 @@ use crate::topology::node::NodeId;
 
 /// Facts about the run that a plan was derived from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Origin {
     /// The initial leader, if known.

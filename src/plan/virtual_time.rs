@@ -8,6 +8,7 @@ pub const UNSUPPORTED: &[&str] = &["cpu"];
 pub const DEFAULT_RATE_PER_S: u32 = 100;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct VirtualTime {
     /// Seeds the guest's scheduler and random numbers. `None` uses the plan's seed.

@@ -21,11 +21,13 @@ use crate::topology::node::{NodeId, names};
 
 /// One fault as it happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FaultRecord {
     pub id: u32,
     #[serde(deserialize_with = "crate::common::names::deserialize")]
     pub family: Name,
     /// The request that produced this fault, such as `kill` or `kill:leader`.
+    #[serde(default)]
     pub kind: String,
     /// Description of the planned fault.
     pub plan: String,

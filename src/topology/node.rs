@@ -21,6 +21,7 @@ fn first_number() -> usize {
 
 /// The zero-based index of a cluster member. Its text form is `n1`, `n2`, and so on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String", try_from = "String")]
 pub struct NodeId(pub usize);
 

@@ -20,6 +20,7 @@ use crate::verdict::glossary;
 const EVENTS_MAX: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Explanation {
     pub anomaly: String,
     /// The anomaly's common name and the nodes that gave a wrong answer, as in "Stale read on n3".

@@ -1,30 +1,40 @@
 //! `results.json`: the machine-readable results of a run.
 //!
-//! A test checks the format against `docs/reference/results.schema.json`.
+//! `docs/reference/results.schema.json` is generated from these types. A new field needs a serde
+//! default, so that the files of released versions still open.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
+use faultbench_workloads::maelstrom;
+use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 
+use crate::common::names::Name;
 use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
-use crate::verdict::Verdict;
+use crate::topology::node::NodeId;
 use crate::verdict::explanation::Explanation;
+use crate::verdict::{Exit, Verdict};
 
 pub const RESULTS_VERSION: u32 = 1;
 
-#[derive(Serialize)]
+/// The verdict of a run, and its evidence.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Results {
     pub version: u32,
     /// The version of faultbench that wrote these results.
-    pub faultbench: &'static str,
+    #[serde(deserialize_with = "crate::common::names::deserialize")]
+    pub faultbench: Name,
     /// The commit, target platform and features of the faultbench binary.
-    pub build: &'static str,
+    #[serde(default, deserialize_with = "crate::common::names::deserialize")]
+    pub build: Name,
     /// When the run began, RFC 3339 in UTC.
     pub started: String,
     pub setting: Setting,
@@ -34,7 +44,7 @@ pub struct Results {
     /// The checker's answer; `None` if there was nothing to check.
     pub report: Option<Report>,
     /// The report's findings with their nodes, faults and operations.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
     pub statistics: Option<Statistics>,
     /// The traffic between Maelstrom nodes; `None` in other runs.
@@ -44,9 +54,11 @@ pub struct Results {
     pub faults: Vec<FaultRecord>,
     /// Whether the load phase was stopped early.
     pub interrupted: bool,
-    /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback` or `simulated`.
+    /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback`, `simulated` or
+    /// `hosts`.
     pub network: String,
     /// The host's kernel, architecture, cores and memory.
+    #[serde(default)]
     pub machine: String,
     /// The version reported by the target, if queried.
     pub target_version: Option<String>,
@@ -59,6 +71,7 @@ pub struct Results {
 
 /// Identifies a run in virtual time.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct VirtualRun {
     /// The SHA-256 of the kernel.
     pub kernel: String,
@@ -87,7 +100,8 @@ impl fmt::Display for VirtualRun {
 }
 
 /// The measurements that Maelstrom's exercises ask for.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Messages {
     /// All messages, including those to and from clients.
     pub all: u64,
@@ -109,6 +123,7 @@ pub struct Messages {
 
 /// The durations of a run's stages, in milliseconds.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Times {
     /// From the start of faultbench to the first operation.
     pub first_op: Option<u64>,
@@ -120,10 +135,111 @@ pub struct Times {
     pub analysis: u64,
 }
 
+/// Why the results of a run cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadError {
+    #[error("cannot read {}: {source}; a run has results only after it was checked", path.display())]
+    Open { path: PathBuf, source: io::Error },
+    #[error("{}: {source}; expected the results.json of a run", path.display())]
+    Malformed {
+        path: PathBuf,
+        source: serde_json::Error,
+    },
+    #[error(
+        "{}: the results have format version {version}, but this faultbench reads only up to \
+         {RESULTS_VERSION}; upgrade faultbench", path.display()
+    )]
+    Newer { path: PathBuf, version: u32 },
+}
+
+/// The fields that determine how the rest of a file is read.
+#[derive(Deserialize)]
+struct Head {
+    version: u32,
+    #[serde(default)]
+    setting: Json,
+}
+
 impl Results {
+    /// Reads a `results.json` of this or any earlier version. Fields that the file predates are
+    /// empty or zero.
+    pub fn read(path: &Path) -> Result<Results, ReadError> {
+        match std::fs::read(path) {
+            Ok(text) => Results::parse(&text, path),
+            Err(source) => Err(ReadError::Open {
+                path: path.to_owned(),
+                source,
+            }),
+        }
+    }
+
+    /// Like [`Results::read`], for the output of `--json`. Errors name `origin` as its source.
+    pub fn parse(text: &[u8], origin: &Path) -> Result<Results, ReadError> {
+        let path = || origin.to_owned();
+        let malformed = |source| ReadError::Malformed {
+            path: path(),
+            source,
+        };
+        let Head { version, setting } = serde_json::from_slice(text).map_err(malformed)?;
+        if version > RESULTS_VERSION {
+            return Err(ReadError::Newer {
+                path: path(),
+                version,
+            });
+        }
+        let results = if setting["target"] == maelstrom::TARGET {
+            serde_json::from_slice(text)
+                .map(renamed_from_zero)
+                .and_then(Results::deserialize)
+        } else {
+            serde_json::from_slice(text)
+        };
+        let results = results.map_err(malformed)?;
+        let code = results.verdict.exit_code;
+        let unknown = || serde_json::Error::custom(format!("there is no exit code {code}"));
+        Exit::from_code(code)
+            .map(|_| results)
+            .ok_or_else(|| malformed(unknown()))
+    }
+
+    /// The distinct anomalies found, most significant first.
+    pub fn anomalies(&self) -> Vec<String> {
+        let mut seen = BTreeSet::new();
+        let findings = self.report.iter().flat_map(|report| &report.findings);
+        let names = findings.map(|finding| finding.anomaly);
+        names
+            .filter(|name| seen.insert(*name))
+            .map(str::to_owned)
+            .collect()
+    }
+
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let mut text = serde_json::to_vec_pretty(self)?;
         text.push(b'\n');
         std::fs::write(path, text)
     }
+}
+
+/// Maelstrom numbers its nodes from `n0`. Gives each node the name by which [`NodeId`] knows it.
+fn renamed_from_zero(mut results: Json) -> Json {
+    let rename = |name: &mut Json| {
+        if let Some(index) = name
+            .as_str()
+            .and_then(|name| name.strip_prefix('n')?.parse::<u16>().ok())
+        {
+            *name = NodeId(index.into()).to_string().into();
+        }
+    };
+    results
+        .pointer_mut("/setting/origin/leader")
+        .into_iter()
+        .for_each(rename);
+    let faults = results.get_mut("faults").and_then(Json::as_array_mut);
+    for fault in faults.into_iter().flatten() {
+        for list in ["minority_side", "stopped"] {
+            let nodes = fault.get_mut(list).and_then(Json::as_array_mut);
+            nodes.into_iter().flatten().for_each(rename);
+        }
+    }
+    results
 }

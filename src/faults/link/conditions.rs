@@ -7,6 +7,7 @@ use super::units::Share;
 /// The conditions on a directed link. The default is a perfect link. Written as
 /// `delay=20ms±5ms,loss=1%` (see [`super::text`]).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String", try_from = "String")]
 pub struct Conditions {
     /// Drops all packets.

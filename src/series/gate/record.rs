@@ -82,18 +82,13 @@ impl Elements {
 
 impl Record {
     pub fn of(case: &str, args: &[String], results: &Results, took: Duration) -> Record {
-        let findings = results.report.iter().flat_map(|report| &report.findings);
-        let mut anomalies: Vec<String> = Vec::new();
-        for finding in findings {
-            debug_assert!(
-                glossary::anomaly(finding.anomaly).is_some(),
-                "{} is missing from docs/reference/glossary.md, so no gate can name it in `expect`",
-                finding.anomaly
-            );
-            if !anomalies.iter().any(|name| name == finding.anomaly) {
-                anomalies.push(finding.anomaly.to_owned());
-            }
-        }
+        let anomalies = results.anomalies();
+        debug_assert!(
+            anomalies
+                .iter()
+                .all(|name| glossary::anomaly(name).is_some()),
+            "one of {anomalies:?} is missing from the glossary, so no gate can name it in `expect`"
+        );
         let times = results.report.iter().flat_map(|report| &report.findings);
         let first_shown = times.filter_map(|finding| finding.time).min();
         let functions = results.statistics.iter().flat_map(|s| &s.overall.functions);

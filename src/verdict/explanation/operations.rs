@@ -12,6 +12,7 @@ const VALUE_CHARS_MAX: usize = 64;
 const STEPS_MAX: usize = 10;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Operation {
     /// The indices of the invocation and the completion. They are equal if either event is missing.
     pub indices: [u64; 2],

@@ -4,12 +4,13 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
-use faultbench_checkers::statistics::availability;
-use serde::{Deserialize, Serialize};
+use faultbench_checkers::statistics::Statistics;
+use serde::Serialize;
 
 use super::RunDir;
 use crate::plan::Setting;
 use crate::targets::version::number;
+use crate::verdict::results::{ReadError, Results};
 
 /// The summary of one run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -60,85 +61,6 @@ pub struct Figures {
     pub faults: Option<usize>,
 }
 
-/// The subset of `results.json` that the listing needs.
-#[derive(Deserialize)]
-struct Results {
-    started: String,
-    setting: Setting,
-    verdict: Verdict,
-    sentence: String,
-    report: Option<Report>,
-    statistics: Option<Statistics>,
-    faults: Vec<serde::de::IgnoredAny>,
-    target_version: Option<String>,
-    times_ms: Times,
-}
-
-#[derive(Deserialize)]
-struct Verdict {
-    exit_code: u8,
-}
-
-#[derive(Deserialize)]
-struct Report {
-    findings: Vec<Finding>,
-}
-
-#[derive(Deserialize)]
-struct Finding {
-    anomaly: String,
-}
-
-#[derive(Deserialize)]
-struct Statistics {
-    overall: Overall,
-    #[serde(default)]
-    outages: Vec<Outages>,
-}
-
-#[derive(Deserialize)]
-struct Overall {
-    functions: Vec<Function>,
-    availability: Availability,
-}
-
-#[derive(Deserialize)]
-struct Function {
-    latency: Option<Latency>,
-}
-
-#[derive(Deserialize)]
-struct Latency {
-    p99: u64,
-}
-
-#[derive(Deserialize)]
-struct Availability {
-    served: u64,
-    invoked: u64,
-    // Older results have only the call counts.
-    #[serde(default)]
-    client_ns: u64,
-    #[serde(default)]
-    served_ns: u64,
-}
-
-#[derive(Deserialize)]
-struct Outages {
-    all: Option<Outage>,
-}
-
-#[derive(Deserialize)]
-struct Outage {
-    begin: i64,
-    end: i64,
-}
-
-#[derive(Deserialize)]
-struct Times {
-    recovery: Option<u64>,
-}
-
 /// All runs in a store, newest first.
 pub fn runs(store: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
@@ -170,12 +92,10 @@ fn subdirs(path: &Path) -> io::Result<Vec<String>> {
 
 impl Entry {
     fn of(dir: &RunDir, path: String) -> Entry {
-        let mut entry = match fs::read(dir.results()) {
-            Ok(text) => match serde_json::from_slice(&text) {
-                Ok(results) => Entry::ended(results),
-                Err(error) => Entry::without_results(State::Unreadable, error.to_string()),
-            },
-            Err(_) => Entry::not_ended(dir),
+        let mut entry = match Results::read(&dir.results()) {
+            Ok(results) => Entry::ended(results),
+            Err(ReadError::Open { .. }) => Entry::not_ended(dir),
+            Err(error) => Entry::without_results(State::Unreadable, error.to_string()),
         };
         entry.path = path;
         entry.has_page = dir.page().is_file();
@@ -183,17 +103,8 @@ impl Entry {
     }
 
     fn ended(results: Results) -> Entry {
+        let anomalies = results.anomalies();
         let version = results.target_version;
-        let mut anomalies: Vec<String> = Vec::new();
-        for finding in results
-            .report
-            .into_iter()
-            .flat_map(|report| report.findings)
-        {
-            if !anomalies.contains(&finding.anomaly) {
-                anomalies.push(finding.anomaly);
-            }
-        }
         Entry {
             started: results.started,
             version: version.map_or_else(String::new, |version| number(&version).to_owned()),
@@ -266,22 +177,11 @@ impl Entry {
 
 impl Figures {
     fn of(statistics: Statistics) -> Figures {
-        let Overall {
-            functions,
-            availability: of,
-        } = statistics.overall;
-        let served =
-            availability::Availability::new(of.served, of.invoked, of.client_ns, of.served_ns);
-        let p99 = functions
-            .iter()
-            .filter_map(|function| function.latency.as_ref());
-        let outages = statistics
-            .outages
-            .iter()
-            .filter_map(|outages| outages.all.as_ref());
-        let longest = outages
-            .map(|outage| outage.end.abs_diff(outage.begin))
-            .max();
+        let served = statistics.overall.availability;
+        let functions = statistics.overall.functions.iter();
+        let p99 = functions.filter_map(|function| function.latency);
+        let outages = statistics.outages.iter().filter_map(|outages| outages.all);
+        let longest = outages.map(|outage| outage.ns()).max();
         let ms = |ns: u64| ns as f64 / 1e6;
         Figures {
             calls: Some(served.invoked),
