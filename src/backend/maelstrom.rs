@@ -7,7 +7,6 @@
 
 mod client;
 mod cluster;
-mod diagram;
 mod final_reads;
 mod journal;
 mod measures;
@@ -39,11 +38,10 @@ use crate::common::seed::Seed;
 use crate::faults::request::Request;
 use crate::plan::file::PLAN_BYTES_MAX;
 use crate::plan::{Plan, PlannedOp, Setting, Timing};
-use crate::report::html::{self, survey::Survey};
+use crate::report::{html::survey::Survey, messages};
 use crate::verdict::analysis::Limits;
 use crate::verdict::results::Results;
-use crate::verdict::run_dir::{RunDir, cannot_write};
-use journal::Entry;
+use crate::verdict::run_dir::{MESSAGES, RunDir, SMALLEST_MESSAGES, cannot_write};
 use options::{Options, Output};
 
 /// The fault families that Maelstrom nodes support.
@@ -132,16 +130,6 @@ pub fn run(
     log: &RunLog,
     output: Output,
 ) -> Result<Results, String> {
-    Ok(run_with_messages(plan, store, limits, log, output)?.0)
-}
-
-fn run_with_messages(
-    plan: &Plan,
-    store: &Path,
-    limits: Limits,
-    log: &RunLog,
-    output: Output,
-) -> Result<(Results, Vec<Entry>), String> {
     let (started, options) = (SystemTime::now(), Options::of(&plan.setting)?);
     let kind = options.exercise(&plan.setting)?.kind;
     let dir = outcome::begin(store, plan, started)?;
@@ -162,10 +150,8 @@ fn run_with_messages(
     measures::apply(&mut results, session.messages, &options, kind);
     results.warnings.extend(session.warnings);
     let results = outcome::keep(&dir, results, survey)?;
-    let section = diagram::section("Messages", &results, &session.entries, "");
-    html::fill_section(&dir.page(), "messages", &section)
-        .map_err(|error| cannot_write(&dir.page(), &error))?;
-    Ok((results, session.entries))
+    messages::add(&dir, &results).map_err(|error| error.to_string())?;
+    Ok(results)
 }
 
 /// Reruns a shrunk plan and adds the messages from that rerun to the report of the original `run`.
@@ -173,22 +159,11 @@ fn run_with_messages(
 pub fn show_smallest(plan: &Plan, run: &Path) -> Result<String, String> {
     let store = run.join("shrinking");
     let (limits, log) = (Limits::default(), RunLog::default());
-    let (results, entries) = run_with_messages(plan, &store, limits, &log, Output::default())?;
-    let kept = run.join(format!("smallest-{}", journal::FILE));
-    let moved = fs::rename(Path::new(&results.dir).join(journal::FILE), &kept);
+    let results = self::run(plan, &store, limits, &log, Output::default())?;
+    let kept = run.join(SMALLEST_MESSAGES);
+    let moved = fs::rename(Path::new(&results.dir).join(MESSAGES), &kept);
     moved
         .and_then(|()| fs::remove_dir_all(&store))
         .map_err(|error| cannot_write(&kept, &error))?;
-    let mut title = "Messages of the smallest plan".to_owned();
-    if results.verdict.exit() != crate::verdict::Exit::Safety {
-        title += ", from a run that did not show the violation";
-    }
-    let page = RunDir::open(run).page();
-    let section = diagram::section(&title, &results, &entries, "smallest-");
-    html::fill_section(&page, "smallest-messages", &section)
-        .map_err(|error| cannot_write(&page, &error))?;
-    Ok(format!(
-        "\n{title}:\n\n{}",
-        diagram::text(&results, &entries)
-    ))
+    messages::add_smallest(&RunDir::open(run), &results).map_err(|error| error.to_string())
 }

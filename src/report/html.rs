@@ -20,7 +20,7 @@ mod window;
 pub(crate) mod words;
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
@@ -32,9 +32,10 @@ use self::window::Window;
 pub use crate::compat::html::*;
 use crate::plan::Setting;
 use crate::report::markup::{escape, fill};
+use crate::report::{messages, sentence};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
-use crate::verdict::sentence;
+use crate::verdict::run_dir::{MESSAGES, RunDir};
 use crate::verdict::{Exit, Verdict};
 
 /// The size limit keeps a page quick to open and small enough to email.
@@ -115,6 +116,30 @@ impl<'a> PageContent<'a> {
             None => ("running", "doubt"),
         }
     }
+}
+
+/// Why the page of a saved run cannot be written.
+#[derive(Debug, thiserror::Error)]
+pub enum PageError {
+    #[error("cannot read {} for the report page: {}", .0.display(), .1)]
+    Read(PathBuf, #[source] io::Error),
+    #[error("cannot write {}: {}", .0.display(), .1)]
+    Write(PathBuf, #[source] io::Error),
+}
+
+/// Writes the page of a saved run from its results, its history and, if it has any, its messages.
+pub fn write_run_page(dir: &RunDir, results: &Results) -> Result<(), PageError> {
+    let (history, page) = (dir.history(), dir.page());
+    let details = lookup::of_run(&history, results.report.as_ref());
+    let details = details.map_err(|error| PageError::Read(history, error))?;
+    let setting = &results.setting;
+    let title = format!("{} {}", setting.target_name(), setting.workload);
+    let written = write(&page, &PageContent::of_run(&title, results), details);
+    written.map_err(|error| PageError::Write(page, error))?;
+    if dir.path().join(MESSAGES).exists() {
+        messages::add(dir, results)?;
+    }
+    Ok(())
 }
 
 pub fn write(path: &Path, story: &PageContent<'_>, collector: Collector) -> io::Result<()> {

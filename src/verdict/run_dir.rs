@@ -25,6 +25,10 @@ pub struct RunDir {
 /// The file name of the minimized plan.
 pub const SMALLEST: &str = "smallest.json";
 
+/// The file names of the messages between Maelstrom nodes, in a run and in its minimized plan.
+pub const MESSAGES: &str = "messages.jsonl";
+pub const SMALLEST_MESSAGES: &str = "smallest-messages.jsonl";
+
 /// Maximum number of runs with the same seed that can start within one second.
 const SAME_NAME_MAX: u32 = 1000;
 

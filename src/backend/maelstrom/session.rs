@@ -8,7 +8,6 @@ use faultbench_workloads::maelstrom::Kind;
 
 use super::client::Clients;
 use super::cluster::Cluster;
-use super::journal::Entry;
 use super::options::{Options, Output};
 use super::router::{Abort, Router};
 use super::{cannot_write, final_reads};
@@ -28,7 +27,6 @@ pub struct Session {
     /// Only the message counts and run times are filled in. `measures` adds the rest after the
     /// history is checked.
     pub messages: Messages,
-    pub entries: Vec<Entry>,
     pub warnings: Vec<String>,
 }
 
@@ -146,11 +144,9 @@ fn finish(
         real_time_ms: begun.elapsed().as_millis() as u64,
         ..Messages::default()
     };
-    let entries = std::mem::take(&mut router.journal.entries);
     Session {
         run,
         messages,
-        entries,
         warnings,
     }
 }

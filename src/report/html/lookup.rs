@@ -8,7 +8,7 @@ use std::path::Path;
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::formats::{self, Format, ReadOptions};
-use faultbench_checkers::history::{CallId, Paired};
+use faultbench_checkers::history::{CallId, Paired, Pairing};
 use faultbench_checkers::{Op, OpType};
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
@@ -26,6 +26,24 @@ const CHOSEN_MAX: usize = 10_000;
 const TAIL_OPS: u64 = 100;
 /// The binary search switches to a linear scan once it has narrowed the range to this size.
 const BLOCK_BYTES: u64 = 1 << 15;
+
+/// Surveys the saved history of a run, and reads the [`details`].
+pub fn of_run(history: &Path, report: Option<&Report>) -> io::Result<Collector> {
+    let (input, mut survey) = (BufReader::new(File::open(history)?), Survey::default());
+    if let Err(error) = survey.read(Box::new(input), "", options(), &mut Pairing::default()) {
+        // The verdict already reports a damaged history. The page shows the readable part.
+        tracing::info!("cannot read the whole history for the report page: {error}");
+    }
+    details(survey, history, report)
+}
+
+fn options() -> ReadOptions {
+    ReadOptions {
+        format: Format::from_name("json-lines"),
+        drop_torn_tail: true,
+        ..ReadOptions::default()
+    }
+}
 
 /// Chooses the calls to show and reads their details from `history`.
 pub fn details(survey: Survey, history: &Path, report: Option<&Report>) -> io::Result<Collector> {
@@ -90,13 +108,8 @@ impl Lookup {
     fn read(&mut self, file: &mut File, stretch: &Range<u64>) -> io::Result<()> {
         let start = line_before(file, stretch.start)?;
         file.seek(SeekFrom::Start(start))?;
-        let options = ReadOptions {
-            format: Format::from_name("json-lines"),
-            drop_torn_tail: true,
-            ..ReadOptions::default()
-        };
         let input = Box::new(BufReader::new(file.try_clone()?));
-        let mut reader = formats::open(input, "", options).map_err(io::Error::other)?;
+        let mut reader = formats::open(input, "", options()).map_err(io::Error::other)?;
         let mut op = Op::default();
         while reader.next_into(&mut op).map_err(io::Error::other)? && op.index < stretch.end {
             if op.index >= stretch.start {

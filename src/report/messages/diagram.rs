@@ -1,15 +1,12 @@
 //! The Lamport diagram: one vertical line per participant, and one arrow per message.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
 
+use maud::{Markup, PreEscaped, html};
 use svg::Node;
 
-use super::journal::{self, Entry};
-use super::protocol::Address;
+use super::journal::{Entry, Party};
 use crate::report::diagram::ink::{self, LINE};
-use crate::report::markup::escape;
-use crate::report::messages;
 use crate::verdict::explanation::operations::Operation;
 use crate::verdict::results::Results;
 
@@ -22,22 +19,22 @@ const TIME_COLUMN: f64 = 120.0;
 const CLIENT_COLOUR: &str = "#3b82c4";
 const DROPPED_COLOUR: &str = "#e5534b";
 
-/// Renders a section of the report. `prefix` is prepended to the link to `messages.jsonl`.
-pub fn section(title: &str, results: &Results, entries: &[Entry], prefix: &str) -> String {
-    let mut out = format!("<h2>{title}</h2>\n<dl class=\"setup\">\n");
-    for (name, line) in results.messages.iter().flat_map(messages::lines) {
-        let _ = writeln!(out, "<div><dt>{name}</dt><dd>{}</dd></div>", escape(&line));
-    }
+/// Renders a section of the report. `file` has all messages.
+pub fn section(title: &str, results: &Results, entries: &[Entry], file: &str) -> Markup {
     let (shown, scope) = select(results, entries);
-    let _ = writeln!(
-        out,
-        "</dl>\n<p>The diagram shows {scope}. Time runs downward, and a dashed arrow is a dropped \
-         message. <a href=\"{prefix}{}\">All messages</a></p>\n\
-         <div class=\"diagram\" tabindex=\"0\">{}</div>",
-        journal::FILE,
-        svg(&shown)
-    );
-    out
+    html! {
+        h2 { (title) }
+        dl.setup {
+            @for (name, line) in results.messages.iter().flat_map(super::lines) {
+                div { dt { (name) } dd { (line) } }
+            }
+        }
+        p {
+            "The diagram shows " (scope) ". Time runs downward, and a dashed arrow is a dropped "
+            "message. " a href=(file) { "All messages" }
+        }
+        .diagram tabindex="0" { (PreEscaped(svg(&shown))) }
+    }
 }
 
 /// The messages of the diagram as lines of text.
@@ -61,7 +58,7 @@ fn select<'a>(results: &Results, entries: &'a [Entry]) -> (Vec<&'a Entry>, &'sta
     let after_setup = || {
         entries
             .iter()
-            .filter(|entry| ![entry.from, entry.to].contains(&Address::SETUP))
+            .filter(|entry| ![&entry.from, &entry.to].contains(&&Party::SETUP))
     };
     if after_setup().nth(MESSAGES_SHOWN_MAX).is_none() {
         return (after_setup().collect(), "all messages except the setup");
@@ -73,7 +70,7 @@ fn select<'a>(results: &Results, entries: &'a [Entry]) -> (Vec<&'a Entry>, &'sta
     let around = operations
         .iter()
         .flat_map(|operation| following(operation, entries, MESSAGES_SHOWN_MAX / operations.len()));
-    let around: BTreeMap<u64, &Entry> = around.map(|entry| (entry.sent.order, entry)).collect();
+    let around: BTreeMap<usize, &Entry> = around.map(|entry| (entry.sent, entry)).collect();
     if around.is_empty() {
         return (
             after_setup().take(MESSAGES_SHOWN_MAX).collect(),
@@ -93,25 +90,25 @@ fn following<'a>(operation: &Operation, entries: &'a [Entry], count: usize) -> V
     const EFFECTS_MS: u64 = 1000;
     let [begin_ms, end_ms] =
         [operation.begin_ns, operation.end_ns].map(|ns| ns.unwrap_or(0) as u64 / 1_000_000);
-    let Ok(client) = operation.process.parse().map(Address::Client) else {
+    let Ok(client) = operation.process.parse().map(Party::Client) else {
         return Vec::new();
     };
-    let later = &entries[entries.partition_point(|entry| entry.sent.ms < begin_ms)..];
+    let later = &entries[entries.partition_point(|entry| entry.sent_ms < begin_ms)..];
     let (mut informed, mut shown) = (BTreeMap::new(), Vec::new());
     for entry in later
         .iter()
-        .take_while(|entry| entry.sent.ms <= end_ms + EFFECTS_MS)
+        .take_while(|entry| entry.sent_ms <= end_ms + EFFECTS_MS)
     {
-        let is_own = [entry.from, entry.to].contains(&client) && entry.sent.ms <= end_ms;
+        let is_own = [&entry.from, &entry.to].contains(&&client) && entry.sent_ms <= end_ms;
         let is_effect = !entry.from.is_client()
             && !entry.to.is_client()
             && informed
                 .get(&entry.from)
-                .is_some_and(|since| *since < entry.sent.order);
+                .is_some_and(|since| *since < entry.sent);
         if is_own || is_effect && shown.len() < count {
             shown.push(entry);
             if let Some((arrival, None)) = entry.arrivals.first() {
-                informed.entry(entry.to).or_insert(arrival.order);
+                informed.entry(&entry.to).or_insert(*arrival);
             }
         }
     }
@@ -119,11 +116,11 @@ fn following<'a>(operation: &Operation, entries: &'a [Entry], count: usize) -> V
 }
 
 fn time(entry: &Entry) -> String {
-    format!("{:.3} s", entry.sent.ms as f64 / 1e3)
+    format!("{:.3} s", entry.sent_ms as f64 / 1e3)
 }
 
 fn caption(entry: &Entry) -> String {
-    let fate = match entry.arrivals[..] {
+    let fate = match &entry.arrivals[..] {
         [] => "  (in flight)".to_owned(),
         [(_, Some(reason))] => format!("  ✗ dropped: {reason}"),
         [_] => String::new(),
@@ -132,21 +129,21 @@ fn caption(entry: &Entry) -> String {
     format!("{} → {}  {}{fate}", entry.from, entry.to, entry.label)
 }
 
-/// The participant on whose vertical line `address` is drawn. All clients share the first line.
-fn lane(address: Address) -> Address {
-    if address.is_client() { Address::SETUP } else { address }
+/// The participant on whose vertical line `party` is drawn. All clients share the first line.
+fn lane(party: &Party) -> Party {
+    if party.is_client() { Party::SETUP } else { party.clone() }
 }
 
 fn svg(entries: &[&Entry]) -> String {
-    let ends = entries.iter().flat_map(|entry| [entry.from, entry.to]);
+    let ends = entries.iter().flat_map(|entry| [&entry.from, &entry.to]);
     let mut lanes = BTreeSet::new();
     lanes.extend(ends.map(lane));
-    let x = |address| TIME_COLUMN + COLUMN * lanes.range(..lane(address)).count() as f64;
+    let x = |party: &Party| TIME_COLUMN + COLUMN * lanes.range(..lane(party)).count() as f64;
     // Collect each event's height, then turn the heights into y positions with a running sum.
     let mut y = BTreeMap::new();
-    y.extend(entries.iter().map(|entry| (entry.sent.order, LINE)));
+    y.extend(entries.iter().map(|entry| (entry.sent, LINE)));
     let arrivals = entries.iter().flat_map(|entry| &entry.arrivals);
-    y.extend(arrivals.map(|(moment, _)| (moment.order, LINE / 3.0)));
+    y.extend(arrivals.map(|(moment, _)| (*moment, LINE / 3.0)));
     let mut bottom = 1.5 * LINE;
     for position in y.values_mut() {
         bottom += *position;
@@ -158,14 +155,14 @@ fn svg(entries: &[&Entry]) -> String {
         .map(|entry| ink::width(&caption(entry)))
         .fold(0.0, f64::max);
     let mut document = ink::document(captions + widest + LINE, bottom + LINE, "Lamport diagram");
-    for address in &lanes {
-        let name = if address.is_client() { "clients".to_owned() } else { address.to_string() };
-        document.append(ink::text(x(*address), LINE, &name).set("text-anchor", "middle"));
-        let line = format!("M{},{} V{}", x(*address), 1.5 * LINE, bottom + LINE);
+    for party in &lanes {
+        let name = if party.is_client() { "clients".to_owned() } else { party.to_string() };
+        document.append(ink::text(x(party), LINE, &name).set("text-anchor", "middle"));
+        let line = format!("M{},{} V{}", x(party), 1.5 * LINE, bottom + LINE);
         document.append(ink::stroke(line, "currentColor").set("opacity", 0.25));
     }
     for entry in entries {
-        let top = y[&entry.sent.order];
+        let top = y[&entry.sent];
         let colour = if entry.from.is_client() || entry.to.is_client() {
             CLIENT_COLOUR
         } else {
@@ -174,12 +171,7 @@ fn svg(entries: &[&Entry]) -> String {
         document.append(ink::text(0.0, top + LINE / 4.0, &time(entry)));
         document.append(ink::text(captions, top + LINE / 4.0, &caption(entry)).set("fill", colour));
         for (arrival, dropped) in &entry.arrivals {
-            let path = format!(
-                "M{},{top} L{},{}",
-                x(entry.from),
-                x(entry.to),
-                y[&arrival.order]
-            );
+            let path = format!("M{},{top} L{},{}", x(&entry.from), x(&entry.to), y[arrival]);
             let arrow = match dropped {
                 Some(_) => ink::stroke(path, DROPPED_COLOUR).set("stroke-dasharray", "4 3"),
                 None => ink::stroke(path, colour),
