@@ -5,9 +5,8 @@ use std::io::{BufReader, BufWriter, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use faultbench::analysis::{Analysis, Limits, Request, analyse, analyse_watched};
-use faultbench::report::html::survey::Survey;
 use faultbench::report::html::{self, PageContent, lookup};
+use faultbench::verdict::analysis::{Analysis, Limits, Request, analyse};
 use faultbench_checkers::check::Params;
 use faultbench_checkers::formats::{Format, ReadOptions, json_lines};
 use faultbench_checkers::registry::{Asked, model_named};
@@ -39,32 +38,25 @@ fn main() {
     };
 
     let page = dir.path().join("report.html");
-    let [mut plain, mut surveyed, mut written] = [Duration::MAX; 3];
+    let [mut plain, mut written] = [Duration::MAX; 2];
     // Interleave the measurements and keep the best of each, to reduce noise from other processes.
     for _ in 0..ROUNDS {
         let begun = Instant::now();
-        analyse(open(), "", &request).expect("a history");
+        let analysis = analyse(open(), "", &request).expect("a history");
         plain = plain.min(begun.elapsed());
-        let mut survey = Survey::default();
         let begun = Instant::now();
-        let mut watch = |op: &Op, paired| survey.push(op, paired);
-        let analysis = analyse_watched(open(), "", &request, &mut watch).expect("a history");
-        surveyed = surveyed.min(begun.elapsed());
-        let begun = Instant::now();
-        write(&page, &history, survey, &analysis);
+        write(&page, &history, &analysis);
         written = written.min(begun.elapsed());
     }
 
     let ms = |time: Duration| time.as_secs_f64() * 1e3;
-    let cost = ms(surveyed) - ms(plain) + ms(written);
     println!("{CALLS} calls: analysis {:.0} ms", ms(plain));
-    println!("with a survey of all calls: {:.0} ms", ms(surveyed));
     println!(
         "page of {} bytes: {:.0} ms",
         page.metadata().unwrap().len(),
         ms(written)
     );
-    println!("together {:.1} % of the analysis", 100.0 * cost / ms(plain));
+    println!("{:.1} % of the analysis", 100.0 * ms(written) / ms(plain));
 }
 
 fn request() -> Request {
@@ -89,7 +81,7 @@ fn request() -> Request {
     }
 }
 
-fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
+fn write(page: &Path, history: &Path, analysis: &Analysis) {
     let verdict = analysis.verdict();
     let content = PageContent {
         title: "bench",
@@ -102,8 +94,7 @@ fn write(page: &Path, history: &Path, survey: Survey, analysis: &Analysis) {
         run: None,
         explanations: &[],
     };
-    let details =
-        lookup::details(survey, history, content.report).expect("the history is readable");
+    let details = lookup::of_run(history, content.report).expect("the history is readable");
     html::write(page, &content, details).expect("a page is written");
 }
 

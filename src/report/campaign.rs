@@ -3,10 +3,11 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use maud::{Markup, html};
+
 use super::html::{STYLE, class};
-use super::index::encoded;
 use super::layout::{field, fitted};
-use super::markup::{escape, fill};
+use super::markup::{document, encoded, table};
 use super::text::word;
 use crate::series::campaign::{Campaign, Combination};
 use crate::series::gate::record::Record;
@@ -14,6 +15,10 @@ use crate::series::gate::summary::RunOutcome;
 use crate::targets::version::number;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::SMALLEST;
+
+const OWN_STYLE: &str = "
+#campaign :is(th, td) { text-align: left; vertical-align: top; }
+#campaign td:last-child { white-space: normal; min-width: 20rem; }";
 
 pub fn ended(run: &Record) -> String {
     format!(
@@ -47,52 +52,50 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
 
 /// Renders the page. Its links are relative to the campaign's directory in the store.
 pub fn page(campaign: &Campaign) -> String {
-    fill(include_str!("campaign.html"), |name| match name {
-        "title" => escape(&headline(campaign)),
-        "style" => STYLE.to_owned(),
-        "rows" => rows(campaign).into_iter().map(row).collect(),
-        "notes" => notes(campaign)
-            .iter()
-            .map(|note| format!("<p>{}</p>\n", escape(note)))
-            .collect(),
-        other => unreachable!("the template asks for {other}"),
-    })
+    let title = headline(campaign);
+    let head = [
+        "Settings",
+        "Workload",
+        "Fault",
+        "Runs",
+        "Findings",
+        "Failovers",
+        "Worst result",
+    ];
+    let body = html! {
+        main {
+            h1 { (title) }
+            @for note in notes(campaign) { p { (note) } }
+            (table(Some("campaign"), &head, rows(campaign).into_iter().map(row)))
+        }
+    };
+    document(&title, &[STYLE, OWN_STYLE], body)
 }
 
-fn row((combination, worst): (&Combination, &Record)) -> String {
+fn row((combination, worst): (&Combination, &Record)) -> Markup {
     let runs = || combination.runs.iter();
     let failovers: u64 = runs()
         .filter_map(|run| run.service.as_ref())
         .map(|service| service.failovers)
         .sum();
-    let (class, word) = (class(worst.exit()), worst.exit().word());
-    let mut outcome = format!(
-        "<b class=\"{class}\">{word}</b>: {}",
-        escape(&result(worst))
-    );
-    for warning in &worst.warnings {
-        let _ = write!(outcome, "<br>Warning: {}", escape(warning));
-    }
-    for (file, name) in [("report.html", "report"), (SMALLEST, "smallest plan")] {
-        if let Some(url) = url(worst, file) {
-            let _ = write!(outcome, " · <a href=\"{url}\">{name}</a>");
+    html! {
+        tr {
+            td { (combination.setting.as_deref().unwrap_or("defaults")) }
+            td { (combination.workload) }
+            td { (combination.fault) }
+            td { (runs().len()) }
+            td { (runs().filter(|run| run.is_finding()).count()) }
+            td { (failovers) }
+            td {
+                b.(class(worst.exit())) { (worst.exit().word()) } ": " (result(worst))
+                @for warning in &worst.warnings { br; "Warning: " (warning) }
+                @for (file, name) in [("report.html", "report"), (SMALLEST, "smallest plan")] {
+                    @if let Some(url) = url(worst, file) { " · " a href=(url) { (name) } }
+                }
+                details { summary { "Command" } code { (worst.command()) } }
+            }
         }
     }
-    let _ = write!(
-        outcome,
-        "<details><summary>Command</summary><code>{}</code></details>",
-        escape(&worst.command())
-    );
-    let cells = [
-        escape(combination.setting.as_deref().unwrap_or("defaults")),
-        escape(&combination.workload),
-        escape(&combination.fault),
-        runs().len().to_string(),
-        runs().filter(|run| run.is_finding()).count().to_string(),
-        failovers.to_string(),
-        outcome,
-    ];
-    format!("<tr><td>{}</td></tr>\n", cells.join("</td><td>"))
 }
 
 /// The relative URL of a run's file, if the file exists.

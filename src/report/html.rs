@@ -24,6 +24,7 @@ use std::path::{Path, PathBuf};
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
+use maud::{PreEscaped, html};
 
 use self::collect::Collector;
 use self::failures::STORY_CHARS_MAX;
@@ -31,7 +32,7 @@ use self::picture::Picture;
 use self::window::Window;
 pub use crate::compat::html::*;
 use crate::plan::Setting;
-use crate::report::markup::{escape, fill};
+use crate::report::markup::{document, scripts};
 use crate::report::{messages, sentence};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
@@ -45,7 +46,6 @@ pub const PAGE_CALLS_MAX: usize = 200_000;
 const NOTES_MAX: usize = 50;
 const SOURCE_CHARS_MAX: usize = 300;
 
-const TEMPLATE: &str = include_str!("html/page.html");
 pub(super) const STYLE: &str = include_str!("html/page.css");
 /// The scripts in dependency order. They are concatenated into one module.
 const SCRIPTS: [&str; 9] = [
@@ -208,29 +208,33 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
     let title = texts::clipped(&story.title, SOURCE_CHARS_MAX);
     let sentence = texts::clipped(&story.sentence, STORY_CHARS_MAX);
     let (word, class) = story.word();
-    let part = |name: &str| match name {
-        "title" => escape(&format!("{word}: {title}")),
-        "class" => class.to_owned(),
-        "word" => word.to_owned(),
-        "sentence" => escape(&sentence),
-        "setup" => match story.setting {
-            Some(setting) => setup::table(setting, story.run),
-            None => String::new(),
-        },
-        "findings" => story.report.map_or_else(String::new, |report| {
-            words::findings(picture, report, story.explanations)
-        }),
-        "problems" => words::notes("problems", &problems(story)),
-        "window" => words::notes("window", &left_out(picture, window)),
-        "lattice" => story.report.map_or_else(String::new, words::lattice),
-        "faults" => words::faults(picture, story.statistics),
-        "statistics" => story.statistics.map_or_else(String::new, words::statistics),
-        "style" => STYLE.to_owned(),
-        "data" => data::encode(picture, window, story.verdict.is_none()),
-        "script" => SCRIPTS.concat(),
-        other => unreachable!("the template asks for {other}"),
+    let body = html! {
+        header {
+            h1 { span.verdict.(class) { (word) } " " bdi { (sentence) } }
+            (words::notes("problems", &problems(story)))
+            @if let Some(setting) = story.setting { (setup::table(setting, story.run)) }
+        }
+        main {
+            @if let Some(report) = story.report {
+                (words::findings(picture, report, story.explanations))
+            }
+            // `fill_section` fills these later.
+            @for id in ["smallest", "smallest-messages", "messages"] { section id=(id) {} }
+            section id="picture" aria-label="Timeline of the history" {
+                (PreEscaped(include_str!("html/tools.html")))
+                (words::notes("window", &left_out(picture, window)))
+                (PreEscaped(include_str!("html/timeline.html")))
+            }
+            (words::faults(picture, story.statistics))
+            @if let Some(report) = story.report { (words::lattice(report)) }
+            section id="statistics" {
+                h2 { "Statistics" }
+                @if let Some(statistics) = story.statistics { (words::statistics(statistics)) }
+            }
+        }
+        (scripts(&data::encode(picture, window, story.verdict.is_none()), &SCRIPTS))
     };
-    fill(TEMPLATE, part)
+    document(&format!("{word}: {title}"), &[STYLE], body)
 }
 
 pub(super) fn class(exit: Exit) -> &'static str {

@@ -2,10 +2,12 @@
 //! and trends.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+
+use maud::{Markup, PreEscaped, html};
 
 use super::html::{STYLE, class, texts::clipped};
-use super::markup::{escape, fill, inert};
+pub use super::markup::encoded;
+use super::markup::{self, document, scripts, table};
 use crate::common::names::counted;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::listing::{Entry, State};
@@ -17,7 +19,17 @@ const COLUMNS_MAX: usize = 16;
 /// Maximum length of the note beside a verdict.
 const WHAT_CHARS_MAX: usize = 160;
 
-const TEMPLATE: &str = include_str!("index/page.html");
+const HEAD: [&str; 9] = [
+    "Run",
+    "Verdict",
+    "System",
+    "Workload",
+    "Faults",
+    "Seed",
+    "longest outage",
+    "p99",
+    "served",
+];
 const OWN_STYLE: &str = include_str!("index/index.css");
 const SCRIPT: &str = include_str!("index/index.js");
 
@@ -32,27 +44,27 @@ pub struct Place<'a> {
 /// Renders the index page. `runs` must be sorted newest first.
 pub fn page(runs: &[Entry], place: &Place<'_>) -> String {
     let shown = &runs[..runs.len().min(RUNS_MAX)];
-    fill(TEMPLATE, |name| match name {
-        "title" => escape(&title(runs)),
-        "style" => format!("{STYLE}{OWN_STYLE}"),
-        "matrix" => matrix(shown),
-        "runs" => table(shown, place) + &left_out(runs.len()),
-        "data" => inert(&serde_json::to_string(shown).expect("entries are plain data")),
-        "script" => SCRIPT.to_owned(),
-        other => unreachable!("the template asks for {other}"),
-    })
+    let (title, older) = (title(runs), runs.len() - shown.len());
+    let data = serde_json::to_string(shown).expect("entries are plain data");
+    let body = html! {
+        header { h1 { (title) } }
+        main {
+            (matrix(shown))
+            section id="runs" aria-labelledby="runs-head" {
+                h2 id="runs-head" { "Runs" }
+                (PreEscaped(include_str!("index/tools.html")))
+                (table(Some("list"), &HEAD, shown.iter().map(|run| row(run, place))))
+                @if older > 0 { p { "… and " (counted(older, "older run")) } }
+            }
+        }
+        (scripts(&data, &[SCRIPT]))
+    };
+    document(&title, &[STYLE, OWN_STYLE], body)
 }
 
 /// Formats the number of runs, as in `1 run` or `500 runs`.
 pub fn title(runs: &[Entry]) -> String {
     counted(runs.len(), "run")
-}
-
-fn left_out(runs: usize) -> String {
-    match runs.saturating_sub(RUNS_MAX) {
-        0 => String::new(),
-        more => format!("<p>… and {}</p>\n", counted(more, "older run")),
-    }
 }
 
 /// The state's label and CSS class.
@@ -80,7 +92,7 @@ fn system(run: &Entry) -> String {
 type Counts = BTreeMap<(&'static str, &'static str), usize>;
 
 /// Renders a table of verdicts by system, workload and fault. Clicking a count filters the runs.
-fn matrix(runs: &[Entry]) -> String {
+fn matrix(runs: &[Entry]) -> Markup {
     let mut rows: BTreeMap<(String, &str), BTreeMap<&str, Counts>> = BTreeMap::new();
     let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
     for run in runs.iter().filter(|run| !run.system.is_empty()) {
@@ -90,69 +102,28 @@ fn matrix(runs: &[Entry]) -> String {
         *cell.entry(word(run.state)).or_default() += 1;
     }
     if rows.is_empty() {
-        return "<p>There are no runs yet: <code>faultbench run --workload bank --nemesis \
-                partition</code> starts one.</p>\n"
-            .to_owned();
+        let command = "faultbench run --workload bank --nemesis partition";
+        return html! { p { "There are no runs yet: " code { (command) } " starts one." } };
     }
     let mut columns: Vec<(&str, usize)> = columns.into_iter().collect();
     columns.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
     let hidden = columns.len().saturating_sub(COLUMNS_MAX);
     columns.truncate(COLUMNS_MAX);
-    let mut out = String::from(
-        "<section id=\"matrix\" aria-label=\"Systems by faults\">\n<div class=\"table\" \
-         tabindex=\"0\"><table>\n<thead><tr><th scope=\"col\">System, workload</th>",
-    );
-    for (nemesis, _) in &columns {
-        let _ = write!(out, "<th scope=\"col\">{}</th>", escape(nemesis));
-    }
-    out.push_str("</tr></thead>\n<tbody>\n");
-    for ((system, workload), cells) in &rows {
-        let (system, workload) = (escape(system), escape(workload));
-        let _ = write!(out, "<tr><th scope=\"row\">{system}, {workload}</th>");
-        for (nemesis, _) in &columns {
+    let mut head = vec!["System, workload"];
+    head.extend(columns.iter().map(|(nemesis, _)| nemesis));
+    let rows = rows.iter().map(|((system, workload), cells)| {
+        let cell = |nemesis: &&str| {
             let counts = cells.get(nemesis).into_iter().flatten();
-            let counts = counts.map(|((word, class), count)| {
-                format!("<span class=\"chip {class}\">{count} {word}</span>")
-            });
-            let _ = write!(out, "<td>{}</td>", counts.collect::<String>());
+            html! { @for ((word, class), count) in counts { span.chip.(class) { (count) " " (word) } } }
+        };
+        markup::row(format!("{system}, {workload}"), head[1..].iter().map(cell))
+    });
+    html! {
+        section id="matrix" aria-label="Systems by faults" {
+            (table(None, &head, rows))
+            @if hidden > 0 { p { "… and " (hidden) " more kinds of faults; see the list below" } }
         }
-        out.push_str("</tr>\n");
     }
-    out.push_str("</tbody>\n</table></div>\n");
-    if hidden > 0 {
-        let _ = writeln!(
-            out,
-            "<p>… and {hidden} more kinds of faults; see the list below</p>"
-        );
-    }
-    out.push_str("</section>\n");
-    out
-}
-
-/// A row for each run, newest first.
-fn table(runs: &[Entry], place: &Place<'_>) -> String {
-    let head = [
-        "Run",
-        "Verdict",
-        "System",
-        "Workload",
-        "Faults",
-        "Seed",
-        "longest outage",
-        "p99",
-        "served",
-    ];
-    let mut out =
-        String::from("<div class=\"table\" tabindex=\"0\"><table id=\"list\">\n<thead><tr>");
-    for name in head {
-        let _ = write!(out, "<th scope=\"col\">{name}</th>");
-    }
-    out.push_str("</tr></thead>\n<tbody>\n");
-    for run in runs {
-        row(&mut out, run, place);
-    }
-    out.push_str("</tbody>\n</table></div>\n");
-    out
 }
 
 /// The note beside a verdict: the anomalies found, or why the run is not valid.
@@ -164,60 +135,32 @@ fn what(run: &Entry) -> String {
     }
 }
 
-fn row(out: &mut String, run: &Entry, place: &Place<'_>) {
+fn row(run: &Entry, place: &Place<'_>) -> Markup {
     let (word, class) = word(run.state);
-    let at = format!("{}{}", place.store, run.path);
-    let link = |file: &str, name: &str| {
-        format!(
-            "<a href=\"{}{}\">{}</a>",
-            escape(&encoded(&at)),
-            file,
-            escape(name)
-        )
-    };
+    let at = encoded(&format!("{}{}", place.store, run.path));
+    let link = |file: &str, name: &str| html! { a href={ (at) (file) } { (name) } };
     let time = run.path.rsplit('/').next().unwrap_or_default();
     let is_live = place.is_served && run.state == State::GoingOn;
-    let mut links = if run.has_page || is_live { link("/report.html", time) } else { escape(time) };
-    links += &format!(" <small>{}", link("/run.log", "log"));
-    if place.is_served {
-        links += &format!(" {} {}", link("/", "files"), link(".tar.gz", "download"));
-    }
     let figure = |figure: Option<f64>, unit: &str| {
         figure.map_or_else(|| "–".to_owned(), |figure| format!("{figure:.1} {unit}"))
     };
-    let figures = &run.figures;
-    let _ = write!(
-        out,
-        "<tr><th scope=\"row\">{links}</small></th>\
-         <td><span class=\"chip {class}\">{word}</span> <span class=\"what\">{}</span></td>",
-        escape(&clipped(&what(run), WHAT_CHARS_MAX)),
-    );
-    for cell in [
-        system(run),
-        run.workload.clone(),
-        run.nemesis.clone(),
-        run.seed.to_string(),
-        figure(figures.outage_ms, "ms"),
-        figure(figures.p99_ms, "ms"),
-        figure(figures.served_percent, "%"),
-    ] {
-        let _ = write!(out, "<td>{}</td>", escape(&cell));
-    }
-    out.push_str("</tr>\n");
-}
-
-/// Percent-encodes a path for a URL.
-pub fn encoded(path: &str) -> String {
-    let mut out = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' | b'/' => {
-                out.push(char::from(byte));
+    html! {
+        tr {
+            th scope="row" {
+                @if run.has_page || is_live { (link("/report.html", time)) } @else { (time) }
+                " " small {
+                    (link("/run.log", "log"))
+                    @if place.is_served { " " (link("/", "files")) " " (link(".tar.gz", "download")) }
+                }
             }
-            other => {
-                let _ = write!(out, "%{other:02X}");
-            }
+            td { span.chip.(class) { (word) } " " span.what { (clipped(&what(run), WHAT_CHARS_MAX)) } }
+            td { (system(run)) }
+            td { (run.workload) }
+            td { (run.nemesis) }
+            td { (run.seed) }
+            td { (figure(run.figures.outage_ms, "ms")) }
+            td { (figure(run.figures.p99_ms, "ms")) }
+            td { (figure(run.figures.served_percent, "%")) }
         }
     }
-    out
 }

@@ -2,12 +2,14 @@
 
 use std::fmt::Write;
 
+use maud::html;
+
 use crate::faults::link::conditions::Conditions;
 use crate::plan::Plan;
 use crate::report::explanation;
 use crate::report::html::words;
 use crate::report::layout::{counted, field, fields};
-use crate::report::markup::escape;
+use crate::report::markup::row;
 use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
 use crate::series::shrink::reruns::Reproduction;
@@ -30,25 +32,20 @@ pub fn text(shrunk: &Shrunk) -> String {
 
 /// The result as a section of the report page.
 pub fn section(shrunk: &Shrunk) -> String {
-    let row = |name: &str, what: &str| {
-        let (name, what) = (escape(name), escape(what));
-        format!("<tr><th scope=\"row\">{name}</th><td>{what}</td></tr>\n")
+    let case = gate_case(shrunk).join("\n");
+    let section = html! {
+        h2 { "The smallest failing plan" }
+        p { (sizes(shrunk)) " (" a href=(SMALLEST) { "the plan" } ")" }
+        (words::explained(&shrunk.example))
+        details {
+            summary { "How to run this plan again" }
+            .table tabindex="0" {
+                table { @for (name, what) in known(shrunk) { (row(name, [what])) } }
+            }
+            @if !case.is_empty() { p { "In a gate:" } pre { (case) } }
+        }
     };
-    let known = known(shrunk);
-    let known: String = known.iter().map(|(name, what)| row(name, what)).collect();
-    let gate = match gate_case(shrunk).join("\n").as_str() {
-        "" => String::new(),
-        case => format!("<p>In a gate:</p>\n<pre>{}</pre>\n", escape(case)),
-    };
-    format!(
-        "<h2>The smallest failing plan</h2>\n\
-         <p>{} (<a href=\"{SMALLEST}\">the plan</a>)</p>\n{}\
-         <details><summary>How to run this plan again</summary>\n\
-         <div class=\"table\" tabindex=\"0\"><table>\n{known}</table></div>\n\
-         {gate}</details>\n",
-        escape(&sizes(shrunk)),
-        words::explained(&shrunk.example),
-    )
+    section.into_string()
 }
 
 fn sizes(shrunk: &Shrunk) -> String {

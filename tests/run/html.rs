@@ -84,7 +84,8 @@ fn the_operations_of_a_finding_are_listed_and_drawn() -> Outcome {
     let (_, page) = page_of("fixtures/histories/register-stale-read.jsonl", &dir);
     assert!(page.contains("Operations 1 3 5 <button"));
     assert!(page.contains("though 2 had replaced that value"));
-    let wrong = page.lines().find(|line| line.contains("class=\"wrong\""));
+    let mut rows = page.split_inclusive("</tr>");
+    let wrong = rows.find(|row| row.starts_with("<tr class=\"wrong\""));
     assert!(wrong.unwrap().ends_with("<td>1</td></tr>"), "{wrong:?}");
     assert!(page.contains("<code>nonlinearizable</code>: A single copy"));
     assert!(page.contains(r#""ops":[0,1,2],"about":2,"#));

@@ -1,12 +1,13 @@
 //! A self-contained page that compares availability and latency, with and without faults.
 
 use faultbench_checkers::statistics::FunctionStatistics;
+use maud::{PreEscaped, html};
 use svg::Document;
 use svg::node::element::{Circle, Group, Line, Rectangle};
 
 use super::{DECLINED, is_declined, name, table};
 use crate::report::diagram::ink;
-use crate::report::markup::{escape, fill};
+use crate::report::markup::document;
 use crate::series::compare::{Row, Situation};
 
 /// X coordinates of the availability bars, the latency axis and the right edge, in pixels.
@@ -20,17 +21,26 @@ const MARGIN: f64 = 12.0;
 const FASTEST_NS: f64 = 1e5;
 const DECADES: u32 = 5;
 
-const TEMPLATE: &str = include_str!("page.html");
+const STYLE: &str = "
+body { font: 15px/1.5 system-ui, sans-serif; max-width: 60rem; margin: 0 auto; padding: 1rem; }
+h1 { font-size: 1.3rem; overflow-wrap: anywhere; }
+figure { margin: 0; overflow-x: auto; }
+pre { overflow-x: auto; font-size: 0.85rem; }";
 
 /// Renders the page. `title` describes the test.
 pub fn page(title: &str, rows: &[Row]) -> String {
-    let shown = anstream::adapter::strip_str(&table(rows)).to_string();
-    fill(TEMPLATE, |name| match name {
-        "title" => escape(title),
-        "picture" => picture(title, rows).to_string(),
-        "table" => escape(&shown),
-        other => unreachable!("the template asks for {other}"),
-    })
+    let body = html! {
+        h1 { (title) }
+        figure {
+            (PreEscaped(picture(title, rows).to_string()))
+            figcaption {
+                "Bars: availability. Dots: median latency of successful calls. "
+                "Each line extends to the 99th percentile."
+            }
+        }
+        pre { (anstream::adapter::strip_str(&table(rows))) }
+    };
+    document(title, &[STYLE], body)
 }
 
 /// A row of the chart.

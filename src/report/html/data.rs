@@ -11,7 +11,7 @@ use super::picture::{Band, Bar, Clock, Failure, Fault, Outcome, Picture};
 use super::texts::{TextId, clipped};
 use super::tracks::Tracks;
 use super::window::Window;
-use crate::report::{markup::inert, outage};
+use crate::report::outage;
 
 const STATE_CHARS_MAX: usize = 100;
 
@@ -123,8 +123,7 @@ pub fn encode(picture: &Picture, window: &Window, is_live: bool) -> String {
         is_live,
         ..Encoder::new(picture, window).document()
     };
-    let json = serde_json::to_string(&document).expect("columns of numbers and texts are JSON");
-    inert(&json)
+    serde_json::to_string(&document).expect("columns of numbers and texts are JSON")
 }
 
 struct Encoder<'a> {

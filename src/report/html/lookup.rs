@@ -19,8 +19,7 @@ use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
 const WHOLE_MAX: usize = 20_000;
-/// The number of calls to show for a run above `WHOLE_MAX`, unless its findings cite more. With
-/// this limit, rendering a million-call run takes about a tenth as long as analyzing it.
+/// The number of calls to show for a run above `WHOLE_MAX`, unless its findings cite more.
 const CHOSEN_MAX: usize = 10_000;
 /// How many events to read past a range of invocations in search of their completions.
 const TAIL_OPS: u64 = 100;

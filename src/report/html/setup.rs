@@ -2,9 +2,10 @@
 
 use std::fmt::Write;
 
+use maud::{Markup, html};
+
 use crate::common::names::counted;
 use crate::plan::Setting;
-use crate::report::markup::escape;
 use crate::report::text;
 use crate::targets::version::number;
 use crate::verdict::results::Results;
@@ -18,7 +19,7 @@ const FILES: [(&str, &str); 4] = [
 ];
 
 /// Renders the settings. For a finished run, also shows details from its results.
-pub fn table(setting: &Setting, run: Option<&Results>) -> String {
+pub fn table(setting: &Setting, run: Option<&Results>) -> Markup {
     let version = run.and_then(|run| run.target_version.as_deref());
     let mut rows = vec![
         ("System", system(setting, version)),
@@ -36,23 +37,14 @@ pub fn table(setting: &Setting, run: Option<&Results>) -> String {
         rows.push(("Machine", run.machine.clone()));
         rows.push(("Harness", format!("faultbench {}", run.faultbench)));
     }
-    let mut out = String::from("<dl class=\"setup\">\n");
-    for (name, value) in rows {
-        let _ = writeln!(out, "<div><dt>{name}</dt><dd>{}</dd></div>", escape(&value));
+    let again = text::again(setting, run.map_or("DIR", |run| &run.dir));
+    html! {
+        dl.setup {
+            @for (name, value) in rows { div { dt { (name) } dd { (value) } } }
+            .wide { dt { "Run it again" } dd { code { (again) } } }
+            .wide { dt { "Files" } dd { @for (file, name) in FILES { a href=(file) { (name) } " " } } }
+        }
     }
-    let dir = run.map_or("DIR", |run| &run.dir);
-    let again = escape(&text::again(setting, dir));
-    let _ = writeln!(
-        out,
-        "<div class=\"wide\"><dt>Run it again</dt><dd><code>{again}</code></dd></div>"
-    );
-    let files = FILES.map(|(file, name)| format!("<a href=\"{file}\">{name}</a>"));
-    let _ = writeln!(
-        out,
-        "<div class=\"wide\"><dt>Files</dt><dd>{}</dd></div>\n</dl>",
-        files.join(" ")
-    );
-    out
 }
 
 fn system(setting: &Setting, version: Option<&str>) -> String {

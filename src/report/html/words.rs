@@ -1,11 +1,10 @@
 //! The page's text and tables, which work without JavaScript.
 
-use std::fmt::Write;
-
 use faultbench_checkers::check::report::{Finding, Report};
 use faultbench_checkers::consistency::Model;
 use faultbench_checkers::statistics::availability::Availability;
 use faultbench_checkers::statistics::{FunctionStatistics, Scope, Statistics};
+use maud::{Markup, PreEscaped, html};
 
 use super::failures::STORY_CHARS_MAX;
 use super::picture::{Fault, Picture};
@@ -13,7 +12,7 @@ use super::texts::clipped;
 use crate::report::diagram::lattice::Standing;
 use crate::report::explanation::{self, WRONG};
 use crate::report::layout::counted;
-use crate::report::markup::escape;
+use crate::report::markup::{row, table};
 use crate::report::outage;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::glossary;
@@ -26,143 +25,108 @@ const SCOPES_MAX: usize = 100;
 const NAME_CHARS_MAX: usize = 80;
 
 /// The list of findings. `page.js` attaches the button handlers.
-pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> String {
-    if picture.failures.is_empty() {
-        return String::new();
-    }
-    let items: Vec<String> = Explanation::of_each(&report.findings, known)
+pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> Markup {
+    let items: Vec<Markup> = Explanation::of_each(&report.findings, known)
         .zip(0..picture.failures.len())
         .map(|((found, explained), n)| finding(picture, n, found, &explained))
         .collect();
     let (open, folded) = items.split_at(items.len().min(FINDINGS_OPEN));
-    let mut out = format!("<ol class=\"findings\">\n{}</ol>\n", open.concat());
-    if !folded.is_empty() {
-        let _ = write!(
-            out,
-            "<details><summary>{}</summary>\n\
-             <ol class=\"findings\" start=\"{}\">\n{}</ol>\n</details>\n",
-            counted(folded.len(), "more finding"),
-            open.len() + 1,
-            folded.concat()
-        );
+    html! {
+        @if !open.is_empty() { ol.findings { @for item in open { (item) } } }
+        @if !folded.is_empty() {
+            details {
+                summary { (counted(folded.len(), "more finding")) }
+                ol.findings start=(open.len() + 1) { @for item in folded { (item) } }
+            }
+        }
     }
-    out
 }
 
 /// A finding's sentence and the table of its operations.
-pub fn explained(explained: &Explanation) -> String {
-    let (title, text) = (
-        escape(&explained.title),
-        escape(&clipped(&explained.text, STORY_CHARS_MAX)),
-    );
-    let mut out = format!("<p><strong>{title}</strong>: {text}</p>\n");
-    out += "<div class=\"table calls\" tabindex=\"0\"><table>\n";
-    for (n, row) in explanation::table(&explained.operations).iter().enumerate() {
-        let tag = if n == 0 { "th" } else { "td" };
-        out += if row[0].starts_with(WRONG) { "<tr class=\"wrong\">" } else { "<tr>" };
-        out.extend(
-            row.iter()
-                .map(|cell| format!("<{tag}>{}</{tag}>", escape(cell))),
-        );
-        out += "</tr>\n";
+pub fn explained(explained: &Explanation) -> Markup {
+    html! {
+        p { strong { (explained.title) } ": " (clipped(&explained.text, STORY_CHARS_MAX)) }
+        .table.calls tabindex="0" {
+            table {
+                @for (n, row) in explanation::table(&explained.operations).iter().enumerate() {
+                    tr class=[row[0].starts_with(WRONG).then_some("wrong")] {
+                        @for cell in row { @if n == 0 { th { (cell) } } @else { td { (cell) } } }
+                    }
+                }
+            }
+        }
     }
-    out + "</table></div>\n"
 }
 
-fn definition(entry: glossary::Entry, example_is: &str) -> String {
-    let example = escape(&entry.example().collect::<Vec<_>>().join("\n"));
-    let (name, definition) = (entry.name, escape(entry.definition));
-    format!("<p><code>{name}</code>: {definition} {example_is}:</p>\n<pre>{example}</pre>\n")
+fn definition(entry: glossary::Entry, example_is: &str) -> Markup {
+    html! {
+        p { code { (entry.name) } ": " (entry.definition) " " (example_is) ":" }
+        pre { (entry.example().collect::<Vec<_>>().join("\n")) }
+    }
 }
 
-fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Explanation) -> String {
+fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Explanation) -> Markup {
     let failure = &picture.failures[number];
-    let mut out = format!(
-        "<li>{}<details><summary>{}: definition and proof</summary>\n",
-        explained(explanation),
-        escape(found.anomaly)
-    );
-    out.extend(glossary::anomaly(found.anomaly).map(|entry| definition(entry, "Example")));
-    if let Some(cause) = &explanation.cause {
-        let _ = writeln!(out, "<p>Usual cause: {}</p>", escape(cause));
+    let bars = failure.ops.iter().map(|row| &picture.ops[*row as usize]);
+    html! {
+        li {
+            (explained(explanation))
+            details {
+                summary { (found.anomaly) ": definition and proof" }
+                @if let Some(entry) = glossary::anomaly(found.anomaly) {
+                    (definition(entry, "Example"))
+                }
+                @if let Some(cause) = &explanation.cause { p { "Usual cause: " (cause) } }
+                @if let Some(proof) = found.proof() {
+                    p { "Proof: " (clipped(&proof, STORY_CHARS_MAX)) }
+                }
+                @if !failure.states.is_empty() {
+                    p { "Possible prior states:" @for it in &failure.states { " " code { (it) } } }
+                }
+                @if let Some(svg) = &failure.diagram { (diagram(svg)) }
+            }
+            p.ops {
+                "Operations"
+                @for bar in bars { " " (bar.complete.unwrap_or(bar.invoke)) }
+                @for index in &failure.beyond { " " (index) " (not in the timeline)" }
+                @if !failure.ops.is_empty() {
+                    " " button.show type="button" data-failure=(number) { "Show in the timeline" }
+                }
+            }
+        }
     }
-    if let Some(proof) = found.proof() {
-        let _ = writeln!(
-            out,
-            "<p>Proof: {}</p>",
-            escape(&clipped(&proof, STORY_CHARS_MAX))
-        );
-    }
-    if !failure.states.is_empty() {
-        let states = failure.states.iter().map(|state| escape(state));
-        let states: Vec<String> = states
-            .map(|state| format!("<code>{state}</code>"))
-            .collect();
-        let _ = writeln!(out, "<p>Possible prior states: {}</p>", states.join(" "));
-    }
-    if let Some(svg) = &failure.diagram {
-        out += &diagram(svg);
-    }
-    out += "</details>\n";
-    let index = |row: &u32| {
-        let bar = &picture.ops[*row as usize];
-        bar.complete.unwrap_or(bar.invoke).to_string()
-    };
-    let mut indices: Vec<String> = failure.ops.iter().map(index).collect();
-    let beyond = failure.beyond.iter();
-    indices.extend(beyond.map(|index| format!("{index} (not in the timeline)")));
-    let _ = write!(out, "<p class=\"ops\">Operations {}", indices.join(" "));
-    if !failure.ops.is_empty() {
-        let _ = write!(
-            out,
-            " <button type=\"button\" class=\"show\" data-failure=\"{number}\">Show in the \
-             timeline</button>"
-        );
-    }
-    out.push_str("</p></li>\n");
-    out
 }
 
-fn diagram(svg: &str) -> String {
-    format!("<div class=\"diagram\" tabindex=\"0\">\n{svg}\n</div>\n")
+fn diagram(svg: &str) -> Markup {
+    html! { .diagram tabindex="0" { (PreEscaped(svg)) } }
 }
 
 /// Renders the section that shows which consistency models hold.
-pub fn lattice(report: &Report) -> String {
-    let checked = report
-        .claims
-        .iter()
-        .filter_map(|claim| Model::from_name(claim.model));
-    let definitions: String = checked
-        .map(|model| definition(glossary::model(model), "Forbidden"))
-        .collect();
-    Standing::of(report).map_or_else(String::new, |standing| {
-        format!(
-            "<section id=\"models\">\n<h2>Consistency models</h2>\n{definitions}{}</section>\n",
-            diagram(&standing.svg())
-        )
-    })
+pub fn lattice(report: &Report) -> Markup {
+    let claims = report.claims.iter();
+    let checked = claims.filter_map(|claim| Model::from_name(claim.model));
+    html! {
+        @if let Some(standing) = Standing::of(report) {
+            section id="models" {
+                h2 { "Consistency models" }
+                @for model in checked { (definition(glossary::model(model), "Forbidden")) }
+                (diagram(&standing.svg()))
+            }
+        }
+    }
 }
 
-/// A list of notes, or an empty string if there are none.
-pub fn notes(class: &str, notes: &[String]) -> String {
-    let items = notes.iter().map(|note| {
-        let note = escape(&clipped(note, STORY_CHARS_MAX));
-        format!("<li>{note}</li>\n")
-    });
-    let items: String = items.collect();
-    if items.is_empty() {
-        items
-    } else {
-        format!("<ul class=\"{class}\">\n{items}</ul>\n")
+/// A list of notes, or nothing if there are none.
+pub fn notes(class: &str, notes: &[String]) -> Markup {
+    html! {
+        @if !notes.is_empty() {
+            ul.(class) { @for note in notes { li { (clipped(note, STORY_CHARS_MAX)) } } }
+        }
     }
 }
 
 /// The table of faults with their nodes, outages and observed effects.
-pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
-    if picture.faults.is_empty() {
-        return String::new();
-    }
+pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> Markup {
     let head = [
         "Fault",
         "from",
@@ -174,24 +138,31 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> String {
     let served = statistics.map_or(&[][..], |statistics| &statistics.faults);
     let row = |(n, fault): (usize, &Fault)| {
         let served = served.get(n).map(|scope| share(&scope.availability));
-        vec![
+        row(
             format!("{} {}", fault.number, fault.band.name()),
-            seconds(Some(fault.band.begin)),
-            seconds(fault.band.end),
-            fault.outages.as_ref().map_or_else(unknown, outage::longest),
-            served.unwrap_or_else(unknown),
-            fault.evidence.clone(),
-        ]
+            [
+                seconds(Some(fault.band.begin)),
+                seconds(fault.band.end),
+                fault.outages.as_ref().map_or_else(unknown, outage::longest),
+                served.unwrap_or_else(unknown),
+                fault.evidence.clone(),
+            ],
+        )
     };
     let rows = picture.faults.iter().enumerate().take(SCOPES_MAX).map(row);
-    let open = if picture.faults.len() > FAULTS_OPEN { "" } else { " open" };
-    format!(
-        "<section id=\"faults\">\n<h2>Faults</h2>\n<details{open}><summary>{} injected</summary>\n\
-         {}{}</details>\n</section>\n",
-        picture.faults.len(),
-        table(&head, rows),
-        more(picture.faults.len())
-    )
+    let count = picture.faults.len();
+    html! {
+        @if count > 0 {
+            section id="faults" {
+                h2 { "Faults" }
+                details open[count <= FAULTS_OPEN] {
+                    summary { (count) " injected" }
+                    (table(None, &head, rows))
+                    (more(count))
+                }
+            }
+        }
+    }
 }
 
 /// The share of calls served, e.g. `98.5 % of 120`.
@@ -211,35 +182,26 @@ fn seconds(time: Option<i64>) -> String {
 }
 
 /// A note that counts the omitted rows.
-fn more(rows: usize) -> String {
-    match rows.saturating_sub(SCOPES_MAX) {
-        0 => String::new(),
-        more => format!("<p>… and {more} more</p>\n"),
-    }
+fn more(rows: usize) -> Markup {
+    html! { @if rows > SCOPES_MAX { p { "… and " (rows - SCOPES_MAX) " more" } } }
 }
 
 /// Call statistics: overall, by phase and by node.
-pub fn statistics(statistics: &Statistics) -> String {
-    let overall = &statistics.overall;
-    let mut out = functions(&overall.functions);
-    let availability = escape(&overall.availability.text());
-    let _ = writeln!(out, "<p>Availability: {availability}</p>");
-    for (title, named, found) in [
+pub fn statistics(statistics: &Statistics) -> Markup {
+    let parts = [
         ("By phase", "Phase", &statistics.phases),
         ("By node", "Node", &statistics.nodes),
-    ] {
-        if !found.is_empty() {
-            let _ = write!(
-                out,
-                "<details><summary>{title}</summary>\n{}</details>\n",
-                scopes(named, found)
-            );
+    ];
+    html! {
+        (functions(&statistics.overall.functions))
+        p { "Availability: " (statistics.overall.availability.text()) }
+        @for (title, named, found) in parts {
+            @if !found.is_empty() { details { summary { (title) } (scopes(named, found)) } }
         }
     }
-    out
 }
 
-fn functions(functions: &[FunctionStatistics]) -> String {
+fn functions(functions: &[FunctionStatistics]) -> Markup {
     let head = [
         "Function",
         "ok",
@@ -256,22 +218,24 @@ fn functions(functions: &[FunctionStatistics]) -> String {
             let latency = of.latency.as_ref().map(ns);
             latency.map_or_else(unknown, |ns| format!("{:.1} ms", ns as f64 / 1e6))
         };
-        vec![
+        row(
             clipped(&of.f, NAME_CHARS_MAX),
-            of.ok.to_string(),
-            of.fail.to_string(),
-            of.info.to_string(),
-            of.rate.map_or_else(unknown, |rate| format!("{rate:.1}")),
-            ms(|latency| latency.p50),
-            ms(|latency| latency.p95),
-            ms(|latency| latency.p99),
-            ms(|latency| latency.max),
-        ]
+            [
+                of.ok.to_string(),
+                of.fail.to_string(),
+                of.info.to_string(),
+                of.rate.map_or_else(unknown, |rate| format!("{rate:.1}")),
+                ms(|latency| latency.p50),
+                ms(|latency| latency.p95),
+                ms(|latency| latency.p99),
+                ms(|latency| latency.max),
+            ],
+        )
     });
-    table(&head, rows.take(SCOPES_MAX))
+    table(None, &head, rows.take(SCOPES_MAX))
 }
 
-fn scopes(named: &str, scopes: &[Scope]) -> String {
+fn scopes(named: &str, scopes: &[Scope]) -> Markup {
     let head = [
         named,
         "from",
@@ -285,37 +249,17 @@ fn scopes(named: &str, scopes: &[Scope]) -> String {
         let sum = |count: fn(&FunctionStatistics) -> u64| {
             scope.functions.iter().map(count).sum::<u64>().to_string()
         };
-        vec![
+        row(
             clipped(&scope.name, NAME_CHARS_MAX),
-            seconds(scope.begin),
-            seconds(scope.end),
-            sum(|of| of.ok),
-            sum(|of| of.fail),
-            sum(|of| of.info),
-            scope.availability.text(),
-        ]
+            [
+                seconds(scope.begin),
+                seconds(scope.end),
+                sum(|of| of.ok),
+                sum(|of| of.fail),
+                sum(|of| of.info),
+                scope.availability.text(),
+            ],
+        )
     });
-    table(&head, rows) + &more(scopes.len())
-}
-
-/// A horizontally scrolling table whose first column holds the row headers.
-fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
-    let mut out = String::from("<div class=\"table\" tabindex=\"0\"><table>\n<thead><tr>");
-    for name in head {
-        let _ = write!(out, "<th scope=\"col\">{}</th>", escape(name));
-    }
-    out.push_str("</tr></thead>\n<tbody>\n");
-    for row in rows {
-        out.push_str("<tr>");
-        for (n, cell) in row.iter().enumerate() {
-            let cell = escape(cell);
-            let _ = match n {
-                0 => write!(out, "<th scope=\"row\">{cell}</th>"),
-                _ => write!(out, "<td>{cell}</td>"),
-            };
-        }
-        out.push_str("</tr>\n");
-    }
-    out.push_str("</tbody>\n</table></div>\n");
-    out
+    html! { (table(None, &head, rows)) (more(scopes.len())) }
 }

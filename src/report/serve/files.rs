@@ -1,6 +1,5 @@
 //! Maps request paths to files in the store.
 
-use std::fmt::Write;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -8,10 +7,11 @@ use std::path::{Path, PathBuf};
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Bytes, Frame};
+use maud::html;
+use percent_encoding::percent_decode_str;
 
 use super::Body;
-use crate::report::index::encoded;
-use crate::report::markup::escape;
+use crate::report::markup::{document, encoded};
 use crate::verdict::run_dir::RunDir;
 
 const CHUNK_BYTES: usize = 1 << 16;
@@ -73,18 +73,8 @@ pub fn find(store: &Path, path: &str) -> io::Result<Found> {
 
 /// Percent-decodes a path segment. `None` if the result is not a valid file name.
 fn decoded(name: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(name.len());
-    let mut rest = name.bytes();
-    while let Some(byte) = rest.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let digit = |byte: Option<u8>| char::from(byte?).to_digit(16);
-        bytes.push((digit(rest.next())? * 16 + digit(rest.next())?) as u8);
-    }
-    let name = String::from_utf8(bytes).ok()?;
-    (!name.contains(['/', '\0'])).then_some(name)
+    let name = percent_decode_str(name).decode_utf8().ok()?;
+    (!name.contains(['/', '\0'])).then(|| name.into_owned())
 }
 
 /// Picks a media type so that browsers display text files and download other files.
@@ -126,21 +116,13 @@ pub fn list(folder: &Path, path: &str) -> io::Result<String> {
         names.push(entry.file_name().to_string_lossy().into_owned() + slash);
     }
     names.sort();
-    let mut out = format!(
-        "<!DOCTYPE html>\n<meta charset=\"utf-8\">\n<meta name=\"color-scheme\" \
-         content=\"light dark\">\n<title>{0}</title>\n<h1>{0}</h1>\n<ul>\n\
-         <li><a href=\"../\">..</a></li>\n",
-        escape(path)
-    );
-    for name in names {
-        // The `./` prefix stops a name with a colon from being parsed as a URL scheme.
-        let address = escape(&encoded(&name));
-        let _ = writeln!(
-            out,
-            "<li><a href=\"./{address}\">{}</a></li>",
-            escape(&name)
-        );
-    }
-    out.push_str("</ul>\n");
-    Ok(out)
+    let body = html! {
+        h1 { (path) }
+        ul {
+            li { a href="../" { ".." } }
+            // The `./` prefix stops a name with a colon from being parsed as a URL scheme.
+            @for name in &names { li { a href={ "./" (encoded(name)) } { (name) } } }
+        }
+    };
+    Ok(document(path, &[], body))
 }
