@@ -10,6 +10,7 @@ pub mod clients;
 pub mod coverage;
 pub mod explanation;
 pub mod glossary;
+mod part;
 pub mod results;
 pub mod run_dir;
 pub mod sentence;
@@ -25,6 +26,7 @@ pub use crate::compat::verdict::*;
 use crate::faults::evidence::Evidence;
 use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
+pub use part::{Cause, Part};
 
 /// The process exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,19 +119,6 @@ impl Exit {
     }
 }
 
-/// One part of a verdict. It passes if it has no problems.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct Part {
-    pub problems: Vec<String>,
-}
-
-impl Part {
-    pub fn ok(&self) -> bool {
-        self.problems.is_empty()
-    }
-}
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Verdict {
@@ -158,9 +147,8 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let safety = findings
         .report
         .map_or(Validity::Unknown, |report| safety(report, findings.setting));
-    let part = |problems| Part { problems };
-    let (liveness, harness) = (part(liveness(findings)), part(harness(findings)));
-    let coverage = part(coverage::problems(findings));
+    let (liveness, harness) = (liveness(findings), harness(findings));
+    let coverage = coverage::part(findings);
     let parts = [
         match safety {
             Validity::Valid => Exit::Valid,
@@ -182,6 +170,12 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
 }
 
 impl Verdict {
+    /// The kind of the most severe problem, apart from a violation.
+    pub fn cause(&self) -> Option<Cause> {
+        let parts = [&self.harness, &self.liveness, &self.coverage];
+        parts.into_iter().find(|part| !part.ok())?.cause
+    }
+
     pub fn exit(&self) -> Exit {
         Exit::from_code(self.exit_code).expect("a verdict has a known exit code")
     }
@@ -204,7 +198,7 @@ fn part_exit(part: &Part, bad: Exit) -> Exit {
     if part.ok() { Exit::Valid } else { bad }
 }
 
-fn harness(findings: &VerdictInputs<'_>) -> Vec<String> {
+fn harness(findings: &VerdictInputs<'_>) -> Part {
     let broken = findings.facts.and_then(|facts| facts.client_broken.clone());
     let ended = unserved(findings).filter(|(by_client, _)| *by_client);
     let clients = broken.into_iter().chain(ended.map(|(_, problem)| problem));
@@ -220,22 +214,24 @@ fn harness(findings: &VerdictInputs<'_>) -> Vec<String> {
         )),
         _ => None,
     });
-    clients
-        .chain(checks)
-        .chain(unhealed)
-        .chain(findings.harness.iter().cloned())
-        .collect()
+    let mut part = Part::default();
+    part.add(Cause::ClientBroken, clients);
+    part.add(Cause::CheckBroken, checks);
+    part.add(Cause::FaultNotHealed, unhealed);
+    part.add(Cause::Other, findings.harness.iter().cloned());
+    part
 }
 
-fn liveness(findings: &VerdictInputs<'_>) -> Vec<String> {
+fn liveness(findings: &VerdictInputs<'_>) -> Part {
     let setup = findings.facts.and_then(|facts| facts.setup_failed.clone());
     let by_store = unserved(findings).filter(|(by_client, _)| !by_client);
     let unsettled = findings.facts.and_then(|facts| facts.unsettled.clone());
-    let crashes = findings.crashes.iter().cloned();
-    let problems = crashes
-        .chain(setup)
-        .chain(by_store.map(|(_, problem)| problem));
-    problems.chain(unsettled).collect()
+    let mut part = Part::default();
+    part.add(Cause::Crashed, findings.crashes.iter().cloned());
+    part.add(Cause::SetupFailed, setup);
+    part.add(Cause::NotRecovered, by_store.map(|(_, problem)| problem));
+    part.add(Cause::Unsettled, unsettled);
+    part
 }
 
 /// Lists failed recovery probes and failed final reads. Each entry says whether the client is to

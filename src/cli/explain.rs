@@ -37,7 +37,7 @@ pub fn main(args: &ExplainArgs) -> CommandResult {
         (None, None) => return Err(unknown(&typed)),
     };
     field(&mut out, "notation", glossary::NOTATION);
-    out!("{}", fitted(&out));
+    out!("{}", fitted(&out.into()));
     Ok(Exit::Valid)
 }
 

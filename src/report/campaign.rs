@@ -6,7 +6,7 @@ use std::path::Path;
 use maud::{Markup, html};
 
 use super::html::{STYLE, class};
-use super::layout::{field, fitted};
+use super::layout::{Text, field, fitted};
 use super::markup::{document, encoded, table};
 use super::text::word;
 use crate::series::campaign::{Campaign, Combination};
@@ -31,22 +31,27 @@ pub fn ended(run: &Record) -> String {
 }
 
 pub fn text(campaign: &Campaign, page: &Path) -> String {
-    let mut out = format!("{}: {}\n\n", word(campaign.exit()), headline(campaign));
+    let mut out = Text::from(format!(
+        "{}: {}\n\n",
+        word(campaign.exit()),
+        headline(campaign)
+    ));
     for (combination, worst) in rows(campaign) {
         let _ = writeln!(out, "  {}  {}", worst.case, tally(combination.runs.iter()));
         if worst.exit() != Exit::Valid {
             field(&mut out, "result", &result(worst));
-            field(&mut out, "again", &worst.command());
+            out.copyable("again", [worst.command()]);
         }
         for warning in &worst.warnings {
             field(&mut out, "warning", warning);
         }
-        if let Some(replay) = RunOutcome::of(&combination.case, worst).replay() {
-            field(&mut out, "smallest", &replay);
-        }
+        out.copyable(
+            "smallest",
+            RunOutcome::of(&combination.case, worst).replay(),
+        );
     }
     let _ = writeln!(out, "\n{}\n", notes(campaign).join("\n"));
-    field(&mut out, "page", &page.display().to_string());
+    out.copyable("page", [page.to_string_lossy()]);
     fitted(&out)
 }
 

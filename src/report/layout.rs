@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 use std::io;
+use std::ops::{Deref, DerefMut, Range};
 
 use terminal_size::{Width, terminal_size_of};
 
@@ -12,8 +13,46 @@ pub use crate::common::names::counted;
 const INDENT: usize = 16;
 /// On terminals narrower than this, wrapping is left to the terminal.
 const WIDTH_MIN: usize = 60;
-/// Fields that are never wrapped, so that users can copy them.
-const UNBROKEN: [&str; 4] = ["again", "next", "page", "plan"];
+
+/// Output that may be wrapped, except for the lines that [`Text::copyable`] added. Only append to it.
+#[derive(Debug, Default)]
+pub struct Text {
+    text: String,
+    /// The byte ranges that are never wrapped.
+    whole: Vec<Range<usize>>,
+}
+
+impl Text {
+    /// Like [`fields`], for commands and paths. They stay on one line, so that users can copy them.
+    pub fn copyable(&mut self, name: &str, lines: impl IntoIterator<Item = impl AsRef<str>>) {
+        let start = self.text.len();
+        fields(&mut self.text, name, lines);
+        self.whole.push(start..self.text.len());
+    }
+}
+
+impl From<String> for Text {
+    fn from(text: String) -> Text {
+        Text {
+            text,
+            whole: Vec::new(),
+        }
+    }
+}
+
+impl Deref for Text {
+    type Target = String;
+
+    fn deref(&self) -> &String {
+        &self.text
+    }
+}
+
+impl DerefMut for Text {
+    fn deref_mut(&mut self) -> &mut String {
+        &mut self.text
+    }
+}
 
 /// Appends a line with the label `name`.
 pub fn field(out: &mut String, name: &str, text: &str) {
@@ -28,24 +67,24 @@ pub fn fields(out: &mut String, mut name: &str, lines: impl IntoIterator<Item = 
 }
 
 /// Wraps text to the terminal's width, if standard output is a terminal.
-pub fn fitted(text: &str) -> String {
+pub fn fitted(text: &Text) -> String {
     match terminal_size_of(io::stdout()) {
         Some((Width(width), _)) if usize::from(width) >= WIDTH_MIN => fit(text, width.into()),
-        _ => text.to_owned(),
+        _ => text.text.clone(),
     }
 }
 
-fn fit(text: &str, width: usize) -> String {
+fn fit(text: &Text, width: usize) -> String {
     let mut out = String::with_capacity(text.len() + text.len() / 8);
-    for line in text.lines() {
-        let plain = anstream::adapter::strip_str(line).to_string();
-        let name = plain.split_whitespace().next().unwrap_or_default();
-        if UNBROKEN.contains(&name) {
+    let mut at = 0;
+    for line in text.split_terminator('\n') {
+        if text.whole.iter().any(|range| range.contains(&at)) {
             out.push_str(line);
         } else {
             wrap(&mut out, line, width);
         }
         out.push('\n');
+        at += line.len() + 1;
     }
     out
 }
@@ -79,11 +118,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn continuation_lines_are_indented() {
-        let text = "  found         one two \u{1b}[2mthree\u{1b}[0m four\n  page          a b c d e f g h\n";
-        let fitted = "  found         one two \u{1b}[2mthree\u{1b}[0m\n                four\n\
-                      \u{20} page          a b c d e f g h\n";
-        assert_eq!(fit(text, 30), fitted);
-        assert_eq!(fit(text, 80), text);
+    fn only_copyable_lines_stay_whole() {
+        let mut text =
+            Text::from("  again         one two \u{1b}[2mthree\u{1b}[0m four\n".to_owned());
+        let start = text.len();
+        text.copyable("found", ["a b c d e f g h i j k"]);
+        let wrapped = "  again         one two \u{1b}[2mthree\u{1b}[0m\n                four\n";
+        assert_eq!(fit(&text, 30), [wrapped, &text[start..]].concat());
+        assert_eq!(fit(&text, 80), *text);
     }
 }

@@ -8,7 +8,7 @@ use crate::faults::link::conditions::Conditions;
 use crate::plan::Plan;
 use crate::report::explanation;
 use crate::report::html::words;
-use crate::report::layout::{counted, field, fields};
+use crate::report::layout::{Text, counted, field};
 use crate::report::markup::row;
 use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
@@ -20,13 +20,14 @@ use crate::verdict::run_dir::SMALLEST;
 const GATE_SEEDS: &str = "1-3";
 
 /// The result for the terminal.
-pub fn text(shrunk: &Shrunk) -> String {
-    let mut out = format!("{}\n\n", sizes(shrunk));
+pub fn text(shrunk: &Shrunk) -> Text {
+    let mut out = Text::from(format!("{}\n\n", sizes(shrunk)));
     explanation::write(&mut out, &shrunk.example);
     for (name, what) in known(shrunk) {
         field(&mut out, name, &what);
     }
-    fields(&mut out, "in a gate", gate_case(shrunk));
+    out.copyable("again", [again(shrunk)]);
+    out.copyable("in a gate", gate_case(shrunk));
     out
 }
 
@@ -40,7 +41,10 @@ pub fn section(shrunk: &Shrunk) -> String {
         details {
             summary { "How to run this plan again" }
             .table tabindex="0" {
-                table { @for (name, what) in known(shrunk) { (row(name, [what])) } }
+                table {
+                    @for (name, what) in known(shrunk) { (row(name, [what])) }
+                    (row("again", [again(shrunk)]))
+                }
             }
             @if !case.is_empty() { p { "In a gate:" } pre { (case) } }
         }
@@ -68,7 +72,7 @@ fn sizes(shrunk: &Shrunk) -> String {
 }
 
 /// Labelled details of the plan and the search.
-fn known(shrunk: &Shrunk) -> [(&'static str, String); 4] {
+fn known(shrunk: &Shrunk) -> [(&'static str, String); 3] {
     let least = if shrunk.is_least {
         "no operation, fault or node can be removed"
     } else {
@@ -82,8 +86,11 @@ fn known(shrunk: &Shrunk) -> [(&'static str, String); 4] {
             "search",
             format!("{took} in {:.0} s: {least}", shrunk.seconds),
         ),
-        ("again", format!("faultbench replay {}", shrunk.file)),
     ]
+}
+
+fn again(shrunk: &Shrunk) -> String {
+    format!("faultbench replay {}", shrunk.file)
 }
 
 fn cluster(plan: &Plan) -> String {

@@ -7,7 +7,7 @@ use faultbench_checkers::check::Assume;
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
 
-use super::layout::{counted, field, fields};
+use super::layout::{Text, counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::{explanation, service};
 use crate::common::shell::{command, quote};
@@ -28,17 +28,17 @@ const WITNESSES_SHOWN: usize = 10;
 const WITNESS_OPS_SHOWN: usize = 100;
 
 /// The default summary of a run: verdict, first finding, availability and report page.
-pub fn summary(results: &Results) -> String {
+pub fn summary(results: &Results) -> Text {
     summarize(results, false)
 }
 
 /// The verbose summary of a run.
-pub fn summary_in_full(results: &Results) -> String {
+pub fn summary_in_full(results: &Results) -> Text {
     summarize(results, true)
 }
 
-fn summarize(results: &Results, in_full: bool) -> String {
-    let mut out = String::new();
+fn summarize(results: &Results, in_full: bool) -> Text {
+    let mut out = Text::default();
     headline(
         &mut out,
         results.verdict.exit(),
@@ -90,15 +90,16 @@ fn summarize(results: &Results, in_full: bool) -> String {
     out.push('\n');
     if results.verdict.exit() == Exit::Safety && results.setting.origin.is_none() {
         let shrink = format!("faultbench shrink {}", quote(&results.dir));
-        field(
-            &mut out,
+        out.copyable(
             "next",
-            &format!("{shrink}  {DIM}# finds the smallest failing test{DIM:#}"),
+            [format!(
+                "{shrink}  {DIM}# finds the smallest failing test{DIM:#}"
+            )],
         );
     }
-    field(&mut out, "again", &again(&results.setting, &results.dir));
+    out.copyable("again", [again(&results.setting, &results.dir)]);
     let page = RunDir::open(Path::new(&results.dir)).page();
-    field(&mut out, "page", &page.display().to_string());
+    out.copyable("page", [page.to_string_lossy()]);
     out
 }
 
@@ -132,8 +133,8 @@ pub fn checked(
     explanations: &[Explanation],
     verdict: &Verdict,
     in_full: bool,
-) -> String {
-    let mut out = String::new();
+) -> Text {
+    let mut out = Text::default();
     let report = &analysis.report;
     let says = sentence::of_history(report);
     headline(&mut out, verdict.exit(), &format!("{source}: {says}"));

@@ -9,7 +9,7 @@ use std::collections::HashSet;
 
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
-use super::VerdictInputs;
+use super::{Cause, Part, VerdictInputs};
 use crate::runner::faults::FaultRecord;
 
 /// The minimum number of values read per run. With this many reads, a bug that affects 10% of
@@ -22,7 +22,8 @@ const OBSERVATIONS_MIN: u64 = 30;
 const OBSERVATIONS_AFTER_FAULT_MIN: u64 = 5;
 
 /// Returns the coverage problems, most significant first.
-pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
+pub fn part(findings: &VerdictInputs<'_>) -> Part {
+    let mut part = Part::default();
     // Coverage advice would be misleading if the harness failed to record or read the history.
     let is_unread = findings.report.is_none() && !findings.harness.is_empty();
     if is_unread
@@ -30,20 +31,23 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
             .facts
             .is_some_and(|facts| !facts.checks_broken.is_empty())
     {
-        return Vec::new();
+        return part;
     }
-    let mut problems: Vec<String> = nothing(findings).into_iter().collect();
-    let statistics = findings.statistics.filter(|_| problems.is_empty());
+    part.add(Cause::NothingTested, nothing(findings));
+    let statistics = findings.statistics.filter(|_| part.ok());
     let is_drawn = findings.setting.is_some_and(|setting| setting.is_drawn());
     let statistics = statistics.filter(|_| is_drawn);
     if let Some(statistics) = statistics {
         let read = (statistics.observations, OBSERVATIONS_MIN);
-        problems.extend(too_few(read, "after an update", statistics));
+        part.add(
+            Cause::TooFewReads,
+            too_few(read, "after an update", statistics),
+        );
         if findings
             .setting
             .is_some_and(|setting| setting.custom_workload.is_some())
         {
-            problems.extend(never_succeeded(statistics));
+            part.add(Cause::FunctionNeverSucceeded, never_succeeded(statistics));
         }
     }
     let faults = findings.facts.map_or(&[][..], |facts| &facts.faults);
@@ -52,28 +56,33 @@ pub fn problems(findings: &VerdictInputs<'_>) -> Vec<String> {
     let observed = faults.iter().filter(|fault| fault.observed());
     let kinds: HashSet<&str> = observed.clone().map(|fault| fault.kind.as_str()).collect();
     if findings.setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
-        return problems;
+        return part;
     }
     let unseen = faults.iter().filter(|f| !kinds.contains(f.kind.as_str()));
-    problems.extend(unseen.map(|fault| {
-        format!(
-            "fault {} ({}) was not observed: {}",
-            fault.id,
-            fault.plan,
-            fault.evidence.reason()
-        )
-    }));
-    if let Some(statistics) = statistics.filter(|_| problems.is_empty()) {
+    part.add(
+        Cause::FaultNotObserved,
+        unseen.map(|fault| {
+            format!(
+                "fault {} ({}) was not observed: {}",
+                fault.id,
+                fault.plan,
+                fault.evidence.reason()
+            )
+        }),
+    );
+    if let Some(statistics) = statistics.filter(|_| part.ok()) {
         let nodes = findings.setting.map_or(0, |setting| setting.nodes);
         let kinds = kinds.into_iter().map(|kind| {
             let of_kind = observed.clone().filter(|fault| fault.kind == kind);
             Kind::of(kind, of_kind, nodes, statistics)
         });
         let kinds: Vec<Kind<'_>> = kinds.collect();
-        problems.extend(kinds.iter().filter_map(Kind::problem));
-        problems.extend(unserved(&kinds).filter(|_| problems.is_empty()));
+        for (cause, problem) in kinds.iter().filter_map(Kind::problem) {
+            part.add(cause, [problem]);
+        }
+        part.add(Cause::NoFailover, unserved(&kinds).filter(|_| part.ok()));
     }
-    problems
+    part
 }
 
 /// A custom workload's function must succeed at least once if it is called this many times.
@@ -175,7 +184,7 @@ impl<'a> Kind<'a> {
         }
     }
 
-    fn problem(&self) -> Option<String> {
+    fn problem(&self) -> Option<(Cause, String)> {
         let since = self.faults.iter().map(|fault| fault.exposure.observations);
         let after = format!("after a fault of kind {} began", self.name);
         too_few(
@@ -183,7 +192,8 @@ impl<'a> Kind<'a> {
             &after,
             self.statistics,
         )
-        .or_else(|| self.unasked())
+        .map(|problem| (Cause::TooFewReads, problem))
+        .or_else(|| Some((Cause::OneSideNotCalled, self.unasked()?)))
     }
 
     /// Reports a problem if, in every partition of this kind, one side received no client calls.

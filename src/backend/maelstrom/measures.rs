@@ -7,7 +7,7 @@ use faultbench_workloads::maelstrom::{Kind, TARGET};
 
 use super::options::Options;
 use crate::verdict::results::{Messages, Results};
-use crate::verdict::{Exit, coverage};
+use crate::verdict::{Cause, Exit, Part, coverage};
 
 const NS_PER_MS: u64 = 1_000_000;
 
@@ -53,12 +53,13 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
         results.messages = Some(messages);
     } else if results.verdict.exit() != Exit::Coverage {
         // Another problem in the verdict already explains why nothing was checked.
-        results.verdict.coverage.problems.clear();
+        results.verdict.coverage = Part::default();
     }
     let (verdict, name) = (&mut results.verdict, options.name());
     if !problems.is_empty() {
         verdict.exit_code = verdict.exit().worse(Exit::Liveness).code();
         verdict.liveness.problems.splice(..0, problems);
+        verdict.liveness.cause = Some(Cause::RequirementMissed);
     }
     for problem in &mut verdict.coverage.problems {
         *problem = reworded(problem);

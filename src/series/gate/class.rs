@@ -5,19 +5,13 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::summary::RunOutcome;
-use crate::verdict::Exit;
 
 /// The maximum number of seeds to list for a [`Class`], in addition to the first seed.
 const SEEDS_SHOWN: usize = 5;
 
-/// Returns the key for grouping a run, or `None` if the run went as expected. For a violation, the
-/// key is the first anomaly. For other problems, the key is the message without its digits.
+/// Returns the key for grouping a run, or `None` if the run went as expected.
 pub fn kind(run: &RunOutcome) -> Option<String> {
-    let surprise = run.surprise.as_ref()?;
-    let anomaly = run.record.anomalies.first();
-    let anomaly = anomaly.filter(|_| surprise.exit_code == Exit::Safety.code());
-    let without_figures = || surprise.problem.replace(|c: char| c.is_ascii_digit(), "");
-    Some(anomaly.cloned().unwrap_or_else(without_figures))
+    run.surprise.as_ref().map(|surprise| surprise.kind.clone())
 }
 
 /// A group of runs that belong to one case and have the same unexpected result.
@@ -101,36 +95,65 @@ pub fn classes(runs: &[RunOutcome]) -> Vec<Class<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::series::gate::expect::Surprise;
+    use crate::series::gate::file;
+    use crate::series::gate::record::Record;
     use crate::series::gate::record::tests::record;
+    use crate::verdict::{Cause, Exit};
+
+    /// The outcomes of these runs in a case that expects them to be valid.
+    fn outcomes(records: impl IntoIterator<Item = (u64, Record)>) -> Vec<RunOutcome> {
+        let case = &file::parse("[[case]]").unwrap().cases[0];
+        let outcome = |(seed, record)| RunOutcome::of(case, &Record { seed, ..record });
+        records.into_iter().map(outcome).collect()
+    }
+
+    fn seeds(runs: &[RunOutcome]) -> Vec<Vec<u64>> {
+        classes(runs).into_iter().map(|class| class.seeds).collect()
+    }
+
+    fn failed(exit: Exit, cause: Option<Cause>, ok_ops: u64, problem: &str) -> Record {
+        Record {
+            cause,
+            ok_ops,
+            problems: vec![problem.into()],
+            ..record(exit, &[])
+        }
+    }
 
     #[test]
-    fn similar_results_are_grouped_under_the_smallest_seed() {
-        let run = |seed, exit: Exit, anomalies: &[&str], problem: &str| {
-            let mut record = record(exit, anomalies);
-            record.seed = seed;
-            let surprise = (exit != Exit::Valid).then(|| Surprise {
-                exit_code: exit.code(),
-                problem: problem.into(),
-            });
-            RunOutcome { record, surprise }
-        };
-        let runs = [
-            run(9, Exit::Safety, &["lost"], "9 of 10 elements were lost"),
-            run(2, Exit::Valid, &[], ""),
-            run(3, Exit::Coverage, &[], "12 operations succeeded"),
-            run(4, Exit::Safety, &["lost", "stale"], "an element was lost"),
-            run(5, Exit::Safety, &["stale", "lost"], "one was stale"),
-            run(6, Exit::Coverage, &[], "7 operations succeeded"),
-        ];
+    fn violations_are_grouped_under_the_smallest_seed() {
+        let runs = outcomes([
+            (9, record(Exit::Safety, &["lost"])),
+            (2, record(Exit::Valid, &[])),
+            (4, record(Exit::Safety, &["lost", "stale"])),
+            (5, record(Exit::Safety, &["stale", "lost"])),
+        ]);
+        assert_eq!(seeds(&runs), [vec![9, 4], vec![5]]);
         let classes = classes(&runs);
-        let seeds: Vec<(u64, &[u64])> = classes
-            .iter()
-            .map(|class| (class.first.record.seed, &class.seeds[..]))
-            .collect();
+        assert_eq!(classes[0].first.record.seed, 4);
         let others = "seeds 9; since 2026-01-01T12:00:00.000Z with 1.2.3, faultbench 1.0.0";
         assert_eq!(classes[0].others().as_deref(), Some(others));
-        assert_eq!(classes[2].others(), None);
-        assert_eq!(seeds, [(4, &[9, 4][..]), (3, &[3, 6]), (5, &[5])]);
+        assert_eq!(classes[1].others(), None);
+    }
+
+    #[test]
+    fn problems_are_grouped_by_cause_whatever_their_wording() {
+        let runs = outcomes([
+            (1, failed(Exit::Liveness, Some(Cause::Crashed), 9, "a")),
+            (2, failed(Exit::Liveness, Some(Cause::NotRecovered), 9, "a")),
+            (3, failed(Exit::Liveness, Some(Cause::Crashed), 0, "b")),
+        ]);
+        assert_eq!(seeds(&runs), [vec![1, 3], vec![2]]);
+    }
+
+    #[test]
+    fn older_records_are_grouped_by_verdict_and_service() {
+        let runs = outcomes([
+            (1, failed(Exit::Liveness, None, 9, "a")),
+            (2, failed(Exit::Liveness, None, 0, "a")),
+            (3, failed(Exit::Liveness, None, 7, "b")),
+            (4, failed(Exit::Coverage, None, 7, "b")),
+        ]);
+        assert_eq!(seeds(&runs), [vec![1, 3], vec![2], vec![4]]);
     }
 }

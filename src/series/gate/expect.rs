@@ -45,14 +45,30 @@ pub struct Surprise {
     /// The gate's exit code for this result.
     pub exit_code: u8,
     pub problem: String,
+    /// Results of the same kind probably share a cause. It never depends on a message's wording.
+    #[serde(skip)]
+    pub kind: String,
 }
 
 impl Surprise {
-    fn new(exit: Exit, problem: impl Into<String>) -> Surprise {
+    fn new(exit: Exit, kind: impl Into<String>, problem: impl Into<String>) -> Surprise {
         Surprise {
             exit_code: exit.code(),
             problem: problem.into(),
+            kind: kind.into(),
         }
+    }
+
+    /// A run that failed for another reason than a violation.
+    fn of_problem(exit: Exit, run: &Record, problem: String) -> Surprise {
+        let cause = run.cause.and_then(|cause| serde_json::to_value(cause).ok());
+        let cause = match cause.as_ref().and_then(|name| name.as_str()) {
+            Some(name) => name,
+            // Older journals have no cause, but show whether the store ever served.
+            None if run.ok_ops == 0 => "never-served",
+            None => "served",
+        };
+        Surprise::new(exit, format!("{}: {cause}", exit.word()), problem)
     }
 }
 
@@ -79,19 +95,24 @@ impl Expectation {
         let exit = run.exit();
         match exit {
             Exit::Safety if self.anomalies.is_empty() || self.is_fixed(run.version.as_deref()) => {
-                return Some(Surprise::new(exit, run.sentence.clone()));
+                let anomaly = run.anomalies.first().map_or(exit.word(), String::as_str);
+                return Some(Surprise::new(exit, anomaly, &run.sentence));
             }
             Exit::Safety => {
                 if let Some(other) = run.anomalies.iter().find(|anomaly| !known(anomaly)) {
                     let problem = format!("found {other}, but expected only {}", self.text());
-                    return Some(Surprise::new(exit, problem));
+                    return Some(Surprise::new(exit, other, problem));
                 }
                 if !run.harness.is_empty() {
-                    return Some(Surprise::new(Exit::Harness, run.harness.join("; ")));
+                    return Some(Surprise::of_problem(
+                        Exit::Harness,
+                        run,
+                        run.harness.join("; "),
+                    ));
                 }
             }
             Exit::Valid => {}
-            _ => return Some(Surprise::new(exit, run.problem())),
+            _ => return Some(Surprise::of_problem(exit, run, run.problem())),
         }
         self.too_little(run)
     }
@@ -100,19 +121,32 @@ impl Expectation {
         let least = self.minimum;
         let service = run.service.clone().unwrap_or_default();
         let counts = [
-            (run.ok_ops, least.ok, "operations succeeded"),
-            (run.faults_observed, least.faults, "faults were observed"),
-            (service.failovers, least.failovers, "failovers occurred"),
+            ("ok", run.ok_ops, least.ok, "operations succeeded"),
             (
+                "faults",
+                run.faults_observed,
+                least.faults,
+                "faults were observed",
+            ),
+            (
+                "failovers",
+                service.failovers,
+                least.failovers,
+                "failovers occurred",
+            ),
+            (
+                "served-under-faults",
                 service.served_under_faults,
                 least.served_under_faults,
                 "operations were served under faults",
             ),
         ];
-        let short = counts.iter().find(|(happened, least, _)| happened < least);
-        short.map(|(happened, least, what)| {
+        let short = counts
+            .iter()
+            .find(|(_, happened, least, _)| happened < least);
+        short.map(|(field, happened, least, what)| {
             let problem = format!("{happened} {what}; the gate requires at least {least}");
-            Surprise::new(Exit::Coverage, problem)
+            Surprise::new(Exit::Coverage, format!("minimum.{field}"), problem)
         })
     }
 
@@ -130,7 +164,7 @@ impl Expectation {
                 self.shown_min,
                 runs.len()
             );
-            Surprise::new(Exit::Coverage, problem)
+            Surprise::new(Exit::Coverage, "missing", problem)
         })
     }
 }

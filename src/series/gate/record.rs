@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::service::Service;
 use crate::common::shell::command;
-use crate::verdict::Exit;
 use crate::verdict::glossary;
 use crate::verdict::results::Results;
+use crate::verdict::{Cause, Exit};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
@@ -26,6 +26,9 @@ pub struct Record {
     pub problems: Vec<String>,
     /// Failures of faultbench itself.
     pub harness: Vec<String>,
+    /// The kind of the first problem; `None` if there is none or the record predates this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Cause>,
     pub ok_ops: u64,
     pub faults_observed: u64,
     pub seconds: f64,
@@ -107,6 +110,7 @@ impl Record {
                 .flat_map(|part| part.problems.clone())
                 .collect(),
             harness: verdict.harness.problems.clone(),
+            cause: verdict.cause(),
             ok_ops: functions.map(|function| function.ok).sum(),
             faults_observed: observed.count() as u64,
             seconds: took.as_secs_f64(),
@@ -138,6 +142,7 @@ impl Record {
             anomalies: Vec::new(),
             problems: Vec::new(),
             harness: vec![problem],
+            cause: Some(Cause::Other),
             ok_ops: 0,
             faults_observed: 0,
             seconds: took.as_secs_f64(),
@@ -187,6 +192,7 @@ pub mod tests {
             anomalies: anomalies.iter().map(ToString::to_string).collect(),
             problems: Vec::new(),
             harness: Vec::new(),
+            cause: None,
             ok_ops: 100,
             faults_observed: 2,
             seconds: 1.5,

@@ -1,0 +1,50 @@
+//! One part of a verdict: its problems in words, and the cause of the first one as data.
+
+use serde::{Deserialize, Serialize};
+
+/// One part of a verdict. It passes if it has no problems.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Part {
+    pub problems: Vec<String>,
+    /// The kind of the first problem. Absent if the part passes, and in older results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Cause>,
+}
+
+/// The kind of a problem. Unlike the problem's message, it is stable across versions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Cause {
+    Crashed,
+    SetupFailed,
+    NotRecovered,
+    Unsettled,
+    /// Maelstrom nodes missed a required availability, latency or message count.
+    RequirementMissed,
+    ClientBroken,
+    CheckBroken,
+    FaultNotHealed,
+    NothingTested,
+    TooFewReads,
+    FunctionNeverSucceeded,
+    FaultNotObserved,
+    OneSideNotCalled,
+    NoFailover,
+    #[serde(other)]
+    Other,
+}
+
+impl Part {
+    pub fn ok(&self) -> bool {
+        self.problems.is_empty()
+    }
+
+    /// Appends problems that have the same cause.
+    pub fn add(&mut self, cause: Cause, problems: impl IntoIterator<Item = String>) {
+        self.problems.extend(problems);
+        self.cause = self.cause.or((!self.ok()).then_some(cause));
+    }
+}
