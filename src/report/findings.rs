@@ -1,5 +1,6 @@
 //! Renders the results of `faultbench findings` for the terminal and as a Markdown page.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use super::gate;
@@ -14,19 +15,45 @@ const INTRO: &str = "\
 # Findings in real databases
 
 `faultbench findings --page docs/results/findings.md` runs each command below with seeds 1, 2, … and
-generates this page. Runs without a violation were valid unless noted. *Lost* is the median share of
-acknowledged elements that were lost. The JSON file next to this page also has the largest loss and
-the median time until the first finding. OpenSearch was measured with `--fabric loopback`.
-
-| command | version | violations | explanation |
-|---|---|---|---|
+generates this page. Runs without a violation were valid unless noted, which proves nothing about
+other runs. A percentage is the median share of acknowledged elements that were lost. The JSON file
+next to this page also has the largest loss and the median time until the first finding. OpenSearch
+was measured with `--fabric loopback`.
 ";
 
-/// Renders one table row per measured case and version.
+/// A case, measured with one version of its database.
+type Test<'a> = (&'a Measured, &'a Case);
+
+/// Renders a summary, and one table per system with a row for each measured case and version.
 pub fn page(measurements: &Measurements, cases: &[Case]) -> String {
-    let mut out = INTRO.to_owned();
+    let mut systems: BTreeMap<&str, Vec<Test<'_>>> = BTreeMap::new();
     for measured in &measurements.0 {
         if let Some(case) = cases.iter().find(|case| case.name == measured.case) {
+            let system = case.option("target").unwrap_or_default();
+            systems.entry(system).or_default().push((measured, case));
+        }
+    }
+    let violated = |tests: &[Test<'_>]| tests.iter().filter(|test| test.0.violations > 0).count();
+    let all: Vec<Test<'_>> = systems.values().flatten().copied().collect();
+    let mut out = format!(
+        "{INTRO}\n## Summary\n\nA test is one command with one version of a system. {} of {} tests showed a violation.\n\n\
+         | system | tests | with a violation | runs | anomalies |\n|---|---|---|---|---|\n",
+        violated(&all),
+        all.len()
+    );
+    for (system, tests) in &systems {
+        let runs: usize = tests.iter().map(|test| test.0.runs()).sum();
+        let anomalies = BTreeSet::from_iter(tests.iter().flat_map(|test| &test.0.anomalies));
+        let (count, violated, anomalies) = (tests.len(), violated(tests), code(anomalies));
+        let _ = writeln!(
+            out,
+            "| [{system}](#{system}) | {count} | {violated} | {runs} | {anomalies} |"
+        );
+    }
+    for (system, tests) in &systems {
+        let head = "| command | version | violations | explanation |\n|---|---|---|---|";
+        let _ = writeln!(out, "\n## {system}\n\n{head}");
+        for (measured, case) in tests {
             let cells = row(measured, case).map(|text| cell(&text));
             let _ = writeln!(out, "| {} |", cells.join(" | "));
         }
@@ -34,25 +61,32 @@ pub fn page(measurements: &Measurements, cases: &[Case]) -> String {
     out
 }
 
+fn code<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    Vec::from_iter(names.into_iter().map(|name| format!("`{name}`"))).join(", ")
+}
+
 fn row(measured: &Measured, case: &Case) -> [String; 4] {
     let mut args = case.args.clone();
     args.extend(measured.binary.iter().map(|it| format!("--binary={it}")));
     let mut result = format!("{} of {}", measured.violations, measured.runs());
     if !measured.anomalies.is_empty() {
-        result += &format!(": `{}`", measured.anomalies.join("`, `"));
+        result += &format!(": {}", code(&measured.anomalies));
     }
-    if let (Some(percent), Some(1..)) = (measured.lost_percent, measured.lost_max) {
-        result += &format!("; {percent:.1}% lost");
+    match (measured.lost_percent, measured.lost_max) {
+        (Some(percent @ 0.05..), _) => result += &format!("; {percent:.1}% lost"),
+        // The median rounds to zero.
+        (_, Some(most @ 1..)) => result += &format!("; up to {most} lost in a run"),
+        _ => {}
     }
     for (verdict, runs) in &measured.others {
         result += &format!("; {runs} {verdict}");
     }
     let explanation = match (case.expectation.anomalies.is_empty(), measured.violations) {
         (false, 0) if case.expectation.is_fixed(measured.version.as_deref()) => {
-            "Held: this version has the fix.".to_owned()
+            "This version has the fix.".to_owned()
         }
         (false, _) => case.about.clone(),
-        (true, 0) => format!("Held: {}.", case.about),
+        (true, 0) => format!("Tested: {}.", case.about),
         (true, _) => format!("**Broken**: {}.", case.about),
     };
     let command = format!("`{}`", command(&args));
@@ -146,10 +180,14 @@ mod tests {
         measurements.renew(measured.collect(), &cases);
         let page = page(&measurements, &cases);
         let lines: Vec<&str> = page.lines().rev().take(2).collect();
+        assert!(
+            page.contains("| [etcd](#etcd) | 2 | 1 | 5 | `lost` |"),
+            "{page}"
+        );
         let new = "| `faultbench run --target=etcd --workload=set --nemesis=partition,kill,pause \
                    --binary=etcd=./new` | 3.5.1 | 2 of 3: `lost`; 1.0% lost | \
                    **Broken**: no acknowledged element is lost. |";
         assert_eq!(lines[0], new);
-        assert!(lines[1].contains("; 1 not live | Held: "), "{}", lines[1]);
+        assert!(lines[1].contains("; 1 not live | Tested: "), "{}", lines[1]);
     }
 }
