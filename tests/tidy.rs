@@ -9,6 +9,8 @@ mod layers;
 #[cfg(target_os = "linux")]
 #[path = "tidy/manual.rs"]
 mod manual;
+#[path = "tidy/schemas.rs"]
+mod schemas;
 #[path = "tidy/surface.rs"]
 mod surface;
 

@@ -19,20 +19,23 @@ pub fn parse(text: &str) -> Result<Duration, String> {
         .map_err(|error| error.to_string())
 }
 
+/// A time such as "90s" or "250ms", or a number of seconds.
+#[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(
+    untagged,
+    expecting = "expected a time such as \"90s\", \"250ms\" or 90"
+)]
+pub(crate) enum Time {
+    Text(String),
+    Seconds(f64),
+}
+
 /// Deserializes a string or a number with [`parse`].
 pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(
-        untagged,
-        expecting = "expected a time such as \"90s\", \"250ms\" or 90"
-    )]
-    enum Typed {
-        Text(String),
-        Seconds(f64),
-    }
-    let text = match Typed::deserialize(from)? {
-        Typed::Text(text) => text,
-        Typed::Seconds(seconds) => seconds.to_string(),
+    let text = match Time::deserialize(from)? {
+        Time::Text(text) => text,
+        Time::Seconds(seconds) => seconds.to_string(),
     };
     parse(&text).map(Some).map_err(D::Error::custom)
 }

@@ -7,10 +7,12 @@ use crate::common::names;
 
 /// A whole number: `3`, `3.0` or `"3"`.
 #[derive(Debug, Clone, Copy, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(try_from = "Number")]
 pub struct Whole(pub u64);
 
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "expected a whole number")]
 enum Number {
     Whole(u64),
@@ -47,8 +49,9 @@ pub fn list<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error>
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "expected a string or a list of strings")]
-enum OneOrMore {
+pub enum OneOrMore {
     Text(String),
     List(Vec<String>),
 }

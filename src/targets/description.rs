@@ -41,6 +41,7 @@ pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// A system under test.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Description {
     /// The name under which runs are stored. Defaults to the file name without its extension.
@@ -49,6 +50,7 @@ pub struct Description {
     pub nodes: Nodes,
     /// The fault families that may be injected on existing hosts.
     #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub allow: Vec<String>,
     /// A command that opens a root shell on `{host}`. Defaults to `ssh`.
     #[serde(default)]
@@ -68,6 +70,7 @@ pub struct Description {
     /// The command that installs the target. faultbench prints the command, but never runs it.
     pub install: Option<String>,
     #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub workloads: Vec<String>,
     /// The consistency models to check for each workload, overriding the workload's default. If the
     /// list is empty, the user must choose the models with `--consistency`.
@@ -83,13 +86,16 @@ pub struct Description {
     pub clients: ClientPlacement,
     /// The default time limit for a node to resume serving requests.
     #[serde(default, deserialize_with = "crate::common::duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::common::duration::Time"))]
     pub recovery_deadline: Option<Duration>,
     /// How long the cluster may take to detect a failed node and continue without it. By default,
     /// faults last longer than this.
     #[serde(default, deserialize_with = "crate::common::duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::common::duration::Time"))]
     pub notices: Option<Duration>,
     /// Assumptions about how the store orders writes, named as in `faultbench check --assume`.
     #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub assume: Vec<String>,
     /// Options for `--with NAME=VALUE`. Each option is also a placeholder.
     #[serde(default)]
@@ -143,6 +149,7 @@ pub struct Description {
 pub type Argv = Vec<Template>;
 
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Choices {
     pub default: String,
@@ -158,6 +165,7 @@ pub struct Choices {
 
 /// A command that runs when a fault starts or ends, for example to promote a standby.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Hook {
     pub when: Moment,

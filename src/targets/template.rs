@@ -33,7 +33,9 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
 
 /// A string split into literal text and placeholders.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(from = "String")]
+#[cfg_attr(feature = "schemas", schemars(with = "String"))]
 pub struct Template(Vec<Piece>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,49 +1,46 @@
-//! A minimal JSON Schema validator that supports only the keywords this project uses.
+//! A minimal JSON Schema validator that supports only the keywords in this project's schemas.
+//!
+//! It is stricter than the standard: it rejects a field that the schema does not describe.
 
 use serde_json::Value;
-
-/// Fields that the schema need not describe, because they vary by anomaly and fault.
-const OPEN_ENDED: [&str; 3] = ["details", "observed", "reason"];
 
 /// Returns the first mismatch with its path. Panics on an unsupported keyword.
 pub fn compare(path: &str, document: &Value, schema: &Value, root: &Value) -> Result<(), String> {
     let unless = |kept: bool, rule: &str| {
         if kept { Ok(()) } else { Err(format!("{path}: {document} is not {rule}")) }
     };
-    for (keyword, rule) in schema.as_object().unwrap() {
+    unless(schema != false, "allowed")?;
+    let items = || document.as_array().into_iter().flatten();
+    for (keyword, rule) in schema.as_object().into_iter().flatten() {
         let each = || rule.as_array().unwrap().iter();
+        let here = |rule| compare(path, document, rule, root);
         match keyword.as_str() {
-            "$schema" | "$defs" | "title" | "description" | "format" => {}
-            "$ref" => {
-                let pointer = rule.as_str().unwrap().trim_start_matches('#');
-                compare(path, document, root.pointer(pointer).unwrap(), root)?;
-            }
+            "$schema" | "$defs" | "definitions" | "title" | "description" | "default" => {}
+            // Rust's types enforce these.
+            "format" | "minimum" | "maximum" | "minItems" | "maxItems" | "uniqueItems" => {}
+            "$ref" => here(root.pointer(&rule.as_str().unwrap()[1..]).unwrap())?,
             "type" if rule.is_array() => unless(each().any(|one| is_a(document, one)), keyword)?,
             "type" => unless(is_a(document, rule), &rule.to_string())?,
             "const" => unless(document == rule, &rule.to_string())?,
             "enum" => unless(each().any(|one| one == document), &rule.to_string())?,
-            "minimum" => unless(document.as_f64() >= rule.as_f64(), &format!("≥ {rule}"))?,
-            "oneOf" => {
-                let matching = each().filter(|one| compare(path, document, one, root).is_ok());
-                unless(matching.count() == 1, "one of the choices")?;
-            }
-            "items" => {
-                for (n, element) in document.as_array().into_iter().flatten().enumerate() {
-                    compare(&format!("{path}[{n}]"), element, rule, root)?;
-                }
+            "allOf" => each().try_for_each(here)?,
+            "anyOf" | "oneOf" => unless(each().any(|one| here(one).is_ok()), "one of the choices")?,
+            "items" => items().try_for_each(|item| compare(path, item, rule, root))?,
+            "prefixItems" => {
+                let mut pairs = items().zip(each());
+                pairs.try_for_each(|(item, rule)| compare(path, item, rule, root))?;
             }
             "required" => {
                 for name in each().map(|name| name.as_str().unwrap()) {
                     unless(document.get(name).is_some(), &format!("with {name}"))?;
                 }
             }
-            "properties" => {
+            "properties" | "additionalProperties" => {
                 for (name, field) in document.as_object().into_iter().flatten() {
-                    match rule.get(name) {
-                        Some(rule) => compare(&format!("{path}.{name}"), field, rule, root)?,
-                        None if OPEN_ENDED.contains(&name.as_str()) => {}
-                        None => return Err(format!("{path}.{name} is not described")),
-                    }
+                    let rule = schema["properties"].get(name);
+                    let rule = rule.or(schema.get("additionalProperties"));
+                    let rule = rule.ok_or(format!("{path}.{name} is not described"))?;
+                    compare(&format!("{path}.{name}"), field, rule, root)?;
                 }
             }
             _ => panic!("{path}: unsupported schema keyword {keyword}"),

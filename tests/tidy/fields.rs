@@ -1,29 +1,25 @@
-//! Collects the field names of all user-facing documents. For input, it reads the names that an
-//! "unknown field" error lists as expected. For output, it reads sample documents.
+//! Collects the field names of all user-facing documents, from their schemas if they have one. For
+//! other input, it reads the names that an "unknown field" error lists as expected. For other
+//! output, it reads sample documents.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::PathBuf;
 use std::process::Command;
 
-use faultbench::gate::file;
 use faultbench::plan::Plan;
-use faultbench::targets::description::Description;
+use faultbench::series::gate::file;
 use faultbench_stores::protocol::{MicroOp, Op};
 use faultbench_workloads::WORKLOADS;
 use serde_json::{Value, json};
 
-use super::root;
+use super::{root, schemas};
 
 /// Objects whose keys are data, or vary with the findings.
 const OPEN_ENDED: [&str; 3] = ["details", "figures", "statistics"];
 
 pub fn all(found: &mut BTreeSet<String>) {
-    target_files(found);
-    gate_files(found);
+    files(found);
     plans(found);
     protocols(found);
-    results(found);
     printed(found);
 }
 
@@ -38,65 +34,58 @@ fn expected(place: &str, error: impl ToString, found: &mut BTreeSet<String>) {
     found.extend(names.iter().map(|name| format!("{place} {name}")));
 }
 
-fn target_files(found: &mut BTreeSet<String>) {
-    for (place, text) in [
-        ("target-file", "quux = 1"),
-        ("target-file clients =", "clients = 'quux'"),
-        ("target-file client =", "client = { quux = 1 }"),
-        (
-            "target-file client.postgres",
-            "client = { postgres = { quux = 1 } }",
-        ),
-        (
-            "target-file client.mysql",
-            "client = { mysql = { quux = 1 } }",
-        ),
-        ("target-file options.NAME", "[options.reads]\nquux = 1"),
-        ("target-file tls", "[tls]\nquux = 1"),
-        ("target-file login", "[login]\nquux = 1"),
-        ("target-file hook", "[[hook]]\nquux = 1"),
-        ("target-file hook.when =", "[[hook]]\nwhen = 'quux'"),
-        ("target-file hook.on =", "[[hook]]\non = 'quux'"),
-        ("target-file process", "[[process]]\nquux = 1"),
-        ("target-file process.start =", "[[process]]\nstart = 'quux'"),
-        (
-            "target-file process.ready",
-            "[[process]]\nready = { quux = 1 }",
-        ),
-        (
-            "target-file process.setup",
-            "[[process]]\nsetup = [{ quux = 1 }]",
-        ),
+/// The fields and values of results, target files and gate files.
+fn files(found: &mut BTreeSet<String>) {
+    let results = schemas::results();
+    described(&results, &results, &[], &mut |path, name, is_value| {
+        if !is_value && !path.iter().any(|above| OPEN_ENDED.contains(above)) {
+            found.insert([&["results"], path, &[name]].concat().join(" "));
+        }
+    });
+    for (file, schema) in [
+        ("target-file", schemas::target_file()),
+        ("gate-file", file::schema(Default::default()).to_value()),
     ] {
-        let error = Description::parse(text, "mine", PathBuf::new()).expect_err(text);
-        expected(place, error, found);
+        described(&schema, &schema, &[], &mut |path, name, is_value| {
+            let sign = if is_value || path == ["client"] { "=" } else { "" };
+            let words = [file, &path.join("."), sign, name];
+            found.insert(
+                Vec::from_iter(words.into_iter().filter(|word| !word.is_empty())).join(" "),
+            );
+        });
     }
+    // Schemas do not list aliases.
+    file::parse("[[case]]\nminimum = { served_under_faults = 1 }").expect("an alias");
+    found.insert("gate-file case.minimum served_under_faults".to_owned());
 }
 
-/// The fields of a case that are not `faultbench run` options.
-const CASE_FIELDS: [(&str, &str); 6] = [
-    ("name", "'mine'"),
-    ("seeds", "'1-3'"),
-    ("expect", "'lost'"),
-    ("at-least", "1"),
-    ("minimum", "{ ok = 1 }"),
-    ("about", "'why'"),
-];
-
-fn gate_files(found: &mut BTreeSet<String>) {
-    for (place, text) in [
-        ("gate-file", "quux = 1"),
-        ("gate-file on", "[on]\nquux = 1"),
-        ("gate-file case.minimum", "[[case]]\nminimum = { quux = 1 }"),
-    ] {
-        expected(place, file::parse(text).expect_err(text), found);
+/// Visits each field name and each enumerated value in a schema, with the fields above it.
+fn described(
+    schema: &Value,
+    whole: &Value,
+    path: &[&str],
+    visit: &mut dyn FnMut(&[&str], &str, bool),
+) {
+    let list = |keyword| schema[keyword].as_array().into_iter().flatten();
+    let named = schema["$ref"]
+        .as_str()
+        .and_then(|it| whole.pointer(&it[1..]));
+    let choices = ["oneOf", "anyOf", "allOf"].into_iter().flat_map(list);
+    for inner in choices.chain(named).chain(schema.get("items")) {
+        described(inner, whole, path, visit);
     }
-    for (name, value) in CASE_FIELDS {
-        let text = format!("[[case]]\nexpect = 'lost'\n{name} = {value}");
-        let text = text.replacen("expect = 'lost'\nexpect", "expect", 1);
-        let gate = file::parse(&text).expect("a case may have it");
-        let is_option = gate.cases[0].option(name).is_some();
-        found.extend((!is_option).then(|| format!("gate-file case {name}")));
+    for value in list("enum")
+        .chain(schema.get("const"))
+        .filter_map(Value::as_str)
+    {
+        visit(path, value, true);
+    }
+    for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+        visit(path, name, false);
+        described(property, whole, &[path, &[name]].concat(), visit);
+    }
+    if let Some(entry) = schema.get("additionalProperties") {
+        described(entry, whole, &[path, &["NAME"]].concat(), visit);
     }
 }
 
@@ -146,31 +135,6 @@ fn protocols(found: &mut BTreeSet<String>) {
     expected("store-protocol op", op, found);
     let step = serde_json::from_value::<MicroOp>(unknown).expect_err("an unknown name");
     expected("store-protocol step", step, found);
-}
-
-fn results(found: &mut BTreeSet<String>) {
-    let schema = fs::read(root().join("docs/reference/results.schema.json")).expect("the schema");
-    let schema: Value = serde_json::from_slice(&schema).expect("a schema is JSON");
-    described(&schema, &schema, "results", found);
-}
-
-/// The properties that a schema describes.
-fn described(schema: &Value, whole: &Value, place: &str, found: &mut BTreeSet<String>) {
-    if let Some(pointer) = schema["$ref"].as_str() {
-        let named = whole.pointer(pointer.trim_start_matches('#'));
-        described(named.expect("the schema has it"), whole, place, found);
-    }
-    for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-        let place = format!("{place} {name}");
-        described(property, whole, &place, found);
-        found.insert(place);
-    }
-    for choice in schema["oneOf"].as_array().into_iter().flatten() {
-        described(choice, whole, place, found);
-    }
-    if schema["items"].is_object() {
-        described(&schema["items"], whole, place, found);
-    }
 }
 
 /// The `--json` fields of the commands that start no nodes.

@@ -23,6 +23,7 @@ pub struct Expectation {
 /// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
 /// gate also passes on a slow machine.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Minimum {
     /// Operations that succeeded.

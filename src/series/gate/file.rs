@@ -81,32 +81,41 @@ pub struct Gate {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 struct GateFile {
     #[serde(default)]
     on: Resources,
     #[serde(default)]
+    #[cfg_attr(feature = "schemas", schemars(with = "serde_json::Value"))]
     run: Table,
     #[serde(default)]
     case: Vec<RawCase>,
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename = "Case", rename_all = "kebab-case")]
 struct RawCase {
+    /// Defaults to the values of the main options.
     name: Option<String>,
+    /// A number, a range such as "1-20", a list, or "1-" to go on until time runs out.
     #[serde(default = "one_seed")]
     seeds: Seeds,
+    /// "valid", or the anomalies that the runs must show.
     #[serde(default)]
     expect: Expect,
+    /// How many seeds must show an expected anomaly. Defaults to all.
     #[serde(alias = "at_least")]
     at_least: Option<Whole>,
+    /// The version of the target from which all runs must be valid.
     fixed_in: Option<String>,
     #[serde(default)]
     minimum: Minimum,
     #[serde(default)]
     about: String,
     #[serde(flatten)]
+    #[cfg_attr(feature = "schemas", schemars(skip))]
     options: Table,
 }
 
@@ -115,6 +124,7 @@ fn one_seed() -> Seeds {
 }
 
 #[derive(Deserialize, Default)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(
     untagged,
     expecting = "expected \"valid\", or an anomaly such as \"lost\", or a list of anomalies"
@@ -124,6 +134,12 @@ enum Expect {
     Nothing,
     One(String),
     AnyOf(Vec<String>),
+}
+
+/// The schema of a gate file, without the options of `faultbench run`.
+#[cfg(feature = "schemas")]
+pub fn schema(generator: schemars::SchemaGenerator) -> schemars::Schema {
+    generator.into_root_schema_for::<GateFile>()
 }
 
 /// Parses a gate file and expands its matrix.

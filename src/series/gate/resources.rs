@@ -8,6 +8,7 @@ const WORKERS: usize = 4;
 
 /// Worker resources, from the command line or from `[on]` in the gate file.
 #[derive(Args, Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Resources {
     /// Number of shards, all of which may run in parallel [default: 4]

@@ -13,6 +13,7 @@ pub const RUNS_MAX: u64 = 100_000;
 
 /// A non-empty sequence of distinct seeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(try_from = "Written")]
 pub enum Seeds {
     /// `first`, `first + step` and so on, until time runs out.
@@ -22,6 +23,7 @@ pub enum Seeds {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(
     untagged,
     expecting = "expected seeds such as 7, \"1-20\", \"1-\" or [1, 5, 9]"
@@ -37,6 +39,7 @@ enum Written {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct Every {
     first: u64,
     step: u64,

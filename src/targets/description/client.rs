@@ -13,6 +13,7 @@ use crate::targets::template::Template;
 
 /// Where clients are attached to the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientPlacement {
     /// On a separate network. Each client uses one node, which stays reachable during partitions.
@@ -32,6 +33,7 @@ impl ClientPlacement {
 
 /// The kind of client that talks to the store.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientKind {
     /// The driver of a built-in target. The driver may define a `{config}` placeholder.
@@ -44,19 +46,23 @@ pub enum ClientKind {
     BuiltIn(String),
     /// One HTTP request per call.
     #[serde(deserialize_with = "url_or_table")]
+    #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<HttpApi>"))]
     Http(HttpApi),
     /// A program that reads requests and writes responses as JSON lines.
     Command(Argv),
     /// SQL in PostgreSQL's dialect and protocol.
     #[serde(deserialize_with = "url_or_table")]
+    #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<Database>"))]
     Postgres(Database),
     /// SQL in MySQL's dialect and protocol.
     #[serde(deserialize_with = "url_or_table")]
+    #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<Database>"))]
     Mysql(Database),
 }
 
 /// The settings of an SQL client: `postgres = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Database {
     /// The connection URL, including the user and the database name.
@@ -78,6 +84,15 @@ pub struct Database {
 /// Accepts a table or a bare URL string. An untagged enum would lose the detailed errors.
 fn url_or_table<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<T, D::Error> {
     from.deserialize_any(UrlOrTable(PhantomData))
+}
+
+#[cfg(feature = "schemas")]
+#[derive(schemars::JsonSchema)]
+#[serde(untagged, rename = "UrlOr{T}")]
+#[expect(dead_code, reason = "it only describes what `url_or_table` accepts")]
+enum UrlOr<T> {
+    Url(String),
+    Table(T),
 }
 
 struct UrlOrTable<T>(PhantomData<T>);

@@ -15,6 +15,7 @@ use crate::runner::checks::{CheckNodes, CheckRules};
 
 /// A `[fault.NAME]` table.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct CustomFault {
     pub begin: Argv,
@@ -25,9 +26,11 @@ pub struct CustomFault {
     /// The default nodes, in `--nemesis` syntax.
     pub on: Option<String>,
     #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
     pub duration: Option<Duration>,
     /// The time limit for each command.
     #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
     pub timeout: Option<Duration>,
     /// Whether `--nemesis all` may pick this fault.
     #[serde(default)]
@@ -46,6 +49,7 @@ impl CustomFault {
 
 /// A `[[check]]` table. [`CheckRules`] describes the fields.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CustomCheck {
     pub name: String,
@@ -53,15 +57,18 @@ pub struct CustomCheck {
     #[serde(default)]
     on: CheckNodes,
     #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
     every: Option<Duration>,
     #[serde(default)]
     agree: bool,
     violated: Option<Vec<i32>>,
     unknown: Option<Vec<i32>>,
     #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
     pub timeout: Option<Duration>,
     /// An empty list means all workloads.
     #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     workloads: Vec<String>,
 }
 

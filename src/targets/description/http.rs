@@ -11,6 +11,7 @@ pub const CALL_PLACEHOLDERS: [&str; 4] = ["key", "value", "old", "new"];
 
 /// `http = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HttpApi {
     pub url: Template,
@@ -22,6 +23,7 @@ pub struct HttpApi {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct HttpOp {
     pub method: Option<String>,

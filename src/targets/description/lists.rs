@@ -6,6 +6,7 @@ use super::Description;
 use crate::targets::template::{PLACEHOLDERS, Template};
 
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NodeList {
     /// The template for each node.

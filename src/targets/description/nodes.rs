@@ -6,6 +6,7 @@ use crate::common::typed::Whole;
 
 /// How many nodes a cluster has.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(from = "NodesForm")]
 pub struct Nodes {
     pub default: usize,
@@ -17,6 +18,7 @@ pub struct Nodes {
 
 /// The syntax of `nodes` in a target file: a number, a list or a table.
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(
     untagged,
     expecting = "expected a number of nodes, a list of hosts, or { default = 3, min = 1, max = 9 }"

@@ -8,6 +8,7 @@ use super::Argv;
 use crate::targets::template::Template;
 
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProcessKind {
     /// The prefix of the log files, used if a node has several processes.
@@ -45,6 +46,7 @@ pub struct ProcessKind {
 
 /// How the nodes of a new cluster are started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Start {
     #[default]
@@ -54,6 +56,7 @@ pub enum Start {
 }
 
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {
     /// Ready when a TCP connection to this `ip:port` succeeds.
@@ -68,6 +71,7 @@ pub enum Probe {
 
 /// A setup command. It is retried until it exits with status 0.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetupStep {
     pub command: Argv,
@@ -77,6 +81,7 @@ pub struct SetupStep {
 }
 
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum On {
     #[default]

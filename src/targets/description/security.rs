@@ -9,6 +9,7 @@ use crate::targets::template::Template;
 
 /// All paths refer to PEM files and are relative to the target file.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TlsSettings {
     /// The trusted CA certificates. Defaults to the public root CAs.
@@ -22,6 +23,7 @@ pub struct TlsSettings {
 
 /// Holds the names of environment variables, so that a target file contains no secret.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct LoginSettings {
     pub user_env: Option<String>,

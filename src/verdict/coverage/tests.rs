@@ -78,13 +78,14 @@ impl History {
             faults: vec![fault],
             ..RunFacts::default()
         };
-        problems(&VerdictInputs {
+        part(&VerdictInputs {
             ok_ops: 1,
             facts: Some(&facts),
             statistics: Some(&self.statistics()),
             setting: Some(&setting()),
             ..VerdictInputs::default()
         })
+        .problems
     }
 }
 
@@ -143,12 +144,13 @@ fn explicit_call_lists_have_no_minimum() {
         time_limit_ms: crate::plan::TIME_MS_MAX,
         ..setting()
     };
-    let problems = problems(&VerdictInputs {
+    let problems = part(&VerdictInputs {
         ok_ops: 2,
         statistics: Some(&history.statistics()),
         setting: Some(&written),
         ..VerdictInputs::default()
-    });
+    })
+    .problems;
     assert_eq!(problems, [""; 0]);
 }
 
