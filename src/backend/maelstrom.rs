@@ -38,7 +38,7 @@ use crate::common::seed::Seed;
 use crate::faults::request::Request;
 use crate::plan::file::PLAN_BYTES_MAX;
 use crate::plan::{Plan, PlannedOp, Setting, Timing};
-use crate::report::{html::survey::Survey, messages};
+use crate::report::html::{messages, survey::Survey};
 use crate::verdict::analysis::Limits;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{MESSAGES, RunDir, SMALLEST_MESSAGES, cannot_write};

@@ -11,6 +11,7 @@ mod harness_events;
 mod lanes;
 mod linearizations;
 pub mod lookup;
+pub mod messages;
 pub mod picture;
 pub mod setup;
 pub mod survey;
@@ -33,10 +34,10 @@ use self::window::Window;
 pub use crate::compat::html::*;
 use crate::plan::Setting;
 use crate::report::markup::{document, scripts};
-use crate::report::{messages, sentence};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{MESSAGES, RunDir};
+use crate::verdict::sentence;
 use crate::verdict::{Exit, Verdict};
 
 /// The size limit keeps a page quick to open and small enough to email.

@@ -14,7 +14,7 @@ const INDENT: usize = 16;
 /// On terminals narrower than this, wrapping is left to the terminal.
 const WIDTH_MIN: usize = 60;
 
-/// Output that may be wrapped, except for the lines that [`Text::copyable`] added. Only append to it.
+/// Append-only output that may be wrapped, except for the lines that [`Text::copyable`] added.
 #[derive(Debug, Default)]
 pub struct Text {
     text: String,

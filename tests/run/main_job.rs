@@ -5,6 +5,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use crate::lab::{Lab, ended, interfaces, mounts, signal};
+use faultbench::verdict::results::Results;
+
 use crate::schema;
 use crate::trials::{Outcome, Test, tests};
 
@@ -139,6 +141,10 @@ fn results_match_their_schema() -> Outcome {
     let simulated = lab.faultbench(&["sim", "--time-limit=1s", "--seed=1", "--json"]);
     let simulated = serde_json::from_str(&simulated.stdout).unwrap();
     schema::compare("simulated", &simulated, &schema, &schema).unwrap();
+    for written in [run.results(), simulated] {
+        let read = Results::parse(written.to_string().as_bytes(), "results".as_ref()).unwrap();
+        assert_eq!(serde_json::to_value(read).unwrap(), written);
+    }
     Ok(())
 }
 

@@ -9,10 +9,13 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use faultbench::report::html::write_run_page;
+use faultbench::verdict::results::{ReadError, Results};
+use faultbench::verdict::run_dir::RunDir;
 use serde_json::Value;
 
 use crate::lab::{Ended, Lab};
-use crate::trials::{Outcome, Test, tests};
+use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     plans_of_released_versions_are_run,
@@ -20,41 +23,81 @@ pub const TESTS: &[Test] = tests![
     gates_of_released_versions_are_resumed,
     runs_of_released_versions_are_read,
     stores_of_released_versions_are_served,
+    results_of_released_versions_lose_nothing,
+    unreadable_results_say_why,
+    every_released_run_is_checked_listed_and_drawn,
+    released_simulations_repeat_exactly,
+    released_maelstrom_runs_are_replayed,
+    released_runs_of_a_target_file_are_replayed_and_resumed,
+    released_virtual_runs_are_replayed,
 ];
+
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/released");
+/// The directory in which all samples were made.
+const HOME: &str = "/srv/faultbench";
 
 /// Runs `test` on a copy of each version's files.
 fn with_each(lab: &Lab, test: impl Fn(&Lab, &Path)) {
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/released");
     let mut versions = 0;
-    for entry in fs::read_dir(released).unwrap() {
+    for entry in fs::read_dir(RELEASED).unwrap() {
         let from = entry.unwrap().path();
         if from.is_dir() {
-            let to = lab.path(from.file_name().unwrap().to_str().unwrap());
-            copy(&from, &to);
-            test(lab, &to);
+            test(
+                lab,
+                &version(lab, from.file_name().unwrap().to_str().unwrap()),
+            );
             versions += 1;
         }
     }
     assert!(versions >= 2);
 }
 
-fn copy(from: &Path, to: &Path) {
+/// Copies one version's files into the lab.
+fn version(lab: &Lab, name: &str) -> PathBuf {
+    let to = lab.path(name);
+    copy(&Path::new(RELEASED).join(name), &to, text(&to));
+    to
+}
+
+/// Copies a directory, and makes the paths in its files point into `home`.
+fn copy(from: &Path, to: &Path, home: &str) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         if from.is_dir() {
-            copy(&from, &to)
+            copy(&from, &to, home);
         } else {
-            fs::write(&to, fs::read(&from).unwrap()).unwrap()
+            fs::write(&to, fs::read_to_string(&from).unwrap().replace(HOME, home)).unwrap();
+            fs::set_permissions(&to, entry.metadata().unwrap().permissions()).unwrap();
         }
     }
 }
 
-/// The saved run: a bank with non-atomic transfers.
+/// The directories of a version's runs, sorted by name.
+fn runs(version: &Path) -> Vec<PathBuf> {
+    let inside = |dir: PathBuf| {
+        fs::read_dir(dir)
+            .into_iter()
+            .flatten()
+            .map(|it| it.unwrap().path())
+    };
+    let mut runs: Vec<PathBuf> = inside(version.join("store")).flat_map(inside).collect();
+    runs.retain(|run| run.join("plan.json").exists());
+    runs.sort();
+    assert!(!runs.is_empty());
+    runs
+}
+
+/// The first run of a target and workload, such as `raft-bank`.
+fn run_of(version: &Path, family: &str) -> PathBuf {
+    let is_of_family = |run: &PathBuf| run.parent().unwrap().ends_with(family);
+    runs(version).into_iter().find(is_of_family).expect(family)
+}
+
+/// The run that every version has: a bank with non-atomic transfers.
 fn kept(version: &Path) -> PathBuf {
-    let mut runs = fs::read_dir(version.join("store/raft-bank")).unwrap();
-    runs.next().unwrap().unwrap().path()
+    run_of(version, "raft-bank")
 }
 
 fn text(path: &Path) -> &str {
@@ -109,6 +152,10 @@ fn plans_of_released_versions_are_run() -> Outcome {
 
 fn runs_of_released_versions_are_shrunk() -> Outcome {
     let lab = Lab::new()?;
+    let smallest = kept(&version(&lab, "b2d7c7a")).join("smallest.json");
+    let replayed = lab.faultbench(&["replay", text(&smallest)]);
+    // The smallest plan need not show its race in every run.
+    assert!(matches!(replayed.code, Some(0 | 1)), "{replayed}");
     with_each(&lab, |lab, version| {
         let shrunk = lab.faultbench(&["shrink", text(&kept(version)), "--within=4s", "--json"]);
         // On a busy machine, time may run out before the reproduction rate is known.
@@ -207,4 +254,156 @@ fn get(address: &str, path: &str) -> String {
     let mut answer = Vec::new();
     server.read_to_end(&mut answer).unwrap();
     String::from_utf8_lossy(&answer).into_owned()
+}
+
+/// Asserts that `now` has everything that `then` has. It may have more fields.
+fn assert_holds(now: &Value, then: &Value, place: &str) {
+    match (now, then) {
+        (Value::Object(now), Value::Object(then)) => {
+            for (name, then) in then {
+                let place = format!("{place}.{name}");
+                assert_holds(now.get(name).expect(&place), then, &place);
+            }
+        }
+        (Value::Array(now), Value::Array(then)) if now.len() == then.len() => {
+            now.iter()
+                .zip(then)
+                .for_each(|(now, then)| assert_holds(now, then, place));
+        }
+        _ => assert_eq!(now, then, "{place}"),
+    }
+}
+
+fn results_of_released_versions_lose_nothing() -> Outcome {
+    with_each(&Lab::anywhere(), |_, version| {
+        for path in runs(version).iter().map(|run| run.join("results.json")) {
+            let mut then: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            let results = Results::read(&path).unwrap();
+            if results.setting.target == "maelstrom" {
+                // Maelstrom's `n0` is the node with index 0, whatever this process calls it.
+                let side = then["faults"][0]
+                    .as_object_mut()
+                    .unwrap()
+                    .remove("minority_side");
+                let index = results.faults[0].minority_side[0].0;
+                assert_eq!(side.unwrap()[0], format!("n{index}"));
+            }
+            assert_holds(&serde_json::to_value(&results).unwrap(), &then, text(&path));
+        }
+    });
+    Ok(())
+}
+
+fn unreadable_results_say_why() -> Outcome {
+    let lab = Lab::anywhere();
+    let path = kept(&version(&lab, "b2d7c7a")).join("results.json");
+    let good = fs::read_to_string(&path).unwrap();
+    let error = |text: &str| {
+        fs::write(&path, text).unwrap();
+        Results::read(&path).unwrap_err()
+    };
+    let newer = error(&good.replacen("\"version\": 1", "\"version\": 9", 1));
+    assert!(
+        matches!(newer, ReadError::Newer { version: 9, .. }),
+        "{newer}"
+    );
+    let unknown_exit = good.replace("\"exit_code\": 1", "\"exit_code\": 77");
+    for text in [&good[..100], "[]", &unknown_exit] {
+        let error = error(text);
+        assert!(matches!(error, ReadError::Malformed { .. }), "{error}");
+        assert!(error.to_string().contains("results.json: "), "{error}");
+    }
+    let missing = Results::read(&lab.path("nothing")).unwrap_err();
+    assert!(matches!(missing, ReadError::Open { .. }), "{missing}");
+    Ok(())
+}
+
+fn every_released_run_is_checked_listed_and_drawn() -> Outcome {
+    with_each(&Lab::anywhere(), |lab, version| {
+        let (store, index) = (version.join("store"), version.join("index.html"));
+        let args = ["index", "--store", text(&store), "--html", text(&index)];
+        assert_code(&lab.faultbench(&args), 0);
+        let index = fs::read_to_string(index).unwrap();
+        assert_eq!(index.matches("{\"ended\":").count(), runs(version).len());
+
+        for run in runs(version) {
+            let dir = RunDir::open(&run);
+            let results = Results::read(&dir.results()).unwrap();
+            let (model, mut args) = (results.setting.model.as_ref(), vec!["check", text(&run)]);
+            args.extend(model.into_iter().flat_map(|model| ["--model", model]));
+            assert_code(&lab.faultbench(&args), results.verdict.exit_code.into());
+
+            write_run_page(&dir, &results).unwrap();
+            let page = fs::read_to_string(dir.page()).unwrap();
+            assert!(page.contains(&format!("<title>{}: ", results.verdict.exit().word())));
+            assert_eq!(
+                page.contains("class=\"findings\""),
+                !results.anomalies().is_empty()
+            );
+            assert_eq!(
+                page.contains("dropped: partition"),
+                results.messages.is_some()
+            );
+        }
+    });
+    Ok(())
+}
+
+fn released_simulations_repeat_exactly() -> Outcome {
+    let lab = Lab::anywhere();
+    let run = run_of(&version(&lab, "b2d7c7a"), "raft-set");
+    assert_code(&lab.faultbench(&["replay", text(&run)]), 0);
+    let history = |run: &Path| fs::read_to_string(run.join("history.jsonl")).unwrap();
+    assert!(history(&run) == history(&lab.latest()));
+    Ok(())
+}
+
+fn released_maelstrom_runs_are_replayed() -> Outcome {
+    let lab = with_python()?;
+    let run = run_of(&version(&lab, "b2d7c7a"), "maelstrom-broadcast");
+    for plan in ["plan.json", "smallest.json"] {
+        let replayed = lab.faultbench(&["replay", text(&run.join(plan))]);
+        assert_code(&replayed, 1);
+        assert_eq!(
+            replayed.results()["report"]["findings"][0]["anomaly"],
+            "lost"
+        );
+    }
+    Ok(())
+}
+
+fn with_python() -> Result<Lab, Skipped> {
+    match Command::new("python3").arg("--version").output() {
+        Ok(_) => Lab::new(),
+        Err(_) => skip("python3 is not installed"),
+    }
+}
+
+fn released_runs_of_a_target_file_are_replayed_and_resumed() -> Outcome {
+    let lab = with_python()?;
+    // The campaign's journal names the target file by a relative path.
+    let home = version(&lab, "b2d7c7a");
+    copy(&home, &lab.path(""), "");
+    let replayed = lab.faultbench(&["replay", text(&run_of(&home, "own-tally"))]);
+    // On a busy machine, the run may complete too few calls for a verdict.
+    assert!(matches!(replayed.code, Some(0 | 4)), "{replayed}");
+    assert_eq!(replayed.results()["faults"][0]["family"], "mark");
+
+    let args = "campaign own.toml --nemesis mark --seeds 1 --no-shrink --resume";
+    let before = runs(&lab.path("")).len();
+    let resumed = lab.faultbench(&Vec::from_iter(args.split(' ')));
+    assert_code(&resumed, 0);
+    assert!(resumed.stdout.contains("1 run: 1 valid"), "{resumed}");
+    assert_eq!(runs(&lab.path("")).len(), before, "{resumed}");
+    Ok(())
+}
+
+fn released_virtual_runs_are_replayed() -> Outcome {
+    faultbench::execute::virtual_time::kernel().or_else(skip)?;
+    let lab = Lab::anywhere();
+    let run = run_of(&version(&lab, "b2d7c7a"), "raft-register");
+    let replayed = lab.faultbench(&["replay", text(&run)]);
+    assert_code(&replayed, 0);
+    assert_eq!(replayed.results()["virtual_time"]["kernel_seed"], 2);
+    Ok(())
 }

@@ -36,7 +36,9 @@ pub fn target_file() -> Value {
 pub fn gate_file() -> Value {
     let mut options = Map::new();
     let command = faultbench::cli::command();
-    for arg in command.find_subcommand("plan").unwrap().get_arguments() {
+    let args = |name| command.find_subcommand(name).unwrap().get_arguments();
+    let saved_plan = args("run").filter(|arg| arg.get_long() == Some("plan"));
+    for arg in args("plan").chain(saved_plan) {
         if let (Some(name), Some(help)) = (arg.get_long(), arg.get_help())
             && !arg.is_global_set()
             && name != "seed"
@@ -124,7 +126,7 @@ fn the_schemas_accept_the_projects_own_files() {
         "fixtures/extending",
     ];
     assert!(validate(&targets, &target_file()) > 20);
-    assert!(validate(&["fixtures/gates", "src/gate"], &gate_file()) > 2);
+    assert!(validate(&["fixtures/gates", "src/series/gate"], &gate_file()) > 2);
 }
 
 #[test]

@@ -88,7 +88,7 @@ fn url_or_table<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Resu
 
 #[cfg(feature = "schemas")]
 #[derive(schemars::JsonSchema)]
-#[serde(untagged, rename = "UrlOr{T}")]
+#[schemars(untagged, rename = "UrlOr{T}")]
 #[expect(dead_code, reason = "it only describes what `url_or_table` accepts")]
 enum UrlOr<T> {
     Url(String),

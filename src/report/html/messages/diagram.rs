@@ -7,6 +7,7 @@ use svg::Node;
 
 use super::journal::{Entry, Party};
 use crate::report::diagram::ink::{self, LINE};
+use crate::report::messages::lines;
 use crate::verdict::explanation::operations::Operation;
 use crate::verdict::results::Results;
 
@@ -25,7 +26,7 @@ pub fn section(title: &str, results: &Results, entries: &[Entry], file: &str) ->
     html! {
         h2 { (title) }
         dl.setup {
-            @for (name, line) in results.messages.iter().flat_map(super::lines) {
+            @for (name, line) in results.messages.iter().flat_map(lines) {
                 div { dt { (name) } dd { (line) } }
             }
         }
