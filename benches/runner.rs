@@ -35,10 +35,6 @@ impl Client for NoOp {
 }
 
 impl System for NoOp {
-    fn nodes(&self) -> usize {
-        5
-    }
-
     fn connect(&self, _: NodeId) -> Box<dyn Client> {
         Box::new(NoOp)
     }

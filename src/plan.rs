@@ -22,6 +22,7 @@ use faultbench_workloads::{Call, Workload, WorkloadKind, workload_named};
 use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
+use crate::topology::Topology;
 use crate::common::names;
 use crate::common::names::counted;
 use crate::common::seed::Seed;
@@ -107,6 +108,16 @@ impl Setting {
     pub fn target_name(&self) -> &str {
         let stem = Path::new(&self.target).file_stem();
         stem.and_then(|stem| stem.to_str()).unwrap_or(&self.target)
+    }
+
+    /// Whether the nodes speak Maelstrom's protocol.
+    pub fn is_maelstrom(&self) -> bool {
+        self.target == faultbench_workloads::maelstrom::TARGET
+    }
+
+    pub fn topology(&self) -> Topology {
+        // Maelstrom nodes rely on names from `n0`, and reports must agree with the nodes' own logs.
+        Topology::numbered_from(usize::from(!self.is_maelstrom()), self.nodes)
     }
 
     pub fn op_timeout(&self) -> Duration {
@@ -273,7 +284,7 @@ impl Plan {
         setting.validate()?;
         let seed = Seed(setting.seed);
         let members = Members {
-            nodes: setting.nodes,
+            nodes: &setting.topology(),
             leaderless: setting.leaderless,
         };
         let load = setting.time_limit();
@@ -311,14 +322,10 @@ impl Plan {
     /// Checks that a loaded plan's settings are in range and that all its nodes exist.
     fn validate(&self) -> Result<(), PlanError> {
         self.setting.validate()?;
-        let nodes = self.setting.nodes;
+        let (nodes, topology) = (self.setting.nodes, self.setting.topology());
+        let is_missing = |node: &NodeId| topology.position(*node).is_none();
         for planned in &self.faults {
-            if let Some(node) = planned
-                .fault
-                .nodes()
-                .into_iter()
-                .find(|node| node.0 >= nodes)
-            {
+            if let Some(node) = planned.fault.nodes().into_iter().find(is_missing) {
                 return Err(PlanError::Nemesis(format!(
                     "fault {} ({}) names {node}, but the cluster has only {}",
                     planned.id,
@@ -328,7 +335,8 @@ impl Plan {
             }
         }
         let makers = self.ops.iter().filter_map(|op| op.by);
-        match makers.map(|by| by.node).find(|node| node.0 >= nodes) {
+        let leader = self.setting.origin.as_ref().and_then(|from| from.leader);
+        match makers.map(|by| by.node).chain(leader).find(is_missing) {
             None => Ok(()),
             Some(node) => Err(PlanError::NoSuchNode { node, nodes }),
         }

@@ -28,6 +28,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use crate::compat::runner::*;
+use crate::topology::Topology;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
 use crate::plan::{Plan, PlanError};
@@ -47,6 +48,7 @@ use worker::Worker;
 /// State shared by all tasks of a run.
 pub struct RunContext {
     pub plan: Plan,
+    pub topology: Topology,
     pub workload: Box<dyn Workload>,
     pub system: Arc<dyn System>,
     pub testbed: Option<Arc<dyn Testbed>>,
@@ -68,8 +70,9 @@ impl RunContext {
     ) -> Result<RunContext, PlanError> {
         Ok(RunContext {
             workload: plan.setting.workload()?,
+            topology: plan.setting.topology(),
+            answers: Answers::new(plan.setting.topology()),
             plan,
-            answers: Answers::new(parts.system.nodes()),
             system: parts.system,
             testbed: parts.testbed,
             progress: parts.progress,
@@ -79,6 +82,11 @@ impl RunContext {
             start_allowance: StartAllowance::default(),
             next_process: AtomicI64::new(0),
         })
+    }
+
+    fn first_server(&self) -> NodeId {
+        let first = self.topology.servers().next();
+        first.expect("a valid plan has a node that serves clients")
     }
 
     fn heal_all(&self) -> Result<(), String> {
@@ -109,6 +117,15 @@ pub trait Progress: Send + Sync {
     fn load(&self, load: LoadSoFar);
     /// A fault started, ended, or was skipped.
     fn fault(&self, text: &str);
+}
+
+/// Shows no progress.
+pub struct Silent;
+
+impl Progress for Silent {
+    fn phase(&self, _: Phase) {}
+    fn load(&self, _: LoadSoFar) {}
+    fn fault(&self, _: &str) {}
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -236,7 +253,7 @@ fn enter(context: &RunContext, phase: Phase) {
 }
 
 async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
-    let mut worker = Worker::before_faults(NodeId(0), context);
+    let mut worker = Worker::before_faults(context.first_server(), context);
     for call in context.workload.setup() {
         let served = worker.call_until_ok(&call, Instant::now() + MUST_SUCCEED_WITHIN);
         served.await.map_err(|unserved| {
@@ -252,7 +269,7 @@ async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
 /// nodes are healthy at that point, so a broken client cannot be mistaken for an outage.
 async fn warm_up_clients(context: &Arc<RunContext>) {
     let mut clients = JoinSet::new();
-    for node in NodeId::all(context.system.nodes()) {
+    for node in context.topology.servers() {
         if context.system.complaints(node).is_none() {
             continue;
         }
@@ -276,7 +293,7 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let queue = Arc::new(OpQueue::new(&context.plan.ops, start, start + limit));
     let mut workers = JoinSet::new();
     let sharing = context.plan.setting.concurrency;
-    for (lane, node) in queue.workers(sharing, context.system.nodes()) {
+    for (lane, node) in queue.workers(sharing, &context.topology) {
         let mut worker = Worker::new(node, context);
         let queue = Arc::clone(&queue);
         workers.spawn(async move {
@@ -325,7 +342,7 @@ async fn recover(context: &Arc<RunContext>) -> Vec<(NodeId, Result<Duration, Uns
     let start = Instant::now();
     let deadline = start + context.plan.setting.recovery_deadline();
     let mut probes = JoinSet::new();
-    for node in NodeId::all(context.system.nodes()) {
+    for node in context.topology.servers() {
         let context = Arc::clone(context);
         probes.spawn(async move {
             let mut prober = Worker::new(node, &context);
@@ -343,7 +360,7 @@ async fn recover(context: &Arc<RunContext>) -> Vec<(NodeId, Result<Duration, Uns
 
 async fn final_reads(context: &Arc<RunContext>, issued: u64) -> Vec<(String, Unserved)> {
     let mut readers = JoinSet::new();
-    for node in NodeId::all(context.system.nodes()) {
+    for node in context.topology.servers() {
         let context = Arc::clone(context);
         readers.spawn(async move {
             let mut reader = Worker::new(node, &context);

@@ -27,7 +27,7 @@ use tokio::task::block_in_place;
 
 use crate::common::shell::Output;
 use crate::faults::Needs;
-use crate::faults::testbed::{StartMode, Testbed};
+use crate::faults::testbed::{Processes, StartMode, Testbed};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::runner::checks::CheckRules;
@@ -244,10 +244,6 @@ impl Cluster {
 }
 
 impl System for Cluster {
-    fn nodes(&self) -> usize {
-        self.members.len()
-    }
-
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         self.target.connect(self.location(node, &self.clients))
     }

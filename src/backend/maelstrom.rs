@@ -78,15 +78,6 @@ pub fn plan(setting: Setting, timing: &Timing) -> Result<Plan, String> {
     let workload = Options::of(&setting)?.exercise(&setting)?;
     let mut plan =
         Plan::outline(setting, timing).map_err(|error| measures::reworded(&error.to_string()))?;
-    // Save `pause:n0` as `pause`. The listing of saved runs expects node names to start at `n1`, so
-    // it would fail to parse `n0`.
-    for request in &mut plan.setting.nemesis {
-        if let Some((fault, nodes)) = request.to_string().rsplit_once(':')
-            && nodes.contains("n0")
-        {
-            *request = fault.parse()?;
-        }
-    }
     let (seed, rate) = (Seed(plan.setting.seed), u64::from(plan.setting.rate_per_s));
     let (mut rng, mut at_us) = (seed.stream("stagger", 0), 0);
     for n in 0..rate * plan.setting.time_limit_ms / 1000 {

@@ -4,6 +4,7 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 
+use crate::topology::Topology;
 use super::Scope;
 use super::in_place::InPlace;
 use super::selector::NodeSelector;
@@ -22,8 +23,8 @@ pub struct NodeChoice {
 
 #[derive(Debug)]
 enum Victims {
-    /// Random nodes. The function takes the cluster size and returns how many to choose.
-    Some(fn(usize) -> usize),
+    /// Random nodes. The function returns how many to choose.
+    Some(fn(&Topology) -> usize),
     /// The nodes that have a given role, such as leader, when the fault starts.
     Role(NodeSelector),
     /// Random links that form a pattern, such as a ring or a bridge.
@@ -42,25 +43,25 @@ pub const CHOICES: &[NodeChoice] = &[
         name: "minority",
         about: "the largest minority of nodes, chosen at random",
         nodes_min: 3,
-        victims: Victims::Some(|nodes| (nodes - 1) / 2),
+        victims: Victims::Some(Topology::minority),
     },
     NodeChoice {
         name: "halves",
         about: "half of the nodes, rounded down",
         nodes_min: 2,
-        victims: Victims::Some(|nodes| nodes / 2),
+        victims: Victims::Some(|topology| topology.size() / 2),
     },
     NodeChoice {
         name: "majority",
         about: "the smallest majority of nodes, chosen at random",
         nodes_min: 2,
-        victims: Victims::Some(|nodes| nodes / 2 + 1),
+        victims: Victims::Some(Topology::majority),
     },
     NodeChoice {
         name: "all",
         about: "every node",
         nodes_min: 1,
-        victims: Victims::Some(|nodes| nodes),
+        victims: Victims::Some(Topology::size),
     },
     NodeChoice {
         name: "leader",
@@ -157,9 +158,9 @@ impl NodeChoice {
                     in_place.has_quorum() && (!self.needs_partition() || in_place.is_divided());
                 there.then(|| role.clone())
             }
-            (Victims::Some(count), Scope::Links) => some(all.clone(), count(all.len()), rng),
+            (Victims::Some(count), Scope::Links) => some(all, count(&in_place.topology), rng),
             (Victims::Some(count), Scope::Nodes) => {
-                let count = count(all.len());
+                let count = count(&in_place.topology);
                 // The planner cannot know which nodes a fault like `kill:leader` has stopped. If we
                 // choose more nodes than such faults stop, at least one chosen node is running.
                 let stopped = in_place.stopped_by_role();

@@ -146,7 +146,7 @@ impl Action for ClockFault {
 
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         for &node in &selected.nodes {
-            testbed.set_clock(node, self.skew())?;
+            testbed.clocks()?.set_clock(node, self.skew())?;
         }
         let strobe = matches!(self, ClockFault::Strobe(_))
             .then(|| strobe(testbed, &selected.nodes, self.skew()));
@@ -180,8 +180,9 @@ impl SkewedClocks {
         let mut read = Vec::new();
         let mut processes = 0;
         let mut unseen = Vec::new();
+        let clocks = self.testbed.clocks();
         for &node in &self.nodes {
-            match self.testbed.read_clock(node) {
+            match clocks.clone().and_then(|clocks| clocks.read_clock(node)) {
                 // This usually means that another fault has taken the node down.
                 Ok(seen) if seen.processes == 0 => {
                     unseen.push(format!("no process on {node} was using the fake clock"));
@@ -200,7 +201,7 @@ impl SkewedClocks {
                     unseen.push(format!("the clock of {node} could not be read: {error}"))
                 }
             }
-            if let Err(error) = self.testbed.set_clock(node, Skew::NONE) {
+            if let Err(error) = clocks.clone().and_then(|clocks| clocks.set_clock(node, Skew::NONE)) {
                 tracing::warn!("{error}");
             }
         }
@@ -231,7 +232,7 @@ fn strobe(testbed: &Arc<dyn Testbed>, nodes: &[NodeId], wrong: Skew) -> FaultTas
     let set_all = move |skew| {
         for &node in &nodes {
             // Ignore errors: `inject` has already checked that this clock can be set.
-            let _ = testbed.set_clock(node, skew);
+            let _ = testbed.clocks().map(|clocks| clocks.set_clock(node, skew));
         }
     };
     FaultTask::begin(async move |mut fault| {

@@ -60,7 +60,7 @@ impl Action for CorruptFile {
         let mut rng = ChaCha8Rng::seed_from_u64(self.0);
         let mut flipped = Vec::new();
         for node in down.silenced() {
-            let data = testbed.data(node)?;
+            let data = testbed.files()?.data(node)?;
             let flips =
                 flip(&data, &mut rng).map_err(|error| format!("{}: {error}", data.display()))?;
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));

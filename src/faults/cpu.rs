@@ -57,7 +57,7 @@ impl Action for Quota {
         let quota = PERIOD.mul_f64(self.0.fraction());
         let hold = |&node: &NodeId| {
             // Fail early if the node's CPU usage cannot be read.
-            testbed.cpu_time(node)?;
+            testbed.resources()?.cpu_time(node)?;
             let testbed = Arc::clone(testbed);
             let held = FaultTask::begin(|fault| Throttled::hold(testbed, node, quota, fault));
             Ok((node, held))
@@ -108,20 +108,20 @@ impl Throttled {
         while lasts {
             held.periods += 1;
             let end = begun + PERIOD * held.periods;
-            let before = testbed.cpu_time(node)?;
+            let before = testbed.resources()?.cpu_time(node)?;
             let mut used = Duration::ZERO;
             while lasts && used < quota && Instant::now() < end {
                 // Sleep for half of the remaining quota, then check the node's usage again.
                 lasts = fault.sleep(((quota - used) / 2).max(POLL_MIN)).await;
                 // CPU time resets to zero if the node restarts.
-                used = testbed.cpu_time(node)?.saturating_sub(before);
+                used = testbed.resources()?.cpu_time(node)?.saturating_sub(before);
             }
             held.used += used;
             if lasts && used >= quota {
                 held.times += 1;
-                blocking(|| testbed.hold_back(node, true))?;
+                blocking(|| testbed.resources()?.hold_back(node, true))?;
                 lasts = fault.sleep(end - Instant::now()).await;
-                blocking(|| testbed.hold_back(node, false))?;
+                blocking(|| testbed.resources()?.hold_back(node, false))?;
             }
         }
         held.lasted = begun.elapsed();

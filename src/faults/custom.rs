@@ -63,7 +63,7 @@ impl super::Action for Commands {
 }
 
 async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: FaultEnd) -> Evidence {
-    let step = |step| testbed.run_fault_step(fault, step, node);
+    let step = async |step| testbed.custom_faults()?.run_fault_step(fault, step, node).await;
     let before = match step(FaultStep::Evidence).await {
         Ok(before) => before,
         Err(why) => {

@@ -96,7 +96,7 @@ impl Action for DiskAction {
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let mut before = Vec::new();
         for &node in &selected.nodes {
-            before.push((node, testbed.trouble_disk(node, Some(self.0))?));
+            before.push((node, testbed.files()?.trouble_disk(node, Some(self.0))?));
         }
         let what = format!("{self} {}", selected.nodes_in_words);
         Ok(active(what, heal(Arc::clone(testbed), before)))
@@ -108,7 +108,7 @@ impl Action for DiskAction {
 async fn heal(testbed: Arc<dyn Testbed>, before: Vec<(NodeId, u64)>) -> Evidence {
     let mut hit = 0;
     for (node, before) in before {
-        match testbed.trouble_disk(node, None) {
+        match testbed.files().and_then(|files| files.trouble_disk(node, None)) {
             Ok(after) => hit += after - before,
             Err(reason) => return Evidence::Indeterminate { reason },
         }

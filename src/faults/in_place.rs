@@ -1,6 +1,7 @@
 //! Tracks the faults that are active at a point in a plan, so that the planner schedules only
 //! faults that can be injected.
 
+use crate::topology::Topology;
 use super::selector::NodeSelector;
 use super::{Fault, Outage};
 use crate::faults::link::{Link, largest_side};
@@ -8,30 +9,30 @@ use crate::topology::node::NodeId;
 
 /// Describes the cluster that the faults are planned for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Members {
-    pub nodes: usize,
+pub struct Members<'a> {
+    pub nodes: &'a Topology,
     /// True if the target does not report its leader. Faults then cannot select nodes by role.
     pub leaderless: bool,
 }
 
 /// The active faults and their end times.
 pub struct InPlace {
-    nodes: usize,
+    pub topology: Topology,
     faults: Vec<(u64, Fault)>,
 }
 
 impl InPlace {
-    /// Starts with no active faults. `nodes` is the cluster size.
-    pub fn nothing(nodes: usize) -> InPlace {
+    /// Starts with no active faults.
+    pub fn nothing(topology: &Topology) -> InPlace {
         InPlace {
-            nodes,
+            topology: topology.clone(),
             faults: Vec::new(),
         }
     }
 
     /// All nodes, including stopped nodes.
     pub fn all(&self) -> Vec<NodeId> {
-        NodeId::all(self.nodes).collect()
+        self.topology.nodes().collect()
     }
 
     pub fn put(&mut self, fault: Fault, end_ms: u64) {
@@ -64,22 +65,23 @@ impl InPlace {
     /// The number of nodes stopped by faults that select a role, such as "leader".
     pub fn stopped_by_role(&self) -> usize {
         let stopped = self.selected(Outage::Nodes);
-        stopped.map(|selector| selector.by_role(self.nodes)).sum()
+        stopped.map(|selector| selector.by_role(&self.topology)).sum()
     }
 
     /// Whether some running node can still reach a majority, and so could become leader.
     pub fn has_quorum(&self) -> bool {
         let running = self.running();
         let hear = self.connectivity();
-        let heard = |leader: &NodeId| running.iter().filter(|node| hear(*leader, **node)).count();
+        let voters = || self.topology.voters().filter(|node| running.contains(node));
+        let heard = |leader: &NodeId| voters().filter(|node| hear(*leader, *node)).count();
         let most = running.iter().map(heard).max().unwrap_or(0);
         let missing = self.stopped_by_role() + self.isolated_leaders();
-        most > self.nodes / 2 + missing
+        most >= self.topology.majority() + missing
     }
 
     /// Whether partitions split the nodes into disconnected groups.
     pub fn is_divided(&self) -> bool {
-        self.isolated_leaders() > 0 || largest_side(self.nodes, self.connectivity()).is_some()
+        self.isolated_leaders() > 0 || largest_side(&self.topology, self.connectivity()).is_some()
     }
 
     /// Returns a predicate for whether two nodes can reach each other. Ignores partitions that
@@ -87,7 +89,7 @@ impl InPlace {
     fn connectivity(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
         let links = self
             .selected(Outage::Links)
-            .map(|selector| selector.links(self.nodes));
+            .map(|selector| selector.links(&self.topology));
         let cut: Vec<Link> = links.flatten().collect();
         let whole = move |from, to| !cut.contains(&Link { from, to });
         move |a, b| whole(a, b) && whole(b, a)
@@ -106,7 +108,7 @@ mod tests {
     use super::*;
 
     fn with(faults: &[(&str, NodeSelector)]) -> InPlace {
-        let mut in_place = InPlace::nothing(5);
+        let mut in_place = InPlace::nothing(&Topology::of(5));
         for (action, on) in faults {
             let fault = serde_json::json!({"fault": action, "on": on});
             in_place.put(serde_json::from_value(fault).unwrap(), 1000);

@@ -14,6 +14,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// A directed link, which carries packets from one node to another.
@@ -57,10 +58,10 @@ pub fn between(a: &[NodeId], b: &[NodeId]) -> Vec<Link> {
 /// The largest connected group of nodes; `None` if all nodes are connected. The `connected`
 /// predicate must be symmetric.
 pub fn largest_side(
-    nodes: usize,
+    topology: &Topology,
     connected: impl Fn(NodeId, NodeId) -> bool,
 ) -> Option<Vec<NodeId>> {
-    let mut unseen: Vec<NodeId> = NodeId::all(nodes).collect();
+    let mut unseen: Vec<NodeId> = topology.nodes().collect();
     let mut largest = Vec::new();
     while let Some(first) = unseen.pop() {
         let mut side = vec![first];
@@ -77,7 +78,7 @@ pub fn largest_side(
         }
     }
     largest.sort();
-    (largest.len() < nodes).then_some(largest)
+    (largest.len() < topology.size()).then_some(largest)
 }
 
 #[cfg(test)]
@@ -86,7 +87,7 @@ mod tests {
 
     fn side(nodes: usize, cut: &[(usize, usize)]) -> Option<Vec<usize>> {
         let cut = |a: NodeId, b: NodeId| cut.contains(&(a.0, b.0)) || cut.contains(&(b.0, a.0));
-        let side = largest_side(nodes, |a, b| !cut(a, b))?;
+        let side = largest_side(&Topology::of(nodes), |a, b| !cut(a, b))?;
         Some(side.into_iter().map(|node| node.0).collect())
     }
 

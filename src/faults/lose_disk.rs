@@ -28,7 +28,7 @@ fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         if testbed.kill(node)?.is_none() {
             continue;
         }
-        lost += testbed.empty_disk(node)?;
+        lost += testbed.disks()?.empty_disk(node)?;
         testbed.start(node)?;
         nodes.push(node);
     }

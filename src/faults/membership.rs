@@ -58,8 +58,9 @@ fn inject<F: Future<Output = Changes> + Send + 'static>(
     change: fn(Arc<dyn Testbed>, Vec<NodeId>, FaultEnd) -> F,
 ) -> Injection {
     let (testbed, nodes) = (Arc::clone(testbed), selected.nodes.clone());
+    let lock = testbed.membership()?.membership_lock();
     let task = FaultTask::begin(|end| async move {
-        let _turn = match testbed.membership_lock() {
+        let _turn = match lock {
             Some(lock) => Some(lock.lock_owned().await),
             None => None,
         };
@@ -86,12 +87,12 @@ async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, _: FaultEnd) -> 
 }
 
 async fn shrink(testbed: Arc<dyn Testbed>, mut nodes: Vec<NodeId>, end: FaultEnd) -> Changes {
+    let restarts = testbed.restarts()?;
     nodes.retain(|node| {
-        testbed
-            .commands(*node)
+        restarts.commands(*node)
             .is_ok_and(|running| !running.is_empty())
     });
-    if nodes.len() == testbed.nodes() {
+    if nodes.len() == testbed.topology().size() {
         return Err("a cluster cannot remove all its members".to_owned());
     }
     let left = leave(&*testbed, &nodes).await;
@@ -121,7 +122,8 @@ pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
 pub async fn leave(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
     let mut changes = Vec::new();
     for &node in nodes {
-        let removed = retry(testbed, || testbed.remove_member(node)).await;
+        let membership = testbed.membership()?;
+        let removed = retry(testbed, || membership.remove_member(node)).await;
         blocking(|| testbed.kill(node))?;
         changes.push(removed?);
     }
@@ -143,12 +145,13 @@ pub async fn join(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
 }
 
 async fn join_one(testbed: &dyn Testbed, node: NodeId) -> Result<String, String> {
-    let lost = testbed.empty_disk(node)?;
-    let agreed = retry(testbed, || testbed.replace_member(node)).await;
+    let lost = testbed.disks()?.empty_disk(node)?;
+    let membership = testbed.membership()?;
+    let agreed = retry(testbed, || membership.replace_member(node)).await;
     // Start in joining mode even after a failure. A normal start would bootstrap a new cluster.
-    testbed.start_as(node, StartMode::Joining)?;
+    testbed.restarts()?.start_as(node, StartMode::Joining)?;
     let agreed = agreed?;
-    testbed.until_serves(node).await?;
+    testbed.restarts()?.until_serves(node).await?;
     Ok(format!("with {lost} lost, then {agreed}"))
 }
 

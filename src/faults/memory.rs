@@ -25,7 +25,7 @@ const MIB: f64 = 1024.0 * 1024.0;
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     let mut limits = Vec::new();
     for &node in &selected.nodes {
-        limits.push((node, testbed.refuse_memory(node, true)?));
+        limits.push((node, testbed.resources()?.refuse_memory(node, true)?));
     }
     if limits.iter().all(|(_, bytes)| *bytes == 0) {
         return Err(format!("{} already down", selected.nodes_in_words));
@@ -38,7 +38,7 @@ fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
 async fn heal(testbed: Arc<dyn Testbed>, limits: Vec<(NodeId, u64)>) -> Evidence {
     let mut observed = Vec::new();
     for (node, limit) in limits {
-        let result = match testbed.refuse_memory(node, false) {
+        let result = match testbed.resources().and_then(|of| of.refuse_memory(node, false)) {
             Ok(0) => "exited".to_owned(),
             Ok(used) => format!("used {:.1} MiB at the end", used as f64 / MIB),
             Err(reason) => return Evidence::Indeterminate { reason },

@@ -89,7 +89,7 @@ impl Action for Cut {
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let forgot = Cell::new(false);
         let cut = |node| {
-            let cut = testbed.cut_power(node, self.tear)?;
+            let cut = testbed.disks()?.cut_power(node, self.tear)?;
             Ok(cut.map(|cut| {
                 forgot.set(forgot.get() || cut.forgot);
                 cut.observed

@@ -90,7 +90,7 @@ impl Request {
     /// request needs the leader and the target does not report its leader.
     pub fn faults(
         &self,
-        members: Members,
+        members: Members<'_>,
         mut rng: ChaCha8Rng,
     ) -> Result<impl FnMut(&InPlace) -> Option<Fault> + use<>, String> {
         let variants = self.variants(members)?;
@@ -145,7 +145,7 @@ impl Request {
         self.mode.unwrap_or(&self.family.modes[0])
     }
 
-    fn variants(&self, members: Members) -> Result<Vec<Variant>, String> {
+    fn variants(&self, members: Members<'_>) -> Result<Vec<Variant>, String> {
         let modes: Vec<&'static Mode> = match self.mode {
             Some(mode) => vec![mode],
             None => self.family.modes.iter().collect(),
@@ -156,11 +156,11 @@ impl Request {
     }
 
     /// The node choices that are possible in this cluster.
-    fn victims(&self, members: Members) -> Result<Vec<Asked>, String> {
-        let Members { nodes, leaderless } = members;
+    fn victims(&self, members: Members<'_>) -> Result<Vec<Asked>, String> {
+        let (topology, nodes) = (members.nodes, members.nodes.size());
         let mut choices: Vec<&'static NodeChoice> = match &self.on {
             None if self.is_of(&GROW) && nodes > 1 => {
-                let last = NodeSelector::Nodes(vec![NodeId(nodes - 1)]);
+                let last = NodeSelector::Nodes(Vec::from_iter(topology.nodes().next_back()));
                 return Ok(vec![Asked::Named(last)]);
             }
             None | Some(Asked::Choice(_)) if self.is_of(&GROW) => {
@@ -172,13 +172,11 @@ impl Request {
             }
             Some(Asked::Choice(choice)) => vec![choice],
             Some(Asked::Named(selector)) => {
-                let there = selector.named().into_iter().find(|node| node.0 >= nodes);
-                return match there {
-                    None => Ok(vec![Asked::Named(selector.clone())]),
-                    Some(node) => Err(format!(
-                        "{self} names {node}, but the last node of this cluster is n{nodes}"
-                    )),
-                };
+                for node in selector.named() {
+                    let there = topology.check(node);
+                    there.map_err(|problem| format!("{self} names {node}, but {problem}"))?;
+                }
+                return Ok(vec![Asked::Named(selector.clone())]);
             }
             None => {
                 let usual = self.family.usual.iter();
@@ -187,7 +185,7 @@ impl Request {
         };
         // Only an explicit request for a role can leave the list empty, because the defaults always
         // include a choice that needs no leader.
-        choices.retain(|choice| !(leaderless && choice.needs_leader()));
+        choices.retain(|choice| !(members.leaderless && choice.needs_leader()));
         if choices.is_empty() {
             return Err(format!("{self} needs a target that reports its leader"));
         }

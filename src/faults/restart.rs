@@ -19,6 +19,6 @@ pub const FAMILY: Family = Family {
 
 /// Fails if all selected nodes are already down.
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
-    let stop = |node| testbed.stop(node);
+    let stop = |node| testbed.restarts()?.stop(node);
     Ok(Box::new(Down::bring(FAMILY.name, testbed, selected, stop)?))
 }

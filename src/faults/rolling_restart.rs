@@ -53,13 +53,13 @@ async fn roll(
 ) -> Result<String, String> {
     let mut observed = Vec::new();
     for node in nodes {
-        let before = testbed.commands(node)?;
-        let Some(ended) = blocking(|| testbed.stop(node))? else {
+        let before = testbed.restarts()?.commands(node)?;
+        let Some(ended) = blocking(|| testbed.restarts()?.stop(node))? else {
             continue;
         };
-        testbed.start_as(node, mode)?;
-        testbed.until_serves(node).await?;
-        let now = testbed.commands(node)?;
+        testbed.restarts()?.start_as(node, mode)?;
+        testbed.restarts()?.until_serves(node).await?;
+        let now = testbed.restarts()?.commands(node)?;
         observed.push(match (changed(&before, &now), mode) {
             ([], StartMode::Usual) => ended,
             ([], _) => return Err(format!("the command line of {node} did not change")),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::topology::Topology;
 use super::testbed::Testbed;
 use crate::faults::link::{Link, between, largest_side, one_way};
 use crate::topology::node::{NodeId, names};
@@ -107,20 +108,20 @@ impl NodeSelector {
         )
     }
 
-    /// How many nodes the role selects, given the cluster size. Zero for selectors without a role.
-    pub fn by_role(&self, nodes: usize) -> usize {
+    /// How many nodes the role selects. Zero for selectors without a role.
+    pub fn by_role(&self, topology: &Topology) -> usize {
         match self {
             NodeSelector::Leader => 1,
-            NodeSelector::Followers => nodes - 1,
-            NodeSelector::MajoritySide => nodes / 2 + 1,
+            NodeSelector::Followers => topology.size() - 1,
+            NodeSelector::MajoritySide => topology.majority(),
             _ => 0,
         }
     }
 
-    /// The targeted links, given the cluster size. Empty if the selector is a role.
-    pub fn links(&self, nodes: usize) -> Vec<Link> {
+    /// The targeted links. Empty if the selector is a role.
+    pub fn links(&self, topology: &Topology) -> Vec<Link> {
         match self {
-            NodeSelector::Nodes(selected) => border(selected, nodes),
+            NodeSelector::Nodes(selected) => border(selected, topology),
             NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
                 Vec::new()
             }
@@ -133,17 +134,17 @@ impl NodeSelector {
 
     /// Resolves the selection against the running cluster. Fails if no node has the role.
     pub async fn resolve(&self, testbed: &dyn Testbed) -> Result<SelectedNodes, String> {
-        let all = testbed.nodes();
+        let all = &testbed.topology();
         let who = match self {
             NodeSelector::Leader => vec![leader(testbed).await?],
             NodeSelector::Followers => {
                 let leader = leader(testbed).await?;
-                NodeId::all(all).filter(|node| *node != leader).collect()
+                all.nodes().filter(|node| *node != leader).collect()
             }
             NodeSelector::MajoritySide => majority_side(testbed).await?,
             named => {
                 let nodes = named.named();
-                let is_all = matches!(named, NodeSelector::Nodes(_)) && nodes.len() == all;
+                let is_all = matches!(named, NodeSelector::Nodes(_)) && nodes.len() == all.size();
                 return Ok(SelectedNodes {
                     nodes_in_words: names(&nodes),
                     links_in_words: if is_all {
@@ -181,16 +182,13 @@ async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
 
 /// The nodes that cannot reach a majority because of a partition.
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
-    let nodes = testbed.nodes();
-    let majority = largest_side(nodes, |a, b| connected(testbed, a, b)).map(|side| {
-        if side.len() > nodes / 2 { side } else { Vec::new() }
-    });
-    let Some(majority) = majority else {
+    let topology = testbed.topology();
+    let Some(side) = largest_side(&topology, |a, b| connected(testbed, a, b)) else {
         return Vec::new();
     };
-    NodeId::all(nodes)
-        .filter(|node| !majority.contains(node))
-        .collect()
+    let is_majority = topology.votes_of(&side) >= topology.majority();
+    let is_cut_off = |node: &NodeId| !is_majority || !side.contains(node);
+    topology.nodes().filter(is_cut_off).collect()
 }
 
 fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
@@ -204,7 +202,7 @@ const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 /// while. The smaller side cannot make progress, so stopping the larger side immediately would be
 /// equivalent to stopping the whole cluster.
 async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
-    let side = largest_side(testbed.nodes(), |a, b| connected(testbed, a, b))
+    let side = largest_side(&testbed.topology(), |a, b| connected(testbed, a, b))
         .ok_or_else(|| "no partition divides the nodes".to_owned())?;
     if !side.contains(&leader(testbed).await?) {
         return Err("the larger side of the partition has no leader yet".to_owned());
@@ -245,9 +243,9 @@ impl fmt::Display for NodeSelector {
 }
 
 /// The links between `selected` and the other nodes, or all links if there are no other nodes.
-fn border(selected: &[NodeId], nodes: usize) -> Vec<Link> {
+fn border(selected: &[NodeId], topology: &Topology) -> Vec<Link> {
     let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
-        NodeId::all(nodes).partition(|node| selected.contains(node));
+        topology.nodes().partition(|node| selected.contains(node));
     if outside.is_empty() {
         return one_way(&inside, &inside).collect();
     }
@@ -256,7 +254,7 @@ fn border(selected: &[NodeId], nodes: usize) -> Vec<Link> {
 
 /// How many neighbours a node must reach in each direction of the ring to form a majority.
 fn ring_reach(nodes: usize) -> usize {
-    (nodes / 2).div_ceil(2)
+    (Topology::of(nodes).majority() - 1).div_ceil(2)
 }
 
 fn beyond_neighbours(ring: &[NodeId]) -> Vec<Link> {
@@ -291,11 +289,11 @@ mod tests {
 
     #[test]
     fn selecting_nodes_targets_their_links_to_the_rest() {
-        let links = NodeSelector::Nodes(nodes(&[0, 2])).links(5);
+        let links = NodeSelector::Nodes(nodes(&[0, 2])).links(&Topology::of(5));
         assert_eq!(links.len(), 12);
         assert_eq!(reaches(&links, 5, 0), [2]);
         assert_eq!(reaches(&links, 5, 4), [1, 3]);
-        assert_eq!(NodeSelector::Nodes(nodes(&[0, 1, 2])).links(3).len(), 6);
+        assert_eq!(NodeSelector::Nodes(nodes(&[0, 1, 2])).links(&Topology::of(3)).len(), 6);
     }
 
     #[test]
@@ -304,7 +302,7 @@ mod tests {
             bridge: NodeId(2),
             sides: [nodes(&[0, 1]), nodes(&[3, 4])],
         }
-        .links(5);
+        .links(&Topology::of(5));
         assert_eq!(reaches(&links, 5, 2), [0, 1, 3, 4]);
         assert_eq!(reaches(&links, 5, 0), [1, 2]);
     }
@@ -315,7 +313,7 @@ mod tests {
             from: nodes(&[0]),
             to: nodes(&[1, 2]),
         }
-        .links(3);
+        .links(&Topology::of(3));
         assert_eq!(reaches(&links, 3, 0), Vec::<usize>::new());
         assert_eq!(reaches(&links, 3, 1), [0, 2]);
     }
@@ -323,7 +321,7 @@ mod tests {
     #[test]
     fn ring_members_reach_different_majorities() {
         for n in 4..=9 {
-            let links = NodeSelector::MajorityRing(NodeId::all(n).collect()).links(n);
+            let links = NodeSelector::MajorityRing(NodeId::all(n).collect()).links(&Topology::of(n));
             let heard: BTreeSet<Vec<usize>> = (0..n)
                 .map(|i| {
                     let mut heard = reaches(&links, n, i);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 
+use crate::topology::Topology;
 use crate::common::names::counted;
 pub use crate::compat::testbed::*;
 use crate::faults::disk_fault::DiskFault;
@@ -20,23 +21,20 @@ use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
 use crate::topology::node::NodeId;
 
-/// A real or simulated cluster that faults can be injected into. By default, optional actions fail
-/// with [`Self::unsupported`].
-pub trait Testbed: Send + Sync {
-    fn nodes(&self) -> usize;
+/// A real or simulated cluster that faults can be injected into. Every cluster has [`Processes`]
+/// and [`Links`]. The other capabilities are optional.
+pub trait Testbed: Processes + Links + Send + Sync {
+    fn topology(&self) -> Topology;
 
-    /// The error for a kind of fault that this cluster does not support.
-    fn unsupported(&self, faults: &str) -> String {
-        format!("this cluster does not support {faults}")
-    }
+    /// Whether each client talks only to its own node. If so, stopping a node blocks its clients.
+    fn clients_keep_to_their_node(&self) -> bool;
 
-    fn leader(&self) -> BoxFuture<'_, Option<NodeId>>;
+    /// How long the cluster or a restarted node may take to become ready.
+    fn recovery_deadline(&self) -> Duration;
 
-    /// How often to poll [`Self::leads`]; `None` if the target does not report leaders.
-    fn tells_leaders_every(&self) -> Option<Duration>;
-
-    /// Whether the node considers itself the leader. `false` if it does not respond.
-    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool>;
+    /// Heals every fault, including unplanned crashes. Afterwards, all links work and all nodes are
+    /// running. Safe to call at any time.
+    fn heal_all(&self) -> Result<(), String>;
 
     /// Runs the target's hooks, which model how operators react when a fault starts or ends.
     fn hooks<'a>(
@@ -48,79 +46,58 @@ pub trait Testbed: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Whether each client talks only to its own node. If so, stopping a node blocks its clients.
-    fn clients_keep_to_their_node(&self) -> bool;
-
-    /// Sends SIGKILL to the node's processes. Returns the evidence, or `None` if the node was down.
-    fn kill(&self, node: NodeId) -> Result<Option<String>, String>;
-
-    /// Sends SIGTERM to the node's processes, then SIGKILL if they do not exit in time. Returns the
-    /// evidence, or `None` if the node was down.
-    fn stop(&self, node: NodeId) -> Result<Option<String>, String>;
-
-    /// How long the cluster or a restarted node may take to become ready.
-    fn recovery_deadline(&self) -> Duration;
-
-    /// Waits until a started node is ready. Fails after the recovery deadline.
-    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
-
-    /// The node's data directory. Fails if the node has no real files.
-    fn data(&self, _node: NodeId) -> Result<PathBuf, String> {
-        Err(self.unsupported("disk faults"))
-    }
-
-    /// Wipes the disk of a node that is down. Returns how much was deleted.
-    fn empty_disk(&self, _node: NodeId) -> Result<Contents, String> {
-        Err(self.unsupported("disk faults"))
-    }
-
-    /// Kills the node and discards its unsynced writes. If a `tear` seed is given, a random subset
-    /// of the writes survives. Returns `None` if the node was down. Requires a virtual disk.
-    fn cut_power(&self, _node: NodeId, _tear: Option<u64>) -> Result<Option<PowerCut>, String> {
-        Err(self.unsupported("power cuts"))
-    }
-
-    /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
-    /// Requires a virtual disk.
-    fn trouble_disk(&self, _node: NodeId, _trouble: Option<DiskFault>) -> Result<u64, String> {
-        Err(self.unsupported("disk faults"))
-    }
-
-    /// Starts the node's stopped processes. The node keeps its existing disk.
-    fn start(&self, node: NodeId) -> Result<(), String>;
-
-    /// Like [`Self::start`], but first sets the start mode. Later restarts use the same mode.
-    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String>;
-
-    /// Asks the other nodes to remove a stopped node and re-add it as an empty member. Returns
-    /// their response. Fails if they refuse or the target does not support replacement.
-    fn replace_member(&self, _node: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(async { Err(self.unsupported("replacing members")) })
-    }
-
-    /// Asks the other nodes to remove a node from the cluster, and returns their response. The node
-    /// may then exit. It is not started again until [`Self::start_as`] is called.
-    fn remove_member(&self, _node: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(async { Err("this cluster cannot remove members".to_owned()) })
-    }
-
-    /// A lock that keeps membership faults from overlapping when one takes longer than planned.
-    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
+    fn leaders(&self) -> Option<&dyn Leaders> {
         None
     }
 
-    /// Runs a command of a custom fault and returns its output. Fails unless the command succeeds.
-    fn run_fault_step<'a>(
-        &'a self,
-        _fault: &'a str,
-        _step: FaultStep,
-        _node: NodeId,
-    ) -> BoxFuture<'a, Result<String, String>> {
-        Box::pin(async { Err("needs real processes".to_owned()) })
+    fn restarts(&self) -> Result<&dyn Restarts, String> {
+        unsupported("restarts")
     }
 
-    /// The concatenated command lines of the node's running processes.
-    fn commands(&self, node: NodeId) -> Result<Vec<String>, String>;
+    fn disks(&self) -> Result<&dyn Disks, String> {
+        unsupported("disk faults")
+    }
+
+    fn files(&self) -> Result<&dyn Files, String> {
+        unsupported("faults in files")
+    }
+
+    fn clocks(&self) -> Result<&dyn Clocks, String> {
+        unsupported("clock faults")
+    }
+
+    fn resources(&self) -> Result<&dyn Resources, String> {
+        unsupported("CPU or memory faults")
+    }
+
+    fn membership(&self) -> Result<&dyn Membership, String> {
+        unsupported("membership changes")
+    }
+
+    fn custom_faults(&self) -> Result<&dyn CustomFaults, String> {
+        unsupported("custom faults")
+    }
+}
+
+/// A fallback only: a backend refuses a plan with such faults before the run starts.
+fn unsupported<T>(faults: &str) -> Result<T, String> {
+    Err(format!("this cluster does not support {faults}"))
+}
+
+impl dyn Testbed + '_ {
+    /// The current leader, if the target reports one.
+    pub async fn leader(&self) -> Option<NodeId> {
+        self.leaders()?.leader().await
+    }
+}
+
+/// Kills, starts and pauses nodes.
+pub trait Processes: Sync {
+    /// Sends SIGKILL to the node's processes. Returns the evidence, or `None` if the node was down.
+    fn kill(&self, node: NodeId) -> Result<Option<String>, String>;
+
+    /// Starts the node's stopped processes. The node keeps its existing disk.
+    fn start(&self, node: NodeId) -> Result<(), String>;
 
     /// Sends SIGSTOP to the node's processes. Returns `None` if the node is down or already paused.
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String>;
@@ -130,23 +107,10 @@ pub trait Testbed: Send + Sync {
 
     /// Sends SIGCONT if `pause` is still in effect. Returns true if the node was resumed.
     fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String>;
+}
 
-    /// Total CPU time of the node's running processes; zero if the node is down.
-    fn cpu_time(&self, _node: NodeId) -> Result<Duration, String> {
-        Err(self.unsupported("CPU faults"))
-    }
-
-    /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
-    /// if the node is paused or down.
-    fn hold_back(&self, _node: NodeId, _back: bool) -> Result<(), String> {
-        Err(self.unsupported("CPU faults"))
-    }
-
-    /// Limits memory to the node's current usage, or removes the limit. Returns the usage in bytes.
-    fn refuse_memory(&self, _node: NodeId, _refuse: bool) -> Result<u64, String> {
-        Err(self.unsupported("memory faults"))
-    }
-
+/// The network between the nodes.
+pub trait Links: Sync {
     /// Adds conditions to the links. Fails if the network does not support a condition.
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String>;
 
@@ -157,27 +121,109 @@ pub trait Testbed: Send + Sync {
     /// The link's packet counters since the start of the run.
     fn counters(&self, link: Link) -> LinkCounters;
 
-    /// Sets the node's wall clock to the host's time plus `skew`. Requires a fake clock.
-    fn set_clock(&self, _node: NodeId, _skew: Skew) -> Result<(), String> {
-        Err(self.unsupported("clock faults"))
-    }
-
-    /// Each node's offset from the host's clock, in nanoseconds. Empty if clocks are not faked.
-    fn clocks_ahead(&self) -> Vec<i64> {
-        Vec::new()
-    }
-
-    /// Reads the wall clock from a process on the node.
-    fn read_clock(&self, _node: NodeId) -> Result<ClockSeen, String> {
-        Err(self.unsupported("clock faults"))
-    }
-
-    /// Heals every fault, including unplanned crashes. Afterwards, all links work and all nodes are
-    /// running. Safe to call at any time.
-    fn heal_all(&self) -> Result<(), String>;
-
     /// Sends a probe packet over each link. Read the link counters to see whether it arrived.
     fn probe(&self, links: &[Link]) -> io::Result<()>;
+}
+
+/// Asks the nodes who leads.
+pub trait Leaders: Sync {
+    fn leader(&self) -> BoxFuture<'_, Option<NodeId>>;
+
+    /// How often to poll [`Self::leads`]; `None` if the target does not report leaders.
+    fn polled_every(&self) -> Option<Duration>;
+
+    /// Whether the node considers itself the leader. `false` if it does not respond.
+    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool>;
+}
+
+/// Stops nodes gracefully, and starts them in other ways.
+pub trait Restarts: Sync {
+    /// Sends SIGTERM to the node's processes, then SIGKILL if they do not exit in time. Returns the
+    /// evidence, or `None` if the node was down.
+    fn stop(&self, node: NodeId) -> Result<Option<String>, String>;
+
+    /// Like [`Processes::start`], but first sets the start mode. Later restarts use the same mode.
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String>;
+
+    /// Waits until a started node is ready. Fails after the recovery deadline.
+    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
+
+    /// The concatenated command lines of the node's running processes.
+    fn commands(&self, node: NodeId) -> Result<Vec<String>, String>;
+}
+
+/// Disks that can be lost.
+pub trait Disks: Sync {
+    /// Wipes the disk of a node that is down. Returns how much was deleted.
+    fn empty_disk(&self, node: NodeId) -> Result<Contents, String>;
+
+    /// Kills the node and discards its unsynced writes. If a `tear` seed is given, a random subset
+    /// of the writes survives. Returns `None` if the node was down. Requires a virtual disk.
+    fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String>;
+}
+
+/// Disks with real files.
+pub trait Files: Sync {
+    /// The node's data directory.
+    fn data(&self, node: NodeId) -> Result<PathBuf, String>;
+
+    /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
+    /// Requires a virtual disk.
+    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;
+}
+
+/// The nodes' wall clocks.
+pub trait Clocks: Sync {
+    /// Sets the node's wall clock to the host's time plus `skew`. Requires a fake clock.
+    fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String>;
+
+    /// Each node's offset from the host's clock, in nanoseconds. Empty if clocks are not faked.
+    fn ahead(&self) -> Vec<i64>;
+
+    /// Reads the wall clock from a process on the node.
+    fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String>;
+}
+
+/// The CPU time and memory of real processes.
+pub trait Resources: Sync {
+    /// Total CPU time of the node's running processes; zero if the node is down.
+    fn cpu_time(&self, node: NodeId) -> Result<Duration, String>;
+
+    /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
+    /// if the node is paused or down.
+    fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String>;
+
+    /// Limits memory to the node's current usage, or removes the limit. Returns the usage in bytes.
+    fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String>;
+}
+
+/// Changes the set of members.
+pub trait Membership: Sync {
+    /// Asks the other nodes to remove a stopped node and re-add it as an empty member. Returns
+    /// their response. Fails if they refuse or the target does not support replacement.
+    fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>>;
+
+    /// Asks the other nodes to remove a node from the cluster, and returns their response. The node
+    /// may then exit. It is not started again until [`Restarts::start_as`] is called.
+    fn remove_member(&self, _node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        Box::pin(async { unsupported("removing members") })
+    }
+
+    /// A lock that keeps membership faults from overlapping when one takes longer than planned.
+    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        None
+    }
+}
+
+/// Runs the commands of the target's own faults.
+pub trait CustomFaults: Sync {
+    /// Runs a command of a custom fault and returns its output. Fails unless the command succeeds.
+    fn run_fault_step<'a>(
+        &'a self,
+        fault: &'a str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>>;
 }
 
 /// How a node is started.

@@ -6,6 +6,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
+use crate::topology::Topology;
 use crate::common::seed::Seed;
 pub use crate::compat::schedule::*;
 use crate::faults::Fault;
@@ -53,7 +54,7 @@ const POSTPONED_MS: u64 = 100;
 /// cluster or the time available.
 pub fn draw(
     requests: &[Request],
-    members: Members,
+    members: Members<'_>,
     load: Duration,
     rhythm: FaultTiming,
     seed: Seed,
@@ -149,7 +150,7 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
 /// the faults that are active when it starts.
 fn lay_out<Source: FnMut(&InPlace) -> Option<Fault>>(
     timelines: &mut [Timeline<'_, Source>],
-    nodes: usize,
+    nodes: &Topology,
     load_ms: u64,
 ) -> Vec<PlannedFault> {
     let mut in_place = InPlace::nothing(nodes);
@@ -188,10 +189,12 @@ mod tests {
         mixed: false,
     };
 
-    const MEMBERS: Members = Members {
-        nodes: 5,
-        leaderless: false,
-    };
+    fn members() -> Members<'static> {
+        Members {
+            nodes: Box::leak(Box::new(crate::topology::Topology::of(5))),
+            leaderless: false,
+        }
+    }
 
     fn drawn(
         requests: &[&str],
@@ -200,7 +203,7 @@ mod tests {
     ) -> Result<Vec<PlannedFault>, String> {
         let requests: Vec<Request> = requests.iter().map(|text| text.parse().unwrap()).collect();
         let load = Duration::from_secs(load_s);
-        draw(&requests, MEMBERS, load, rhythm, Seed(3))
+        draw(&requests, members(), load, rhythm, Seed(3))
     }
 
     fn overlapping(faults: &[PlannedFault]) -> bool {
@@ -247,7 +250,7 @@ mod tests {
         let mut together = 0;
         for seed in 0..200 {
             let load = Duration::from_secs(30);
-            let faults = draw(&requests, MEMBERS, load, rhythm, Seed(seed)).unwrap();
+            let faults = draw(&requests, members(), load, rhythm, Seed(seed)).unwrap();
             for (n, fault) in faults.iter().enumerate() {
                 let in_place = faults[..n].iter().filter(|f| f.end_ms > fault.start_ms);
                 let stopped: Vec<NodeId> = in_place.flat_map(victims).collect();
@@ -272,7 +275,7 @@ mod tests {
     fn leaderless_targets_get_no_leader_faults() {
         let members = Members {
             leaderless: true,
-            ..MEMBERS
+            ..members()
         };
         let drawn = |request: &str| {
             let requests = [request.parse().unwrap()];

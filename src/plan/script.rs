@@ -47,7 +47,7 @@ impl Script {
     /// fit the cluster, conflicts with an active fault, or starts after the load ends.
     pub fn faults(
         &self,
-        members: Members,
+        members: Members<'_>,
         load: Duration,
         seed: Seed,
     ) -> Result<Vec<PlannedFault>, String> {
@@ -180,14 +180,16 @@ impl Entry {
 mod tests {
     use super::*;
 
-    const MEMBERS: Members = Members {
-        nodes: 5,
-        leaderless: false,
-    };
+    fn members() -> Members<'static> {
+        Members {
+            nodes: Box::leak(Box::new(crate::topology::Topology::of(5))),
+            leaderless: false,
+        }
+    }
 
     fn faults(text: &str) -> Result<Vec<PlannedFault>, String> {
         let script: Script = text.parse()?;
-        script.faults(MEMBERS, Duration::from_secs(30), Seed(1))
+        script.faults(members(), Duration::from_secs(30), Seed(1))
     }
 
     #[test]

@@ -7,6 +7,7 @@ use faultbench_checkers::history::events::Phase;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use parking_lot::Mutex;
 
+pub use crate::runner::Silent;
 use crate::runner::{LoadSoFar, Progress};
 
 /// The interval between plain progress lines.
@@ -41,14 +42,6 @@ fn bar(length: Option<u64>, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template).expect("the template is valid");
     let bar = ProgressBar::with_draw_target(length, ProgressDrawTarget::stderr());
     bar.with_style(style.progress_chars("=> "))
-}
-
-pub struct Silent;
-
-impl Progress for Silent {
-    fn phase(&self, _: Phase) {}
-    fn load(&self, _: LoadSoFar) {}
-    fn fault(&self, _: &str) {}
 }
 
 struct Bar(ProgressBar);

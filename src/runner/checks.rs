@@ -104,11 +104,11 @@ async fn outputs(
         let output = context.system.run_check(&check.name, node).await;
         output.map(|output| (node, output))
     };
-    let all = NodeId::all(context.system.nodes());
+    let all = context.topology.nodes();
     match (check.on, &context.testbed) {
         (CheckNodes::Every, _) => try_join_all(all.map(on)).await,
         (CheckNodes::Leader, Some(testbed)) => try_join_all(testbed.leader().await.map(on)).await,
-        (CheckNodes::First | CheckNodes::Leader, _) => Ok(vec![on(NodeId(0)).await?]),
+        (CheckNodes::First | CheckNodes::Leader, _) => Ok(vec![on(context.first_server()).await?]),
         (CheckNodes::Once, _) => {
             let mut last = Vec::new();
             for node in all {

@@ -58,8 +58,6 @@ pub enum Silence {
 
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
-    fn nodes(&self) -> usize;
-
     /// Creates a client for `node`. The client normally talks only to that node. If the target's
     /// sessions move between nodes, the client starts at `node` and may move after the first call.
     fn connect(&self, node: NodeId) -> Box<dyn Client>;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::time::Instant;
 
+use crate::topology::Topology;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
 use crate::topology::node::NodeId;
@@ -51,10 +52,10 @@ impl OpQueue {
 
     /// Returns each worker's lane and node. The shared lane gets `sharing` workers, which are
     /// spread over the nodes.
-    pub fn workers(&self, sharing: usize, nodes: usize) -> Vec<(usize, NodeId)> {
+    pub fn workers(&self, sharing: usize, topology: &Topology) -> Vec<(usize, NodeId)> {
         let of = |(lane, it): (usize, &Lane)| match it.by {
             Some(by) => vec![(lane, by.node)],
-            None => (0..sharing).map(|n| (lane, NodeId(n % nodes))).collect(),
+            None => std::iter::repeat_n(lane, sharing).zip(topology.servers().cycle()).collect(),
         };
         self.lanes.iter().enumerate().flat_map(of).collect()
     }
@@ -120,7 +121,7 @@ mod tests {
         };
         let now = Instant::now();
         let queue = OpQueue::new(&makers.map(op), now, now);
-        let workers = queue.workers(2, 5);
+        let workers = queue.workers(2, &Topology::of(5));
         let expected = [(0, 0), (0, 1), (1, 1), (2, 2)];
         assert_eq!(workers, expected.map(|(lane, node)| (lane, NodeId(node))));
         let all = |lane| std::iter::from_fn(|| queue.take(lane)).collect::<Vec<_>>();

@@ -9,7 +9,7 @@ use futures_util::FutureExt;
 use tokio::task::JoinSet;
 
 use super::RunContext;
-use crate::faults::testbed::Testbed;
+use crate::faults::testbed::{Leaders, Testbed};
 use crate::topology::node::NodeId;
 
 const CLOCKS_EVERY: Duration = Duration::from_millis(100);
@@ -22,14 +22,14 @@ pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
     let Some(testbed) = &context.testbed else {
         return watches;
     };
-    if let Some(every) = testbed.tells_leaders_every() {
-        for node in NodeId::all(testbed.nodes()) {
+    if let Some(every) = testbed.leaders().and_then(Leaders::polled_every) {
+        for node in context.topology.nodes() {
             let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
             let watch = async move { leadership(&context, &*testbed, node, every).await };
             watches.spawn(watch.boxed());
         }
     }
-    if !testbed.clocks_ahead().is_empty() {
+    if testbed.clocks().is_ok_and(|clocks| !clocks.ahead().is_empty()) {
         let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
         let watch = async move { clocks(&context, &*testbed).await };
         watches.spawn(watch.boxed());
@@ -39,8 +39,8 @@ pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
 
 async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, every: Duration) {
     let mut led = false;
-    loop {
-        let leads = testbed.leads(node).await;
+    while let Some(leaders) = testbed.leaders() {
+        let leads = leaders.leads(node).await;
         if leads != led {
             let value = Value::Map(vec![
                 (Value::keyword("node"), Value::str(&node.to_string())),
@@ -54,12 +54,12 @@ async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, e
 }
 
 async fn clocks(context: &RunContext, testbed: &dyn Testbed) {
-    let mut noted = vec![0; testbed.nodes()];
-    loop {
-        let ahead = testbed.clocks_ahead();
+    let mut noted = vec![0; context.topology.size()];
+    while let Ok(clocks) = testbed.clocks() {
+        let ahead = clocks.ahead();
         let moved = |(now, then): (&i64, &i64)| now.abs_diff(*then) >= CLOCK_CHANGE_NS;
         if ahead.iter().zip(&noted).any(moved) {
-            let nodes = NodeId::all(ahead.len()).zip(&ahead);
+            let nodes = context.topology.nodes().zip(&ahead);
             let entry = |(node, ns): (NodeId, &i64)| (Value::str(&node.to_string()), (*ns).into());
             context.record_event(CLOCK, Value::Map(nodes.map(entry).collect()));
             noted = ahead;

@@ -26,7 +26,6 @@ use std::hash::{DefaultHasher, Hasher};
 use faultbench_checkers::check::shrink::least;
 
 use crate::plan::Plan;
-use crate::topology::node::NodeId;
 
 /// Limits on the gap between events, tried in order. 200 ms is enough for a call to finish. 1500 ms
 /// is enough for nodes to detect a fault. `u64::MAX` keeps the original gaps.
@@ -174,8 +173,8 @@ impl Search<'_> {
 
     /// Removes nodes that receive no calls, starting with the last node.
     fn fewer_nodes(&mut self) -> Option<()> {
-        for node in (0..self.best.setting.nodes).rev() {
-            if let Some(candidate) = smaller::without_node(&self.best, NodeId(node)) {
+        for node in self.best.setting.topology().nodes().rev() {
+            if let Some(candidate) = smaller::without_node(&self.best, node) {
                 self.adopt(candidate)?;
             }
         }

@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
+use crate::topology::Topology;
 use super::Options;
 use super::description::Description;
 use super::template::Template;
@@ -47,14 +48,14 @@ impl Place<'_> {
         let nodes = self.addresses.len();
         Some(match name {
             "node" => self.node.to_string(),
-            "n" => (self.node.0 + 1).to_string(),
+            "n" => self.node.number().to_string(),
             "ip" => self.addresses[self.node.0].to_string(),
             "port" => self.description.port.to_string(),
             "peers" => self.peer_list(NodeId::all(nodes)),
             "others" => self.peer_list(NodeId::all(nodes).filter(|node| *node != self.node)),
             "first" => self.addresses[0].to_string(),
             "nodes" => nodes.to_string(),
-            "quorum" => (nodes / 2 + 1).to_string(),
+            "quorum" => Topology::of(nodes).majority().to_string(),
             "data" => self.data.display().to_string(),
             "dir" => self.description.dir.display().to_string(),
             // An option named `run` or `host` takes precedence over the built-in placeholder.

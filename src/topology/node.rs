@@ -1,39 +1,51 @@
-//! Node ids: zero-based indices in code, shown to users as `n1`, `n2`, ….
+//! The name of a node.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde::{Deserialize, Serialize};
 
-/// The number in the first node's name.
-static FIRST_NUMBER: AtomicUsize = AtomicUsize::new(1);
-
-/// Names the nodes `n0`, `n1`, … for the rest of this process. Maelstrom nodes rely on these names,
-/// and reports must agree with the nodes' own logs.
-pub fn number_from_zero() {
-    FIRST_NUMBER.store(0, Ordering::Relaxed);
-}
-
-fn first_number() -> usize {
-    FIRST_NUMBER.load(Ordering::Relaxed)
-}
-
-/// The zero-based index of a cluster member. Its text form is `n1`, `n2`, and so on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+/// A node's name: `NodeId(0)` is `n1`, `NodeId(1)` is `n2`, and so on.
+///
+/// The field is an index only in a cluster that begins with `n1`. Maelstrom's begin with `n0`, so
+/// code that serves every backend asks the [`Topology`](super::Topology) for nodes and positions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct NodeId(pub usize);
 
 impl NodeId {
+    /// The nodes of a cluster that begins with `n1`.
     pub fn all(nodes: usize) -> impl Iterator<Item = NodeId> + Clone {
         (0..nodes).map(NodeId)
+    }
+
+    /// The node with this number in its name.
+    pub fn numbered(number: usize) -> NodeId {
+        NodeId(number.wrapping_sub(1))
+    }
+
+    pub fn number(self) -> usize {
+        self.0.wrapping_add(1)
+    }
+}
+
+impl Ord for NodeId {
+    fn cmp(&self, other: &NodeId) -> Ordering {
+        self.number().cmp(&other.number())
+    }
+}
+
+impl PartialOrd for NodeId {
+    fn partial_cmp(&self, other: &NodeId) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0 + first_number())
+        write!(f, "n{}", self.number())
     }
 }
 
@@ -48,14 +60,8 @@ impl FromStr for NodeId {
 
     fn from_str(text: &str) -> Result<NodeId, String> {
         let digits = text.strip_prefix(['n', 'N']).unwrap_or(text);
-        match digits.parse::<usize>() {
-            Ok(number) if number >= first_number() => Ok(NodeId(number - first_number())),
-            _ => Err(format!(
-                "{text:?} is not a node; nodes are named {}, {}, …",
-                NodeId(0),
-                NodeId(1)
-            )),
-        }
+        let node = digits.parse().map(NodeId::numbered);
+        node.map_err(|_| format!("{text:?} is not a node; nodes are named n1, n2, …"))
     }
 }
 

@@ -9,6 +9,8 @@ use std::collections::HashSet;
 
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
+use crate::plan::Setting;
+use crate::topology::Topology;
 use super::{Cause, Part, VerdictInputs};
 use crate::runner::faults::FaultRecord;
 
@@ -71,7 +73,7 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         }),
     );
     if let Some(statistics) = statistics.filter(|_| part.ok()) {
-        let nodes = findings.setting.map_or(0, |setting| setting.nodes);
+        let nodes = &findings.setting.map_or(Topology::of(0), Setting::topology);
         let kinds = kinds.into_iter().map(|kind| {
             let of_kind = observed.clone().filter(|fault| fault.kind == kind);
             Kind::of(kind, of_kind, nodes, statistics)
@@ -149,7 +151,7 @@ fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> O
 struct Kind<'a> {
     name: &'a str,
     faults: Vec<Observed<'a>>,
-    nodes: usize,
+    nodes: &'a Topology,
     statistics: &'a Statistics,
 }
 
@@ -163,7 +165,7 @@ impl<'a> Kind<'a> {
     fn of(
         name: &'a str,
         faults: impl Iterator<Item = &'a FaultRecord>,
-        nodes: usize,
+        nodes: &'a Topology,
         statistics: &'a Statistics,
     ) -> Kind<'a> {
         let faults = faults.filter_map(|record| {
@@ -204,7 +206,7 @@ impl<'a> Kind<'a> {
             let minority: Vec<String> = minority.collect();
             let (cut_off, rest): (Vec<&String>, Vec<&String>) =
                 (fault.exposure.nodes.iter()).partition(|node| minority.contains(node));
-            let has_sides = !minority.is_empty() && minority.len() < self.nodes;
+            let has_sides = !minority.is_empty() && minority.len() < self.nodes.size();
             if !has_sides || !cut_off.is_empty() && !rest.is_empty() {
                 return None;
             }
@@ -222,8 +224,9 @@ impl<'a> Kind<'a> {
         let left = self.faults.iter().filter(|fault| {
             // Count only faults that isolate or stop a node. Other faults may slow down all nodes.
             let record = fault.record;
-            let away = record.minority_side.len().max(record.stopped.len());
-            away > 0 && 2 * (self.nodes - away.min(self.nodes)) > self.nodes
+            let votes = |nodes| self.nodes.votes_of(nodes);
+            let away = votes(&record.minority_side).max(votes(&record.stopped));
+            (1..=self.nodes.minority()).contains(&away)
         });
         left.map(|fault| &fault.scope.availability)
     }

@@ -221,10 +221,6 @@ impl Deployment for Hosts {
 }
 
 impl System for Hosts {
-    fn nodes(&self) -> usize {
-        self.hosts.len()
-    }
-
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         self.target.connect(self.monitor(node))
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use crate::topology::Topology;
 use super::nodes::Nodes;
 use super::{Cluster, disks};
 use crate::faults::disk_fault::DiskFault;
@@ -16,7 +17,7 @@ use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
 use crate::faults::testbed::{
-    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed,
+    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed, Processes, Links, Leaders, Restarts, Disks, Files, Clocks, Resources, Membership, CustomFaults,
 };
 use crate::topology::node::NodeId;
 
@@ -24,20 +25,8 @@ use crate::topology::node::NodeId;
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Testbed for Cluster {
-    fn nodes(&self) -> usize {
-        self.members.len()
-    }
-
-    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        Box::pin(self.find_leader())
-    }
-
-    fn tells_leaders_every(&self) -> Option<Duration> {
-        self.leader_poll()
-    }
-
-    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
-        Box::pin(self.is_leader(node))
+    fn topology(&self) -> Topology {
+        Topology::of(self.members.len())
     }
 
     fn hooks<'a>(
@@ -53,82 +42,66 @@ impl Testbed for Cluster {
         self.target.description.clients_keep_to_their_node()
     }
 
+    fn recovery_deadline(&self) -> Duration {
+        self.target.recovery_deadline
+    }
+
+    fn heal_all(&self) -> Result<(), String> {
+        let mut failures: Vec<String> = self.fabric.heal_all().err().into_iter().collect();
+        self.clocks.reset_all();
+        self.disks.heal_all();
+        self.watch();
+        for node in self.all() {
+            let refused = self.refuse_memory(node, false).map(drop);
+            let resumed = self.members[node.0].lock().resume(node);
+            let healed = [refused, resumed, self.start(node)];
+            failures.extend(healed.into_iter().filter_map(Result::err));
+        }
+        if failures.is_empty() { Ok(()) } else { Err(failures.join("; ")) }
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+
+    fn restarts(&self) -> Result<&dyn Restarts, String> {
+        Ok(self)
+    }
+
+    fn disks(&self) -> Result<&dyn Disks, String> {
+        Ok(self)
+    }
+
+    fn files(&self) -> Result<&dyn Files, String> {
+        Ok(self)
+    }
+
+    fn clocks(&self) -> Result<&dyn Clocks, String> {
+        Ok(self)
+    }
+
+    fn resources(&self) -> Result<&dyn Resources, String> {
+        Ok(self)
+    }
+
+    fn membership(&self) -> Result<&dyn Membership, String> {
+        Ok(self)
+    }
+
+    fn custom_faults(&self) -> Result<&dyn CustomFaults, String> {
+        Ok(self)
+    }
+}
+
+impl Processes for Cluster {
     fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
         self.watch();
         self.members[node.0].lock().kill(node)
     }
 
-    fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String> {
-        self.watch();
-        self.power_off(node, tear)
-    }
-
-    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
-        // Record exits first, since a disk fault affects whether they count as crashes.
-        self.watch();
-        self.disks.trouble(node, trouble)
-    }
-
-    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
-        self.watch();
-        self.members[node.0].stop(node, STOP_TIMEOUT)
-    }
-
-    fn recovery_deadline(&self) -> Duration {
-        self.target.recovery_deadline
-    }
-
-    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(self.until_node_serves(node, self.recovery_deadline()))
-    }
-
-    fn data(&self, node: NodeId) -> Result<PathBuf, String> {
-        Ok(self.members[node.0].data())
-    }
-
-    fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
-        let data = self.members[node.0].data();
-        let mut removed = Contents::default();
-        let emptied = disks::empty(&data, &mut removed);
-        emptied.map_err(|error| format!("cannot empty {}: {error}", data.display()))?;
-        Ok(removed)
-    }
-
     fn start(&self, node: NodeId) -> Result<(), String> {
         (0..self.target.description.process.len())
             .try_for_each(|process| self.start_process(node, process))
-    }
-
-    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
-        self.members[node.0].lock().mode = mode;
-        self.start(node)
-    }
-
-    fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(self.remove_by_others(node, true))
-    }
-
-    fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        self.watch();
-        self.members[node.0].lock().mode = StartMode::Removed;
-        Box::pin(self.remove_by_others(node, false))
-    }
-
-    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
-        Some(Arc::clone(&self.membership))
-    }
-
-    fn run_fault_step<'a>(
-        &'a self,
-        fault: &'a str,
-        step: FaultStep,
-        node: NodeId,
-    ) -> BoxFuture<'a, Result<String, String>> {
-        Box::pin(self.fault_step(fault, step, node))
-    }
-
-    fn commands(&self, node: NodeId) -> Result<Vec<String>, String> {
-        self.members[node.0].lock().commands()
     }
 
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
@@ -143,21 +116,9 @@ impl Testbed for Cluster {
     fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String> {
         self.members[node.0].lock().resume_from(node, pause)
     }
+}
 
-    fn cpu_time(&self, node: NodeId) -> Result<Duration, String> {
-        self.members[node.0].lock().cpu_time()
-    }
-
-    fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String> {
-        self.members[node.0].lock().hold_back(node, back)
-    }
-
-    fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
-        // Record exits first, because whether an exit is a crash depends on the memory fault.
-        self.watch();
-        self.members[node.0].lock().refuse_memory(node, refuse)
-    }
-
+impl Links for Cluster {
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         self.fabric.impose(links, conditions)
     }
@@ -174,33 +135,125 @@ impl Testbed for Cluster {
         self.fabric.counters(link)
     }
 
+    fn probe(&self, links: &[Link]) -> io::Result<()> {
+        self.fabric.probe(links)
+    }
+}
+
+impl Leaders for Cluster {
+    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
+        Box::pin(self.find_leader())
+    }
+
+    fn polled_every(&self) -> Option<Duration> {
+        self.leader_poll()
+    }
+
+    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(self.is_leader(node))
+    }
+}
+
+impl Restarts for Cluster {
+    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.watch();
+        self.members[node.0].stop(node, STOP_TIMEOUT)
+    }
+
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        self.members[node.0].lock().mode = mode;
+        self.start(node)
+    }
+
+    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(self.until_node_serves(node, self.recovery_deadline()))
+    }
+
+    fn commands(&self, node: NodeId) -> Result<Vec<String>, String> {
+        self.members[node.0].lock().commands()
+    }
+}
+
+impl Disks for Cluster {
+    fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
+        let data = self.members[node.0].data();
+        let mut removed = Contents::default();
+        let emptied = disks::empty(&data, &mut removed);
+        emptied.map_err(|error| format!("cannot empty {}: {error}", data.display()))?;
+        Ok(removed)
+    }
+
+    fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String> {
+        self.watch();
+        self.power_off(node, tear)
+    }
+}
+
+impl Files for Cluster {
+    fn data(&self, node: NodeId) -> Result<PathBuf, String> {
+        Ok(self.members[node.0].data())
+    }
+
+    fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
+        // Record exits first, since a disk fault affects whether they count as crashes.
+        self.watch();
+        self.disks.trouble(node, trouble)
+    }
+}
+
+impl Clocks for Cluster {
     fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String> {
         self.clocks.set(node, skew)
     }
 
-    fn clocks_ahead(&self) -> Vec<i64> {
+    fn ahead(&self) -> Vec<i64> {
         self.clocks.ahead()
     }
 
     fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String> {
         self.clock_seen(node)
     }
+}
 
-    fn probe(&self, links: &[Link]) -> io::Result<()> {
-        self.fabric.probe(links)
+impl Resources for Cluster {
+    fn cpu_time(&self, node: NodeId) -> Result<Duration, String> {
+        self.members[node.0].lock().cpu_time()
     }
 
-    fn heal_all(&self) -> Result<(), String> {
-        let mut failures: Vec<String> = self.fabric.heal_all().err().into_iter().collect();
-        self.clocks.reset_all();
-        self.disks.heal_all();
+    fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String> {
+        self.members[node.0].lock().hold_back(node, back)
+    }
+
+    fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
+        // Record exits first, because whether an exit is a crash depends on the memory fault.
         self.watch();
-        for node in self.all() {
-            let refused = self.refuse_memory(node, false).map(drop);
-            let resumed = self.members[node.0].lock().resume(node);
-            let healed = [refused, resumed, self.start(node)];
-            failures.extend(healed.into_iter().filter_map(Result::err));
-        }
-        if failures.is_empty() { Ok(()) } else { Err(failures.join("; ")) }
+        self.members[node.0].lock().refuse_memory(node, refuse)
+    }
+}
+
+impl Membership for Cluster {
+    fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        Box::pin(self.remove_by_others(node, true))
+    }
+
+    fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        self.watch();
+        self.members[node.0].lock().mode = StartMode::Removed;
+        Box::pin(self.remove_by_others(node, false))
+    }
+
+    fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        Some(Arc::clone(&self.membership))
+    }
+}
+
+impl CustomFaults for Cluster {
+    fn run_fault_step<'a>(
+        &'a self,
+        fault: &'a str,
+        step: FaultStep,
+        node: NodeId,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(self.fault_step(fault, step, node))
     }
 }

@@ -28,10 +28,6 @@ pub struct Clients {
 }
 
 impl System for Clients {
-    fn nodes(&self) -> usize {
-        self.cluster.router().nodes.len()
-    }
-
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         Box::new(Connection {
             cluster: Arc::clone(&self.cluster),
@@ -273,7 +269,7 @@ mod tests {
                 r#"{{"id":["\"12345678901234567890",true,12345678901234567890123456789{last}]}}"#
             );
             let line = format!(r#"{{"src":"n1","dest":"c1","body":{body}}}"#);
-            identifier(&Message::parse(&line, NodeId(0), 1).unwrap()).unwrap()
+            identifier(&Message::parse(&line, NodeId(0), &crate::topology::Topology::of(1)).unwrap()).unwrap()
         };
         assert_eq!(id(1), id(1));
         assert_ne!(id(1), id(2));

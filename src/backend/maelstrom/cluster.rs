@@ -10,7 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, timeout_at};
 
-use super::router::{Abort, Node, Router};
+use super::router::{Abort, Router};
 
 /// The resolution of Tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
@@ -61,7 +61,7 @@ impl Cluster {
 
     /// Waits until every node has answered its setup requests.
     pub async fn until_ready(&self) {
-        while !self.router.lock().nodes.iter().all(Node::is_ready) {
+        while !self.router.lock().nodes.iter().all(|(_, node)| node.is_ready()) {
             tokio::time::sleep(TICK).await;
         }
     }

@@ -8,8 +8,7 @@ use faultbench_checkers::history::events::{Phase, Timeline};
 use faultbench_checkers::{Op, OpType};
 use faultbench_workloads::maelstrom::Kind;
 
-use super::cannot_write;
-use crate::verdict::run_dir::RunDir;
+use crate::verdict::run_dir::{RunDir, cannot_write};
 
 pub fn mark(dir: &RunDir, kind: Kind) -> Result<(), String> {
     if !kind.converges() || kind == Kind::Kafka {

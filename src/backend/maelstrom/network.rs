@@ -10,6 +10,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
+use crate::topology::node::NodeId;
 use super::options::{Distribution, Options};
 use super::protocol::{Address, Message};
 use crate::common::seed::Seed;
@@ -24,6 +25,7 @@ use crate::plan::Setting;
 const LATE_MS_MAX: u64 = 200;
 
 pub struct Network {
+    /// Holds the links [by position](by_position).
     pub conditions: ActiveConditions,
     lanes: BTreeMap<Link, Lane>,
     /// Messages by arrival time and id.
@@ -40,10 +42,16 @@ struct Lane {
     draws: u64,
 }
 
+/// Names a link's ends by their positions, as the conditions and the dice do: `n0` is `NodeId(0)`.
+pub fn by_position(link: Link) -> Link {
+    let [from, to] = [link.from, link.to].map(|node| NodeId(node.number()));
+    Link { from, to }
+}
+
 impl Lane {
     fn new(seed: u64, link: Link) -> Lane {
         Lane {
-            fate: Fate::new(Dice::new(seed, link), Instant::now().into()),
+            fate: Fate::new(Dice::new(seed, by_position(link)), Instant::now().into()),
             counters: LiveCounters::default(),
             draws: 0,
         }
@@ -79,7 +87,7 @@ impl Network {
                 .lanes
                 .entry(link)
                 .or_insert_with(|| Lane::new(self.seed, link));
-            let (conditions, rolls) = (self.conditions.of(link), lane.draw());
+            let (conditions, rolls) = (self.conditions.of(by_position(link)), lane.draw());
             let mut late = || Duration::from_millis(self.rng.random_range(1..=LATE_MS_MAX));
             count(&lane.counters.packets);
             let delay = lane
@@ -133,7 +141,7 @@ impl Network {
             .or_insert_with(|| Lane::new(self.seed, link));
         let rolls = lane.draw();
         lane.fate
-            .drops(self.conditions.of(link), &rolls, 0, &lane.counters)
+            .drops(self.conditions.of(by_position(link)), &rolls, 0, &lane.counters)
     }
 
     pub fn counters(&self, link: Link) -> LinkCounters {
@@ -157,7 +165,6 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::topology::node::NodeId;
 
     /// Sends 1000 messages at once. Returns their ids in order of arrival, and their mean latency.
     fn arrivals(distribution: &str, conditions: &str) -> (Vec<u64>, u128) {
@@ -173,7 +180,7 @@ mod tests {
             ..crate::plan::tests::setting()
         };
         let mut network = Network::new(&setting, &options);
-        let [from, to] = [0, 1].map(|node| Address::Node(NodeId(node)));
+        let [from, to] = [0, 1].map(|node| Address::Node(NodeId::numbered(node)));
         (0..1000).for_each(|id| network.send(id, Message::new(from, to, 0.into())));
         let keys = || network.in_flight.keys();
         let total: Duration = keys().map(|(arrival, _)| *arrival - Instant::now()).sum();

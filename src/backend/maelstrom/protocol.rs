@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde_json::Value as Json;
 
+use crate::topology::Topology;
 use crate::report::html::texts::clipped;
 use crate::topology::node::NodeId;
 
@@ -44,13 +45,13 @@ impl Address {
     /// The client that sends `init` and `topology`.
     pub const SETUP: Address = Address::Client(0);
 
-    pub fn parse(name: &str, nodes: usize) -> Option<Address> {
+    pub fn parse(name: &str, nodes: &Topology) -> Option<Address> {
         match name.split_at_checked(1)? {
             ("c", number) => number.parse().ok().map(Address::Client),
             ("n", _) => name
                 .parse()
                 .ok()
-                .filter(|node: &NodeId| node.0 < nodes)
+                .filter(|node| nodes.position(*node).is_some())
                 .map(Address::Node),
             _ => Some(Address::Service(
                 SERVICES.iter().find(|service| service.1 == name)?.0,
@@ -106,7 +107,7 @@ impl Message {
         }
     }
 
-    pub fn parse(line: &str, from: NodeId, nodes: usize) -> Result<Message, Undeliverable> {
+    pub fn parse(line: &str, from: NodeId, nodes: &Topology) -> Result<Message, Undeliverable> {
         let (line, from) = (line.trim(), Address::Node(from));
         let Ok(Json::Object(mut fields)) = serde_json::from_str(line) else {
             return Err(Undeliverable::Malformed(format!(

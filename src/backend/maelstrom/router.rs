@@ -13,6 +13,7 @@ use serde_json::Value as Json;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::topology::PerNode;
 use super::journal::Journal;
 use super::network::{Network, link_of};
 use super::options::{Options, Output};
@@ -40,7 +41,7 @@ pub enum Abort {
 pub struct Router {
     /// `None` if the run uses real time. Declared first, so that it drops before the processes.
     pub time: Option<Timekeeper>,
-    pub nodes: Vec<Node>,
+    pub nodes: PerNode<Node>,
     pub network: Network,
     pub journal: Journal,
     /// The first reason to end the run.
@@ -93,7 +94,7 @@ impl Router {
         };
         Router {
             time,
-            nodes: NodeId::all(setting.nodes).map(node).collect(),
+            nodes: PerNode::new(setting.topology(), node),
             network: Network::new(setting, options),
             journal: Journal::new(dir.path(), output),
             abort,
@@ -111,7 +112,7 @@ impl Router {
     pub fn blame(&mut self, sender: Address, problem: &str) {
         self.abort.get_or_insert_with(|| {
             let log = match sender {
-                Address::Node(node) => program::stderr_excerpt(&self.nodes[node.0].dir),
+                Address::Node(node) => program::stderr_excerpt(&self.nodes[node].dir),
                 _ => String::new(),
             };
             Abort::Node(format!("{sender} {problem}{log}"))
@@ -126,7 +127,7 @@ impl Router {
         msg_id: u64,
         mut body: Json,
     ) -> Option<oneshot::Receiver<Message>> {
-        self.nodes[node.0].is_ready().then(|| {
+        self.nodes[node].is_ready().then(|| {
             let (sender, receiver) = oneshot::channel();
             self.pending.insert(client, (msg_id, sender));
             body["msg_id"] = msg_id.into();
@@ -192,7 +193,7 @@ impl Router {
         let Address::Node(node) = message.to else {
             return None;
         };
-        let (node, link) = (&self.nodes[node.0], link_of(message));
+        let (node, link) = (&self.nodes[node], link_of(message));
         if let Some(link) = link.filter(|link| self.network.drops(*link)) {
             return Some(if self.network.conditions.of(link).cut { "partition" } else { "loss" });
         }
@@ -207,7 +208,7 @@ impl Router {
             program: Some(program),
             is_paused,
             ..
-        } = &mut self.nodes[node.0]
+        } = &mut self.nodes[node]
         else {
             return;
         };
@@ -267,9 +268,9 @@ impl Router {
     /// Waits up to `timeout` of real time for the nodes to write messages, and routes them. Returns
     /// whether there was any output.
     pub fn collect(&mut self, timeout: Duration) -> bool {
-        let running = self.nodes.iter().enumerate().filter_map(|(id, node)| {
+        let running = self.nodes.iter().filter_map(|(id, node)| {
             let stdout = node.program.as_ref()?.stdout.as_fd();
-            Some((NodeId(id), PollFd::new(stdout, PollFlags::POLLIN)))
+            Some((id, PollFd::new(stdout, PollFlags::POLLIN)))
         });
         let (ids, mut pipes): (Vec<_>, Vec<_>) = running.unzip();
         let polled = ppoll(&mut pipes, Some(timeout.into()), None);
@@ -287,17 +288,16 @@ impl Router {
         for (id, node) in self
             .nodes
             .iter_mut()
-            .enumerate()
             .take_while(|_| self.output.log_stderr)
         {
             for line in node.program.iter_mut().flat_map(Program::new_log_lines) {
-                errln!("{}: {line}", NodeId(id));
+                errln!("{}: {line}", id);
             }
         }
     }
 
     fn collect_from(&mut self, node: NodeId) {
-        let Some(program) = &mut self.nodes[node.0].program else {
+        let Some(program) = &mut self.nodes[node].program else {
             return;
         };
         let lines = program.read_lines();
@@ -311,7 +311,7 @@ impl Router {
             time.note_input(program.process.pid());
         }
         for line in lines.lines() {
-            match Message::parse(line, node, self.nodes.len()) {
+            match Message::parse(line, node, &self.nodes.topology) {
                 Ok(message) => self.send(message),
                 Err(Undeliverable::Malformed(problem)) => {
                     return self.blame(Address::Node(node), &problem);

@@ -3,26 +3,40 @@
 use std::io;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-
+use super::network::by_position;
+use crate::topology::Topology;
 use super::cluster::Cluster;
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
-use crate::faults::testbed::{Pause, StartMode, Testbed};
+use crate::faults::testbed::{Pause, Testbed, Processes, Links};
 use crate::topology::node::NodeId;
 
 impl Testbed for Cluster {
-    /// The error for any fault outside [`super::FAMILIES`].
-    fn unsupported(&self, _faults: &str) -> String {
-        "Maelstrom nodes do not support this fault".to_owned()
+    fn topology(&self) -> Topology {
+        self.router().nodes.topology.clone()
     }
 
-    fn nodes(&self) -> usize {
-        self.router().nodes.len()
+    fn heal_all(&self) -> Result<(), String> {
+        let mut router = self.router();
+        router.network.conditions.lift_all();
+        router.nodes.topology.clone().nodes().try_for_each(|node| {
+            router.start(node);
+            router.resume(node)
+        })
     }
 
+    fn clients_keep_to_their_node(&self) -> bool {
+        true
+    }
+
+    fn recovery_deadline(&self) -> Duration {
+        super::RECOVERY
+    }
+}
+
+impl Processes for Cluster {
     fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
         let status = self.router().kill(node)?;
         Ok(status.map(|status| format!("{node} exited ({status})")))
@@ -38,7 +52,7 @@ impl Testbed for Cluster {
     }
 
     fn is_paused(&self, node: NodeId, pause: &Pause) -> bool {
-        let node = &self.router().nodes[node.0];
+        let node = &self.router().nodes[node];
         node.is_paused && node.starts == pause.incarnation
     }
 
@@ -48,9 +62,12 @@ impl Testbed for Cluster {
         }
         self.router().resume(node).map(|()| true)
     }
+}
 
+impl Links for Cluster {
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
-        Ok(self.router().network.conditions.impose(links, conditions))
+        let links = Vec::from_iter(links.iter().copied().map(by_position));
+        Ok(self.router().network.conditions.impose(&links, conditions))
     }
 
     fn lift(&self, imposed: Imposed) {
@@ -58,7 +75,7 @@ impl Testbed for Cluster {
     }
 
     fn is_cut(&self, link: Link) -> bool {
-        self.router().network.conditions.of(link).cut
+        self.router().network.conditions.of(by_position(link)).cut
     }
 
     fn counters(&self, link: Link) -> LinkCounters {
@@ -70,50 +87,5 @@ impl Testbed for Cluster {
             self.router().network.drops(*link);
         }
         Ok(())
-    }
-
-    fn heal_all(&self) -> Result<(), String> {
-        let mut router = self.router();
-        router.network.conditions.lift_all();
-        NodeId::all(router.nodes.len()).try_for_each(|node| {
-            router.start(node);
-            router.resume(node)
-        })
-    }
-
-    fn clients_keep_to_their_node(&self) -> bool {
-        true
-    }
-
-    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        Box::pin(async { None })
-    }
-
-    fn tells_leaders_every(&self) -> Option<Duration> {
-        None
-    }
-
-    fn leads(&self, _: NodeId) -> BoxFuture<'_, bool> {
-        Box::pin(async { false })
-    }
-
-    fn recovery_deadline(&self) -> Duration {
-        super::RECOVERY
-    }
-
-    fn until_serves(&self, _: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { Err(self.unsupported("restarts")) })
-    }
-
-    fn stop(&self, _: NodeId) -> Result<Option<String>, String> {
-        Err(self.unsupported("restarts"))
-    }
-
-    fn start_as(&self, _: NodeId, _: StartMode) -> Result<(), String> {
-        Err(self.unsupported("restarts"))
-    }
-
-    fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
-        Err(self.unsupported("restarts"))
     }
 }

@@ -28,9 +28,11 @@ impl Topology {
             Topology::Tree3 => (high - 1) / 3 == low,
             Topology::Tree4 => (high - 1) / 4 == low,
         };
-        let others = NodeId::all(nodes).filter(|other| *other != node);
-        others
-            .filter(|other| are_linked(node.0.min(other.0), node.0.max(other.0)))
+        // The numbers in the names begin with 0.
+        let own = node.number();
+        (0..nodes)
+            .filter(|&other| other != own && are_linked(own.min(other), own.max(other)))
+            .map(NodeId::numbered)
             .collect()
     }
 }
@@ -50,9 +52,9 @@ mod tests {
             (Topology::Tree2, 1, 9, &[0, 3, 4]),
             (Topology::Tree4, 1, 7, &[0, 5, 6]),
         ] {
-            let found = topology.neighbors(NodeId(node), nodes);
+            let found = topology.neighbors(NodeId::numbered(node), nodes);
             assert!(
-                found.iter().map(|node| &node.0).eq(expected),
+                found.iter().map(|node| node.number()).eq(expected.iter().copied()),
                 "{topology:?}: {found:?}"
             );
         }

@@ -144,10 +144,6 @@ where
 }
 
 impl System for Cluster {
-    fn nodes(&self) -> usize {
-        self.size
-    }
-
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         let moves = self.target.description.clients.moves();
         let way = Direct {

@@ -1,39 +1,125 @@
 //! Injects faults into a simulated cluster.
 
 use std::io;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use faultbench_stores::protocol::{Op, Reply, Token};
 use faultbench_stores::simulation::{self, Forgotten};
 use futures_util::future::BoxFuture;
 
+use crate::topology::Topology;
 use super::cluster::{Cluster, id};
-use crate::faults::disk_fault::DiskFault;
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
-use crate::faults::testbed::{ClockSeen, Contents, Pause, PowerCut, StartMode, Testbed};
+use crate::faults::testbed::{ClockSeen, Contents, Pause, PowerCut, StartMode, Testbed, Processes, Links, Leaders, Restarts, Disks, Clocks, Membership};
 use crate::targets::newest_leader;
 use crate::topology::node::NodeId;
 
 const LEADER_POLL: Duration = Duration::from_millis(200);
 
-/// The error message for CPU and memory faults.
-const NO_PROCESS: &str = "simulated nodes have no CPU time or memory of their own";
-
 impl Testbed for Cluster {
-    fn nodes(&self) -> usize {
-        self.all().count()
+    fn topology(&self) -> Topology {
+        Topology::of(self.all().count())
     }
 
+    fn clients_keep_to_their_node(&self) -> bool {
+        self.target.description.clients_keep_to_their_node()
+    }
+
+    fn recovery_deadline(&self) -> Duration {
+        self.target.recovery_deadline
+    }
+
+    fn heal_all(&self) -> Result<(), String> {
+        self.wires.lift_all();
+        for node in self.all() {
+            self.nodes.set_clock(id(node), 0, 1.0);
+            self.nodes.resume(id(node));
+            self.nodes.start(id(node), false);
+        }
+        Ok(())
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+
+    fn restarts(&self) -> Result<&dyn Restarts, String> {
+        Ok(self)
+    }
+
+    fn disks(&self) -> Result<&dyn Disks, String> {
+        Ok(self)
+    }
+
+    fn clocks(&self) -> Result<&dyn Clocks, String> {
+        Ok(self)
+    }
+
+    fn membership(&self) -> Result<&dyn Membership, String> {
+        Ok(self)
+    }
+}
+
+impl Processes for Cluster {
+    fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
+        let was_up = self.nodes.kill(id(node));
+        Ok(was_up.then(|| format!("{node} was killed")))
+    }
+
+    fn start(&self, node: NodeId) -> Result<(), String> {
+        self.start_as(node, StartMode::Usual)
+    }
+
+    fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
+        Ok(self.nodes.pause(id(node)).then(|| Pause {
+            incarnation: self.nodes.lives(id(node)),
+            processes: 1,
+            threads: 1,
+        }))
+    }
+
+    fn is_paused(&self, node: NodeId, pause: &Pause) -> bool {
+        self.nodes.is_paused(id(node)) && self.nodes.lives(id(node)) == pause.incarnation
+    }
+
+    fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String> {
+        Ok(self.is_paused(node, pause) && self.nodes.resume(id(node)))
+    }
+}
+
+impl Links for Cluster {
+    fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
+        self.wires.impose(links, conditions)
+    }
+
+    fn lift(&self, imposed: Imposed) {
+        self.wires.lift(imposed);
+    }
+
+    fn is_cut(&self, link: Link) -> bool {
+        self.wires.is_cut(link)
+    }
+
+    fn counters(&self, link: Link) -> LinkCounters {
+        self.wires.counters(link)
+    }
+
+    fn probe(&self, links: &[Link]) -> io::Result<()> {
+        links.iter().for_each(|link| self.wires.probe(*link));
+        Ok(())
+    }
+}
+
+impl Leaders for Cluster {
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
         Box::pin(async { newest_leader(&self.statuses().await) })
     }
 
-    fn tells_leaders_every(&self) -> Option<Duration> {
+    fn polled_every(&self) -> Option<Duration> {
         self.target.says_leader().then_some(LEADER_POLL)
     }
 
@@ -43,33 +129,37 @@ impl Testbed for Cluster {
             status.is_some_and(|status| status.leader == Some(id(node)))
         })
     }
+}
 
-    fn clients_keep_to_their_node(&self) -> bool {
-        self.target.description.clients_keep_to_their_node()
-    }
-
-    fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
-        let was_up = self.nodes.kill(id(node));
-        Ok(was_up.then(|| format!("{node} was killed")))
-    }
-
+impl Restarts for Cluster {
     /// Same as a kill. In real runs, the embedded stores also exit immediately on SIGTERM.
     fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
         self.kill(node)
     }
 
-    fn recovery_deadline(&self) -> Duration {
-        self.target.recovery_deadline
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        match mode {
+            StartMode::Usual | StartMode::Joining => {
+                self.nodes.start(id(node), mode == StartMode::Joining);
+                Ok(())
+            }
+            StartMode::Removed | StartMode::Upgraded | StartMode::Drifted => {
+                Err("simulated nodes cannot change their program or settings".to_owned())
+            }
+        }
     }
 
     fn until_serves(&self, _node: NodeId) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(self.until_ready(self.recovery_deadline()))
     }
 
-    fn data(&self, node: NodeId) -> Result<PathBuf, String> {
-        Err(format!("the disk of {node} is simulated: it has no files"))
+    /// Simulated nodes have no command lines.
+    fn commands(&self, _node: NodeId) -> Result<Vec<String>, String> {
+        Ok(Vec::new())
     }
+}
 
+impl Disks for Cluster {
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
         let bytes = self.nodes.empty_disk(id(node)) as u64;
         Ok(Contents {
@@ -93,27 +183,31 @@ impl Testbed for Cluster {
             forgot: forgotten.bytes > 0 || forgotten.name,
         }))
     }
+}
 
-    fn trouble_disk(&self, _node: NodeId, _trouble: Option<DiskFault>) -> Result<u64, String> {
-        Err("simulated disks support no faults except power cuts".to_owned())
+impl Clocks for Cluster {
+    fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String> {
+        let Skew { offset_ns, rate } = skew;
+        self.nodes.set_clock(id(node), offset_ns, rate);
+        Ok(())
     }
 
-    fn start(&self, node: NodeId) -> Result<(), String> {
-        self.start_as(node, StartMode::Usual)
+    fn ahead(&self) -> Vec<i64> {
+        // Only clock faults change the clocks, so skip the work if the plan has none.
+        let all = self.all().filter(|_| self.needs.clocks);
+        all.map(|node| self.nodes.clock_ahead_ns(id(node)))
+            .collect()
     }
 
-    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
-        match mode {
-            StartMode::Usual | StartMode::Joining => {
-                self.nodes.start(id(node), mode == StartMode::Joining);
-                Ok(())
-            }
-            StartMode::Removed | StartMode::Upgraded | StartMode::Drifted => {
-                Err("simulated nodes cannot change their program or settings".to_owned())
-            }
-        }
+    fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String> {
+        Ok(ClockSeen {
+            offset_ns: self.nodes.clock_ahead_ns(id(node)),
+            processes: usize::from(self.nodes.is_up(id(node))),
+        })
     }
+}
 
+impl Membership for Cluster {
     fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
         Box::pin(async move {
             let mut refusals = Vec::new();
@@ -129,89 +223,5 @@ impl Testbed for Cluster {
             }
             Err(refusals.join("; "))
         })
-    }
-
-    /// Simulated nodes have no command lines.
-    fn commands(&self, _node: NodeId) -> Result<Vec<String>, String> {
-        Ok(Vec::new())
-    }
-
-    fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
-        Ok(self.nodes.pause(id(node)).then(|| Pause {
-            incarnation: self.nodes.lives(id(node)),
-            processes: 1,
-            threads: 1,
-        }))
-    }
-
-    fn is_paused(&self, node: NodeId, pause: &Pause) -> bool {
-        self.nodes.is_paused(id(node)) && self.nodes.lives(id(node)) == pause.incarnation
-    }
-
-    fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String> {
-        Ok(self.is_paused(node, pause) && self.nodes.resume(id(node)))
-    }
-
-    fn cpu_time(&self, _node: NodeId) -> Result<Duration, String> {
-        Err(NO_PROCESS.to_owned())
-    }
-
-    fn hold_back(&self, _node: NodeId, _back: bool) -> Result<(), String> {
-        Err(NO_PROCESS.to_owned())
-    }
-
-    fn refuse_memory(&self, _node: NodeId, _refuse: bool) -> Result<u64, String> {
-        Err(NO_PROCESS.to_owned())
-    }
-
-    fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
-        self.wires.impose(links, conditions)
-    }
-
-    fn lift(&self, imposed: Imposed) {
-        self.wires.lift(imposed);
-    }
-
-    fn is_cut(&self, link: Link) -> bool {
-        self.wires.is_cut(link)
-    }
-
-    fn counters(&self, link: Link) -> LinkCounters {
-        self.wires.counters(link)
-    }
-
-    fn set_clock(&self, node: NodeId, skew: Skew) -> Result<(), String> {
-        let Skew { offset_ns, rate } = skew;
-        self.nodes.set_clock(id(node), offset_ns, rate);
-        Ok(())
-    }
-
-    fn clocks_ahead(&self) -> Vec<i64> {
-        // Only clock faults change the clocks, so skip the work if the plan has none.
-        let all = self.all().filter(|_| self.needs.clocks);
-        all.map(|node| self.nodes.clock_ahead_ns(id(node)))
-            .collect()
-    }
-
-    fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String> {
-        Ok(ClockSeen {
-            offset_ns: self.nodes.clock_ahead_ns(id(node)),
-            processes: usize::from(self.nodes.is_up(id(node))),
-        })
-    }
-
-    fn heal_all(&self) -> Result<(), String> {
-        self.wires.lift_all();
-        for node in self.all() {
-            self.nodes.set_clock(id(node), 0, 1.0);
-            self.nodes.resume(id(node));
-            self.nodes.start(id(node), false);
-        }
-        Ok(())
-    }
-
-    fn probe(&self, links: &[Link]) -> io::Result<()> {
-        links.iter().for_each(|link| self.wires.probe(*link));
-        Ok(())
     }
 }

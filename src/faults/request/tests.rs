@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::topology::Topology;
 use super::*;
 use crate::common::seed::Seed;
 use crate::topology::node::NodeId;
@@ -9,13 +10,13 @@ use crate::topology::node::NodeId;
 fn faults(request: &str, nodes: usize, count: usize) -> Vec<Fault> {
     let request: Request = request.parse().unwrap();
     let mut next = request.faults(members(nodes), rng()).unwrap();
-    let nothing = InPlace::nothing(nodes);
+    let nothing = InPlace::nothing(&Topology::of(nodes));
     (0..count).map(|_| next(&nothing).unwrap()).collect()
 }
 
-fn members(nodes: usize) -> Members {
+fn members(nodes: usize) -> Members<'static> {
     Members {
-        nodes,
+        nodes: Box::leak(Box::new(Topology::of(nodes))),
         leaderless: false,
     }
 }
@@ -62,7 +63,7 @@ fn a_family_goes_through_all_its_variants() {
     let selected = faults("partition", 5, 6);
     let selected: BTreeSet<String> = selected
         .iter()
-        .map(|f| f.on.links(5).len().to_string())
+        .map(|f| f.on.links(&Topology::of(5)).len().to_string())
         .collect();
     // The variants are halves, one, leader (no links until resolved), ring, bridge and one-way.
     assert!(selected.len() >= 4, "{selected:?}");
@@ -88,8 +89,8 @@ fn every_partition_cuts_something_and_fits_the_cluster() {
     for nodes in 2..8 {
         for fault in faults("partition", nodes, 60) {
             let links = match &fault.on {
-                NodeSelector::Leader => NodeSelector::Nodes(vec![NodeId(0)]).links(nodes),
-                on => on.links(nodes),
+                NodeSelector::Leader => NodeSelector::Nodes(vec![NodeId(0)]).links(&Topology::of(nodes)),
+                on => on.links(&Topology::of(nodes)),
             };
             assert!(!links.is_empty(), "{nodes} nodes: {fault}");
             assert!(
@@ -128,7 +129,7 @@ fn beside(in_place: &InPlace, request: &str) -> Option<Fault> {
 
 #[test]
 fn conflicting_faults_are_deferred() {
-    let mut in_place = InPlace::nothing(5);
+    let mut in_place = InPlace::nothing(&Topology::of(5));
     in_place.put(beside(&in_place, "kill:minority").unwrap(), 1000);
     let possible = [
         "pause:one",
@@ -150,7 +151,7 @@ fn conflicting_faults_are_deferred() {
 
 #[test]
 fn majority_side_requires_a_partition() {
-    let mut in_place = InPlace::nothing(5);
+    let mut in_place = InPlace::nothing(&Topology::of(5));
     assert_eq!(beside(&in_place, "kill:majority-side"), None);
     in_place.put(beside(&in_place, "partition:leader").unwrap(), 1000);
     let fault = beside(&in_place, "kill:majority-side").unwrap();

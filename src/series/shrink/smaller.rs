@@ -80,7 +80,7 @@ pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
     plan.setting.nodes = plan.setting.nodes.checked_sub(1).filter(|left| *left > 0)?;
     let name = |other: NodeId| {
         let is_left = other != node;
-        is_left.then(|| NodeId(other.0 - usize::from(other > node)))
+        is_left.then(|| NodeId::numbered(other.number() - usize::from(other > node)))
     };
     for planned in &mut plan.faults {
         planned.fault.on = planned.fault.on.renamed(&name)?;

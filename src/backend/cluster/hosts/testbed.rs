@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use crate::topology::Topology;
 use super::host::on_each;
 use super::{Hosts, lock};
 use crate::backend::cluster::nodes::Nodes;
@@ -12,29 +13,12 @@ use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
-use crate::faults::testbed::{FaultStep, Moment, Pause, StartMode, Testbed};
+use crate::faults::testbed::{FaultStep, Moment, Pause, StartMode, Testbed, Processes, Links, Leaders, Restarts, CustomFaults};
 use crate::topology::node::NodeId;
 
 impl Testbed for Hosts {
-    /// A fallback only: plans with unsupported faults are rejected before the run starts.
-    fn unsupported(&self, faults: &str) -> String {
-        format!("existing hosts do not support {faults}")
-    }
-
-    fn nodes(&self) -> usize {
-        self.hosts.len()
-    }
-
-    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        Box::pin(self.find_leader())
-    }
-
-    fn tells_leaders_every(&self) -> Option<Duration> {
-        self.leader_poll()
-    }
-
-    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
-        Box::pin(self.is_leader(node))
+    fn topology(&self) -> Topology {
+        Topology::of(self.hosts.len())
     }
 
     /// Runs the hooks. At the end of a fault, also returns an error if a host did not answer or
@@ -56,39 +40,38 @@ impl Testbed for Hosts {
         self.target.description.clients_keep_to_their_node()
     }
 
-    fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
-        self.stop_store(node, "KILL")
-    }
-
-    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
-        self.stop_store(node, "TERM")
-    }
-
     fn recovery_deadline(&self) -> Duration {
         self.target.recovery_deadline
     }
 
-    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            self.until_node_serves(node).await?;
-            self.until_one_leads(self.recovery_deadline()).await
-        })
+    /// Undoes only this run's changes. A store that crashed stays down.
+    fn heal_all(&self) -> Result<(), String> {
+        let mut active = lock(&self.conditions);
+        active.lift_all();
+        let links = self.install(&active);
+        on_each(&self.hosts, |host| self.heal_store(host)).and(links)
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+
+    fn restarts(&self) -> Result<&dyn Restarts, String> {
+        Ok(self)
+    }
+
+    fn custom_faults(&self) -> Result<&dyn CustomFaults, String> {
+        Ok(self)
+    }
+}
+
+impl Processes for Hosts {
+    fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.stop_store(node, "KILL")
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
         self.start_store(node)
-    }
-
-    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
-        match mode {
-            StartMode::Usual => self.start_store(node),
-            _ => Err(self.unsupported("changes to the start command")),
-        }
-    }
-
-    /// Lists no commands: the start command never changes, and logging it could leak a password.
-    fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
-        Ok(Vec::new())
     }
 
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
@@ -105,7 +88,9 @@ impl Testbed for Hosts {
         }
         self.resume_store(node).map(|()| true)
     }
+}
 
+impl Links for Hosts {
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         self.impose_on_hosts(links, conditions)
     }
@@ -129,15 +114,48 @@ impl Testbed for Hosts {
     fn probe(&self, links: &[Link]) -> io::Result<()> {
         self.ping(links).map_err(io::Error::other)
     }
+}
 
-    /// Undoes only this run's changes. A store that crashed stays down.
-    fn heal_all(&self) -> Result<(), String> {
-        let mut active = lock(&self.conditions);
-        active.lift_all();
-        let links = self.install(&active);
-        on_each(&self.hosts, |host| self.heal_store(host)).and(links)
+impl Leaders for Hosts {
+    fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
+        Box::pin(self.find_leader())
     }
 
+    fn polled_every(&self) -> Option<Duration> {
+        self.leader_poll()
+    }
+
+    fn leads(&self, node: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(self.is_leader(node))
+    }
+}
+
+impl Restarts for Hosts {
+    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.stop_store(node, "TERM")
+    }
+
+    fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
+        match mode {
+            StartMode::Usual => self.start_store(node),
+            _ => Err("existing hosts do not support changes to the start command".to_owned()),
+        }
+    }
+
+    fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            self.until_node_serves(node).await?;
+            self.until_one_leads(self.recovery_deadline()).await
+        })
+    }
+
+    /// Lists no commands: the start command never changes, and logging it could leak a password.
+    fn commands(&self, _: NodeId) -> Result<Vec<String>, String> {
+        Ok(Vec::new())
+    }
+}
+
+impl CustomFaults for Hosts {
     fn run_fault_step<'a>(
         &'a self,
         fault: &'a str,

@@ -37,7 +37,7 @@ impl Setup {
 impl Router {
     /// Starts a node if it is down. A failure ends the run.
     pub fn start(&mut self, id: NodeId) {
-        let node = &mut self.nodes[id.0];
+        let node = &mut self.nodes[id];
         if node.program.is_some() || self.abort.is_some() {
             return;
         }
@@ -59,17 +59,17 @@ impl Router {
 
     /// Sends a setup request. It bypasses the network, so that `init` is a process's first message.
     fn request_setup(&mut self, id: NodeId, setup: Setup) {
-        let nodes = self.nodes.len();
+        let nodes = &self.nodes.topology;
         let mut body = match setup {
-            Setup::Init => json!({"node_id": id, "node_ids": Vec::from_iter(NodeId::all(nodes))}),
+            Setup::Init => json!({"node_id": id, "node_ids": Vec::from_iter(nodes.nodes())}),
             Setup::Topology => {
-                let entry = |node| (node, self.options.topology.neighbors(node, nodes));
-                json!({"topology": BTreeMap::from_iter(NodeId::all(nodes).map(entry))})
+                let entry = |node| (node, self.options.topology.neighbors(node, nodes.size()));
+                json!({"topology": BTreeMap::from_iter(nodes.nodes().map(entry))})
             }
         };
         body["type"] = setup.name().into();
         body["msg_id"] = (setup as u64).into();
-        self.nodes[id.0].setup = Some((setup, Instant::now() + SETUP_WITHIN));
+        self.nodes[id].setup = Some((setup, Instant::now() + SETUP_WITHIN));
         let request = Message::new(Address::SETUP, Address::Node(id), body);
         let number = self.journal.sent(&request);
         self.journal.arrived(number, &request, None);
@@ -77,7 +77,7 @@ impl Router {
     }
 
     pub(super) fn continue_setup(&mut self, id: NodeId, in_reply_to: u64, reply: &Message) {
-        let Some((setup, _)) = self.nodes[id.0].setup else {
+        let Some((setup, _)) = self.nodes[id].setup else {
             return;
         };
         let (name, msg_id) = (setup.name(), setup as u64);
@@ -86,7 +86,7 @@ impl Router {
             Setup::Init if is_ok && self.kind == Kind::Broadcast => {
                 self.request_setup(id, Setup::Topology)
             }
-            _ if is_ok => self.nodes[id.0].setup = None,
+            _ if is_ok => self.nodes[id].setup = None,
             // Ignore a second `init_ok`: both the node's library and its own code may reply.
             Setup::Topology if reply.kind() == "init_ok" => {}
             _ => {
@@ -104,7 +104,6 @@ impl Router {
         let running = self
             .nodes
             .iter()
-            .enumerate()
             .filter(|(_, node)| !node.is_paused);
         let waiting =
             running.filter_map(|(id, node)| Some((id, node.setup?, node.program.as_ref()?)));
@@ -121,14 +120,14 @@ impl Router {
             let problem = format!(
                 "did not answer `{name}` with `{name}_ok` within {SETUP_WITHIN:?}. {advice}"
             );
-            self.blame(Address::Node(NodeId(id)), &problem);
+            self.blame(Address::Node(id), &problem);
         }
         Some(deadline)
     }
 
     /// Returns `None` if the node was down.
     pub fn kill(&mut self, id: NodeId) -> Result<Option<ExitStatus>, String> {
-        let node = &mut self.nodes[id.0];
+        let node = &mut self.nodes[id];
         let Some(mut program) = node.program.take() else {
             return Ok(None);
         };
@@ -158,7 +157,7 @@ impl Router {
 
     /// Returns `None` if the node is down or already paused.
     pub fn pause(&mut self, id: NodeId) -> Result<Option<Pause>, String> {
-        let node = &mut self.nodes[id.0];
+        let node = &mut self.nodes[id];
         let Some(Program { process, .. }) = node.program.as_mut().filter(|_| !node.is_paused)
         else {
             return Ok(None);
@@ -181,7 +180,7 @@ impl Router {
     }
 
     pub fn resume(&mut self, id: NodeId) -> Result<(), String> {
-        let node = &mut self.nodes[id.0];
+        let node = &mut self.nodes[id];
         let Some(Program { process, .. }) = node.program.as_mut().filter(|_| node.is_paused) else {
             return Ok(());
         };
