@@ -1,4 +1,4 @@
-//! Records the commit, target and features of the build for `src/common/version.rs`, and sets
+//! Records the commit, target and features of the build for `src/text/version.rs`, and sets
 //! `cfg(can_run)` if the build can start clusters.
 
 use std::path::Path;

@@ -1,7 +1,230 @@
-//! The places where a plan can run.
+//! The places where a plan can run. A [`Backend`] only records a history. The [`lifecycle`] around
+//! that, from the run directory to the saved verdict, is the same for all of them.
 
 pub mod cluster;
-pub mod execute;
+pub mod drive;
+pub mod guest;
+mod hosts;
+pub mod lifecycle;
+mod local;
 pub mod maelstrom;
 pub mod outcome;
 pub mod simulation;
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+
+use crate::host::fabric::FabricChoice;
+use crate::host::sandbox::{self, ProcessTracking};
+use crate::plan::{Plan, PlanError, Setting};
+use crate::runner::{Progress, Silent};
+use crate::targets;
+use crate::text::log::RunLog;
+use crate::verdict::analysis::Limits;
+use lifecycle::{Recorded, Running};
+
+/// A plan runs on the first backend that [takes](Backend::takes) it.
+pub const BACKENDS: &[&dyn Backend] = &[
+    &simulation::Simulation,
+    &maelstrom::Maelstrom,
+    &guest::GuestKernel,
+    &hosts::ExistingHosts,
+    &local::Local,
+];
+
+pub trait Backend: Sync {
+    fn name(&self) -> &'static str;
+
+    fn takes(&self, setting: &Setting) -> bool;
+
+    /// Why this backend cannot inject faults of this family; `None` if it can.
+    fn refusal(&self, family: &str) -> Option<String>;
+
+    /// Whether every run of a plan gives the same history.
+    fn repeats(&self) -> bool {
+        false
+    }
+
+    /// Whether the nodes exchange packets that can be captured.
+    fn has_packets(&self) -> bool {
+        false
+    }
+
+    fn parallelism(&self) -> Parallelism {
+        Parallelism::Processes
+    }
+
+    /// The fault families that a random mix must leave out. May probe the host, which needs a
+    /// process with a single thread.
+    fn left_out_of_mixes(&self, _fabric: Option<&FabricChoice>) -> Vec<&'static str> {
+        let families = crate::faults::FAMILIES.iter().map(|family| family.name);
+        families
+            .filter(|name| self.refusal(name).is_some())
+            .collect()
+    }
+
+    /// Fails if this backend cannot work with the requested fabric.
+    fn check_fabric(&self, _fabric: &FabricChoice) -> Result<(), RunError> {
+        Ok(())
+    }
+
+    /// Fails if the plan cannot run here, for example because a program is not installed.
+    fn check(&self, plan: &Plan) -> Result<(), RunError> {
+        let target = targets::build(&plan.setting).map_err(RunError::Refused)?;
+        let checked = target.description.check_plan(plan);
+        let checked = checked.and_then(|()| target.check_installed());
+        checked.map_err(RunError::Refused)
+    }
+
+    /// The sandbox that a process must enter before it records a run. Settles the options that
+    /// depend on the host, which needs a process with a single thread the first time.
+    fn sandbox(&self, _options: &mut Options) -> Result<Option<ProcessTracking>, RunError> {
+        Ok(None)
+    }
+
+    /// Starts the nodes, and [drives](drive::drive) them through the plan.
+    fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError>;
+}
+
+/// How several runs can be in progress at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Parallelism {
+    /// A run stays within its thread.
+    Threads,
+    /// Each run needs a process of its own.
+    Processes,
+    /// Runs would share their nodes.
+    Never,
+}
+
+/// Why a plan has no verdict.
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
+pub enum RunError {
+    /// The plan or the options cannot work. Nothing was run.
+    #[error("{0}")]
+    Refused(String),
+    #[error("{0}")]
+    Harness(String),
+}
+
+impl From<String> for RunError {
+    fn from(problem: String) -> RunError {
+        RunError::Harness(problem)
+    }
+}
+
+impl From<PlanError> for RunError {
+    fn from(error: PlanError) -> RunError {
+        RunError::Refused(error.to_string())
+    }
+}
+
+pub type ProgressOf = fn() -> Box<dyn Progress>;
+
+/// How to run a plan. Nothing here changes what the plan does.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    /// The parent of all run directories.
+    #[serde(skip)]
+    pub store: PathBuf,
+    pub limits: Limits,
+    /// Keep the nodes' data even if the run passes.
+    pub keep_data: bool,
+    /// Capture all packets.
+    pub capture: bool,
+    /// `None` picks the best fabric that the host supports.
+    pub fabric: Option<FabricChoice>,
+    pub twice: Twice,
+    /// What Maelstrom nodes print while they run.
+    pub messages: maelstrom::options::Output,
+    /// How much is logged to standard error.
+    pub verbose: u8,
+    #[serde(skip)]
+    pub log: RunLog,
+    #[serde(skip)]
+    pub progress: ProgressOf,
+    /// When faultbench was started.
+    #[serde(skip)]
+    pub started: Instant,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            store: PathBuf::new(),
+            limits: Limits::default(),
+            keep_data: false,
+            capture: false,
+            fabric: None,
+            twice: Twice::Never,
+            messages: maelstrom::options::Output::default(),
+            verbose: 0,
+            log: RunLog::default(),
+            progress: || Box::new(Silent),
+            started: Instant::now(),
+        }
+    }
+}
+
+/// When a backend that [repeats](Backend::repeats) runs a plan again to compare the histories.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Twice {
+    Never,
+    /// After a failure, if a second run costs next to nothing.
+    IfFailing,
+    Always,
+}
+
+pub fn of(setting: &Setting) -> &'static dyn Backend {
+    let found = BACKENDS.iter().find(|backend| backend.takes(setting));
+    *found.expect("the local backend takes every plan")
+}
+
+/// Fails if the plan has a fault that its backend cannot inject.
+pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
+    let backend = of(&plan.setting);
+    let mut families = plan.faults.iter().map(|planned| planned.fault.family());
+    let refusal = families.find_map(|family| backend.refusal(family));
+    refusal.map_or(Ok(()), |why| Err(RunError::Refused(why)))
+}
+
+/// Returns the plan's backend, or fails if the plan cannot run on this machine.
+pub fn check(plan: &Plan) -> Result<&'static dyn Backend, RunError> {
+    let backend = of(&plan.setting);
+    check_faults(plan)?;
+    backend.check(plan).map(|()| backend)
+}
+
+impl Options {
+    /// Fails if an option was requested that has no effect on any of these backends.
+    pub fn check(&self, backends: &[&dyn Backend]) -> Result<(), RunError> {
+        let refuse = |problem: &str| Err(RunError::Refused(problem.to_owned()));
+        if self.twice == Twice::Always && !backends.iter().any(|backend| backend.repeats()) {
+            return refuse(
+                "--twice needs --virtual or a simulation: runs in real time always differ",
+            );
+        }
+        if self.capture && !backends.iter().any(|backend| backend.has_packets()) {
+            return refuse("--pcap needs a local cluster; other nodes' packets cannot be captured");
+        }
+        match (&self.fabric, backends) {
+            (Some(fabric), [backend]) => backend.check_fabric(fabric),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Enters the backend's sandbox, if it has one. The process must still have a single thread.
+pub fn enter(backend: &dyn Backend, options: &mut Options) -> Result<(), RunError> {
+    let Some(kept_by) = backend.sandbox(options)? else {
+        return Ok(());
+    };
+    let entered = sandbox::enter(sandbox::Options {
+        kept_by,
+        ..sandbox::Options::default()
+    });
+    Ok(entered.map(drop).map_err(|error| error.to_string())?)
+}

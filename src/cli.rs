@@ -11,14 +11,13 @@ mod convert;
 mod doctor;
 mod elle_cli;
 mod explain;
-#[cfg(feature = "run")]
-mod fabric;
 #[cfg(can_run)]
 mod findings;
 mod fixture;
 mod folder;
 #[cfg(can_run)]
 mod gate;
+mod help;
 mod index;
 mod input;
 #[cfg(feature = "run")]
@@ -42,7 +41,11 @@ mod replay;
 #[cfg(can_run)]
 mod run;
 #[cfg(can_run)]
+mod runs;
+#[cfg(can_run)]
 mod selftest;
+#[cfg(can_run)]
+mod series;
 mod serve;
 #[cfg(can_run)]
 mod shrink;
@@ -55,17 +58,21 @@ mod typed;
 
 use std::ffi::OsString;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 #[cfg(can_run)]
 use serde::Serialize;
 
-#[cfg(can_run)]
-use crate::plan::Plan;
 use crate::verdict::Exit;
+#[cfg(can_run)]
+use crate::{
+    backend::{RunError, guest},
+    plan::Plan,
+    series::{signals, worker},
+};
 
 /// Property-based fault injection for distributed stores.
 #[derive(Parser)]
-#[command(name = "faultbench", version = crate::common::version::LONG, about)]
+#[command(name = "faultbench", version = crate::text::version::LONG, about)]
 #[command(max_term_width = 100)]
 #[command(after_help = format!("Examples:{}\n\n{}", examples(), Exit::help()))]
 struct Cli {
@@ -151,10 +158,17 @@ enum Command {
     #[cfg(can_run)]
     #[command(hide = true)]
     Guest,
+    /// Execute the plan in a run directory for a series in another process
+    #[cfg(can_run)]
+    #[command(hide = true)]
+    Worker {
+        dir: std::path::PathBuf,
+        options: String,
+    },
 }
 
 pub fn command() -> clap::Command {
-    Cli::command()
+    help::grouped(Cli::command())
 }
 
 /// Parses `args` and runs the subcommand. The first argument is the program name.
@@ -163,7 +177,10 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
     if let Some(args) = elle_cli::asked(&args) {
         return elle_cli::main(args);
     }
-    let cli = match Cli::try_parse_from(typed::tidied(&Cli::command(), args)) {
+    let command = command();
+    let args = typed::tidied(&command, args);
+    let matches = command.try_get_matches_from(args);
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
             let wrong = error.use_stderr();
@@ -215,7 +232,9 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         #[cfg(can_run)]
         Command::Time => time::main(),
         #[cfg(can_run)]
-        Command::Guest => crate::backend::execute::guest::main().map_err(Failure::harness),
+        Command::Guest => guest::inside::main(signals::interrupts).map_err(Failure::harness),
+        #[cfg(can_run)]
+        Command::Worker { dir, options } => worker::main(&dir, &options).map_err(Failure::usage),
     };
     result.unwrap_or_else(|failure| {
         errln!("faultbench: {}", failure.message);
@@ -227,7 +246,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
 #[cfg(can_run)]
 pub fn simulated_plan(args: &[&str], seed: u64) -> Result<Plan, String> {
     let source = options::PlanSource::parse(args);
-    let plan = source.and_then(|source| source.plan(seed, crate::backend::simulation::CANNOT));
+    let plan = source.and_then(|source| Ok(sim::spec(&source)?.plan(seed)?));
     plan.map_err(|failure| failure.message)
 }
 
@@ -250,6 +269,22 @@ impl Failure {
         Failure {
             exit: Exit::Harness,
             message: message.to_string(),
+        }
+    }
+}
+
+impl From<crate::plan::PlanError> for Failure {
+    fn from(error: crate::plan::PlanError) -> Failure {
+        Failure::usage(error)
+    }
+}
+
+#[cfg(can_run)]
+impl From<RunError> for Failure {
+    fn from(error: RunError) -> Failure {
+        match error {
+            RunError::Refused(problem) => Failure::usage(problem),
+            RunError::Harness(problem) => Failure::harness(problem),
         }
     }
 }

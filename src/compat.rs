@@ -13,30 +13,45 @@ macro_rules! renamed {
 
 pub mod root {
     #[cfg(can_run)]
-    pub use crate::backend::{cluster, execute, maelstrom, simulation};
-    pub use crate::common::{log, seed, shell, version};
+    pub use crate::backend::{cluster, maelstrom};
     pub use crate::faults::skew;
     pub use crate::report::{fixture, serve};
     #[cfg(can_run)]
     pub use crate::series::compare;
     pub use crate::series::probe;
+    pub use crate::text::{log, shell, version};
     pub use crate::topology::node;
     pub use crate::verdict::{analysis, explanation, glossary, results, run_dir as store};
+
+    #[cfg(can_run)]
+    pub mod execute {
+        pub use crate::backend::guest::inside as guest;
+        pub use crate::backend::{Options, ProgressOf, guest as virtual_time};
+    }
+
+    #[cfg(can_run)]
+    pub mod simulation {
+        pub use crate::backend::lifecycle as judged;
+        pub use crate::backend::simulation::*;
+    }
 
     pub mod gate {
         #[cfg(can_run)]
         pub use crate::series::campaign;
         pub use crate::series::gate::*;
+        pub use crate::series::service;
 
+        #[cfg(can_run)]
         pub mod conduct {
+            pub use crate::series::Ran;
             pub use crate::series::gate::conduct::*;
             renamed!(Ended<'a> => GateEvent<'a>);
             renamed!(Conduct<'a> => GateRun<'a>);
         }
 
         pub mod record {
-            pub use crate::common::shell::{command, quote};
-            pub use crate::series::gate::record::*;
+            pub use crate::series::record::*;
+            pub use crate::text::shell::{command, quote};
         }
     }
 
@@ -56,6 +71,7 @@ pub mod root {
     }
 
     pub mod shrink {
+        pub use crate::plan::edit as smaller;
         #[cfg(can_run)]
         pub use crate::report::{shrinking as progress, shrunk as report};
         pub use crate::series::shrink::*;
@@ -92,7 +108,7 @@ pub mod testbed {
 }
 
 pub mod plan {
-    pub use crate::common::seed;
+    pub use crate::seed;
 }
 
 pub mod origin {
@@ -150,5 +166,16 @@ pub mod text {
     #[deprecated = "moved to `Exit::tally`"]
     pub fn tally(exits: &[Exit]) -> String {
         Exit::tally(exits)
+    }
+}
+
+#[cfg(can_run)]
+impl crate::Judged {
+    /// Saves the run, with its page, to an ordinary run directory.
+    pub fn keep(mut self, store: &std::path::Path) -> Result<root::results::Results, String> {
+        let dir = self.save(store)?;
+        let page = crate::report::html::write_run_page(&dir, &self.results);
+        page.map(|()| self.results)
+            .map_err(|error| error.to_string())
     }
 }

@@ -136,7 +136,7 @@ pub enum Strength {
     Plain { outage: Outage, inject: Inject },
     /// No parameter. Commands in the target file implement the fault.
     Commands,
-    /// The parameter sets one field of [`Conditions`](crate::faults::link::conditions::Conditions). The
+    /// The parameter sets one field of [`Conditions`](link::conditions::Conditions). The
     /// field has the same name as the family.
     OfPackets {
         draw: fn(&mut ChaCha8Rng) -> String,

@@ -10,7 +10,7 @@
 #![deny(unsafe_code)]
 
 #[macro_use]
-mod common;
+mod text;
 
 #[cfg(can_run)]
 #[doc(hidden)]
@@ -31,6 +31,8 @@ pub mod report;
 #[doc(hidden)]
 pub mod runner;
 #[doc(hidden)]
+pub mod seed;
+#[doc(hidden)]
 pub mod series;
 #[doc(hidden)]
 pub mod targets;
@@ -40,7 +42,7 @@ pub mod topology;
 pub mod verdict;
 
 #[cfg(can_run)]
-pub use backend::simulation::judged::Judged;
+pub use backend::lifecycle::Judged;
 #[doc(hidden)]
 pub use compat::root::*;
 pub use faultbench_checkers::check::report::Validity;

@@ -3,6 +3,7 @@
 //! The same seed and options give a byte-identical plan on every machine. `faultbench plan` prints
 //! a plan. Each run saves its plan to a file, which `faultbench replay` can run again.
 
+pub mod edit;
 pub mod file;
 mod generator;
 pub mod origin;
@@ -22,14 +23,14 @@ use faultbench_workloads::{Call, Workload, WorkloadKind, workload_named};
 use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
-use crate::topology::Topology;
-use crate::common::names;
-use crate::common::names::counted;
-use crate::common::seed::Seed;
 pub use crate::compat::plan::*;
 use crate::faults::in_place::Members;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
+use crate::seed::Seed;
+use crate::text::names;
+use crate::text::names::counted;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use origin::{AssignedClient, Origin};
 use schedule::{FaultTiming, PlannedFault};
@@ -138,11 +139,6 @@ impl Setting {
         self.origin.is_none() && self.time_limit_ms < TIME_MS_MAX
     }
 
-    /// Whether every run of a plan gives the same history.
-    pub fn is_deterministic(&self) -> bool {
-        self.simulated || self.virtual_time.is_some()
-    }
-
     fn validate(&self) -> Result<(), PlanError> {
         in_range("--nodes", self.nodes as u64, 1, NODES_MAX)?;
         in_range("--concurrency", self.concurrency as u64, 1, CONCURRENCY_MAX)?;
@@ -236,6 +232,9 @@ pub enum Timing {
 pub enum PlanError {
     #[error("there is no workload {name:?}; choose from {known}")]
     NoSuchWorkload { name: String, known: String },
+    /// The target, its options, or a plan file cannot be used.
+    #[error("{0}")]
+    Options(String),
     #[error("{0}")]
     Nemesis(String),
     #[error("{0}")]

@@ -28,10 +28,10 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use crate::compat::runner::*;
-use crate::topology::Topology;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
 use crate::plan::{Plan, PlanError};
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use answers::Answers;
 use client::System;

@@ -47,10 +47,10 @@ pub use faultbench_checkers::history::json;
 use faultbench_workloads::{Call, Outcome};
 use parking_lot::Mutex;
 
-use crate::common::names;
 pub use crate::compat::targets::*;
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::text::names;
 use crate::topology::node::NodeId;
 use description::{ClientKind, ClientPlacement, Description};
 use location::ClientLocation;

@@ -74,7 +74,9 @@ impl Topology {
             (Some(first), _) if node < first => {
                 Err(format!("the first node of this cluster is {first}"))
             }
-            (_, Some(last)) if node > last => Err(format!("the last node of this cluster is {last}")),
+            (_, Some(last)) if node > last => {
+                Err(format!("the last node of this cluster is {last}"))
+            }
             _ => Ok(()),
         }
     }
@@ -161,7 +163,10 @@ mod tests {
         let (usual, from_zero) = (Topology::of(3), Topology::numbered_from(0, 3));
         assert_eq!(node::names(&Vec::from_iter(usual.nodes())), "n1 n2 n3");
         assert_eq!(node::names(&Vec::from_iter(from_zero.nodes())), "n0 n1 n2");
-        assert_eq!((usual.position(n0), from_zero.position(n0)), (None, Some(0)));
+        assert_eq!(
+            (usual.position(n0), from_zero.position(n0)),
+            (None, Some(0))
+        );
         assert!(usual.check(n0).unwrap_err().ends_with("is n1"));
         assert!(from_zero.check(NodeId(2)).unwrap_err().ends_with("is n2"));
     }

@@ -21,11 +21,11 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
-use crate::common::names::counted;
 pub use crate::compat::verdict::*;
 use crate::faults::evidence::Evidence;
 use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
+use crate::text::names::counted;
 pub use part::{Cause, Part};
 
 /// The process exit code.

@@ -9,6 +9,9 @@ mod layers;
 #[cfg(target_os = "linux")]
 #[path = "tidy/manual.rs"]
 mod manual;
+#[cfg(target_os = "linux")]
+#[path = "tidy/old_names.rs"]
+mod old_names;
 #[path = "tidy/schemas.rs"]
 mod schemas;
 #[path = "tidy/surface.rs"]
@@ -230,7 +233,7 @@ fn printing_cannot_panic_on_a_closed_pipe() {
     let is_ours = |path: &Path| path.starts_with("src") && !path.ends_with("terminal.rs");
     let broken = lines_where(|path, line| is_ours(path) && line.contains(panics));
     none(
-        "use the macros in src/common/terminal.rs instead of println! and eprintln!",
+        "use the macros in src/text/terminal.rs instead of println! and eprintln!",
         broken,
     );
 }

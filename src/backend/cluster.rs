@@ -25,9 +25,9 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::task::block_in_place;
 
-use crate::common::shell::Output;
+pub use super::drive::{Deployment, Ending};
 use crate::faults::Needs;
-use crate::faults::testbed::{Processes, StartMode, Testbed};
+use crate::faults::testbed::{Processes, StartMode};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::runner::checks::CheckRules;
@@ -37,6 +37,7 @@ use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement};
 use crate::targets::location::{ClientLocation, Network};
 use crate::targets::template::Template;
+use crate::text::shell::Output;
 use crate::topology::node::NodeId;
 
 use clocks::Clocks;
@@ -59,30 +60,6 @@ pub struct Cluster {
     clients: Arc<dyn Network>,
     /// The network used for monitoring. It reaches every node regardless of partitions.
     watch: Arc<dyn Network>,
-}
-
-/// The nodes of a run: either a [`Cluster`] that faultbench starts, or existing [`hosts`].
-pub trait Deployment: System + Testbed {
-    /// Waits until the nodes serve clients, starting them if necessary. Returns the time taken.
-    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>>;
-
-    /// Fails if clients see data from an earlier run.
-    fn check_unused(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    /// Looks for crashed nodes. Called several times per second.
-    fn poll(&self) {}
-
-    /// Releases the nodes at the end of a run.
-    fn finish(&self) -> Ending;
-}
-
-/// The state in which a run left its nodes.
-pub struct Ending {
-    pub crashes: Vec<String>,
-    /// Describes the repairs that existing hosts need, if any.
-    pub damage: Option<String>,
 }
 
 impl Cluster {
@@ -274,6 +251,10 @@ impl System for Cluster {
 impl Deployment for Cluster {
     fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>> {
         Box::pin(self.bring_up(within))
+    }
+
+    fn poll_interval(&self) -> Option<Duration> {
+        Some(Duration::from_millis(250))
     }
 
     fn poll(&self) {

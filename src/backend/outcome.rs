@@ -5,21 +5,16 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
-use faultbench_checkers::Op;
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::consistency::{Model, ModelSet};
-use faultbench_checkers::history::Pairing;
 use faultbench_checkers::registry::{Judged, Words};
 use serde::{Deserialize, Serialize};
 
 use crate::host::machine;
 use crate::plan::{Plan, Setting};
-use crate::report::html::lookup;
-use crate::report::html::survey::Survey;
-use crate::report::html::{self, PageContent};
 use crate::runner::RunFacts;
 use crate::targets;
-use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse, analyse_watched};
+use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Context;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
@@ -60,17 +55,16 @@ impl Times {
 }
 
 impl FinishedRun {
-    /// Checks the history and fills `survey` for the report page.
+    /// Checks the history.
     pub fn judge(
         mut self,
         setting: Setting,
         started: SystemTime,
         history: Recording,
         limits: Limits,
-        survey: &mut Survey,
     ) -> Results {
         let begun = Instant::now();
-        let analysis = self.analyse(&setting, history, limits, survey);
+        let analysis = self.analyse(&setting, history, limits);
         let analysis = analysis.unwrap_or_else(|error| {
             let problem = format!("cannot check the recorded history: {error}");
             self.harness.push(problem);
@@ -101,7 +95,7 @@ impl FinishedRun {
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
-            build: crate::common::version::BUILD,
+            build: crate::text::version::BUILD,
             started: humantime::format_rfc3339_millis(started).to_string(),
             sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
             setting,
@@ -130,18 +124,13 @@ impl FinishedRun {
         setting: &Setting,
         history: Recording,
         limits: Limits,
-        survey: &mut Survey,
     ) -> Result<Option<Analysis>, String> {
         let request = Request::of_run(setting, limits)?;
         let Recording { input, source } = history;
         if self.facts.first_op.is_none() || self.facts.client_broken.is_some() {
-            if let Err(error) = survey.read(input, &source, request.read, &mut Pairing::default()) {
-                tracing::info!("cannot read the history for the report page: {error}");
-            }
             return Ok(None);
         }
-        let mut watch = |op: &Op, paired| survey.push(op, paired);
-        let analysis = analyse_watched(input, &source, &request, &mut watch);
+        let analysis = analyse(input, &source, &request);
         analysis.map(Some).map_err(|error| error.to_string())
     }
 }
@@ -158,18 +147,14 @@ pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, S
     Ok(dir)
 }
 
-/// Writes the results and the report page to the run directory.
-pub fn keep(dir: &RunDir, results: Results, survey: Survey) -> Result<Results, String> {
-    let mut results = Results {
-        dir: dir.path().display().to_string(),
-        ..results
-    };
-    explain(dir, &mut results);
+/// Explains the findings, and writes the results to the run directory.
+pub fn save(dir: &RunDir, results: &mut Results) -> Result<(), String> {
+    results.dir = dir.path().display().to_string();
+    explain(dir, results);
     let written = results.write(&dir.results());
     written.map_err(|error| format!("cannot write {}: {error}", dir.results().display()))?;
     tracing::info!(exit = results.verdict.exit_code, "{}", results.sentence);
-    write_page(dir, &results, survey)?;
-    Ok(results)
+    Ok(())
 }
 
 /// The lease duration. `None` for a custom target, whose `lease` option may mean something else.
@@ -255,19 +240,6 @@ fn models_that_hold(dir: &RunDir, setting: &Setting) -> Option<ModelSet> {
             .filter_map(|claim| Model::from_name(claim.model))
             .collect(),
     )
-}
-
-fn write_page(dir: &RunDir, results: &Results, survey: Survey) -> Result<(), String> {
-    let begun = Instant::now();
-    let setting = &results.setting;
-    let title = format!("{} {}", setting.target_name(), setting.workload);
-    let page = dir.page();
-    let details = lookup::details(survey, &dir.history(), results.report.as_ref());
-    let written = details
-        .and_then(|details| html::write(&page, &PageContent::of_run(&title, results), details));
-    written.map_err(|error| format!("cannot write {}: {error}", page.display()))?;
-    tracing::info!(took_ms = millis(begun.elapsed()), "page written");
-    Ok(())
 }
 
 fn millis(duration: Duration) -> u64 {

@@ -1,25 +1,25 @@
 //! `faultbench campaign`: tests a target for a fixed time and writes one report.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
-use std::{fs, io};
+use std::time::Duration;
 
 use clap::Args;
 
-use super::run::{OutputOptions, check_installed};
+use super::series::OutputOptions;
+use super::shrink::Shrinking;
 use super::{CommandResult, Failure, matrix};
-use crate::backend::execute::Options;
 use crate::report::{campaign as report, progress};
-use crate::series::campaign::{Campaign, Matrix};
+use crate::series::campaign::{Campaign, Exploration, Matrix};
 use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::seeds::SeedList;
+use crate::series::journal::Records;
+use crate::series::{Ending, Series};
 use crate::targets::{self, description::ClientKind};
 use crate::verdict::Exit;
-use crate::verdict::run_dir::RunDir;
+use crate::verdict::run_dir::{RunDir, cannot_write};
 
-/// After the first finding, this share of the time limit is reserved for shrinking.
-const SHRINKING_SHARE: f64 = 0.35;
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
@@ -45,7 +45,7 @@ pub struct CampaignArgs {
     target: String,
 
     /// Time for the whole campaign, including shrinking
-    #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::common::duration::parse)]
+    #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::text::duration::parse)]
     time_limit: Duration,
 
     /// Workloads, comma-separated [default: all that the target supports]
@@ -94,7 +94,10 @@ pub struct CampaignArgs {
 }
 
 pub fn main(args: &CampaignArgs) -> CommandResult {
-    let started = Instant::now();
+    let (options, output) = (
+        args.output.options(progress::bar_on_terminal),
+        &args.output.series,
+    );
     if args.time_limit > TIME_LIMIT_MAX {
         return Err(Failure::usage("--time-limit can be at most 365 days"));
     }
@@ -108,24 +111,36 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         matrix::list(&cases);
         return Ok(Exit::Valid);
     }
-    let first = [matrix::check(&cases[0])?];
-    check_installed(&first)?;
-    let options = args
-        .output
-        .enter(&first, started, progress::bar_on_terminal)?;
-    let folder = Folder::of(&args.output.store, &format!("campaign-{}", campaign.target));
+    let job = matrix::jobs(&cases, &options)?;
+    let mut series = output.start(&[matrix::check(&cases[0])?], options)?;
+    let folder = Folder::of(&output.store, &format!("campaign-{}", campaign.target));
     let broken = |error| matrix::broken(&folder, error);
     let _held = folder.hold(false).map_err(broken)?;
     folder.prepare(&cases, None, args.resume).map_err(broken)?;
-    let goes_on = args
-        .explore(&mut campaign, &folder, &options)
-        .map_err(broken)?;
-    if goes_on && !args.no_shrink {
-        args.shrink(&mut campaign, started);
-    }
+    let earlier = Reader::all(&folder).map_err(broken)?;
+    series.journal(folder.journal(None).map_err(broken)?, Records::default());
     let page = folder.path().join(PAGE);
+    let exploration = Exploration {
+        campaign: &mut campaign,
+        job: &job,
+        watch: &mut |campaign, run| {
+            if !output.quiet {
+                errln!("{}", report::ended(run));
+            }
+            fs::write(&page, report::page(campaign)).map_err(|error| cannot_write(&page, &error))
+        },
+        started: series.options.started,
+        time_limit: args.time_limit,
+        shrinks: !args.no_shrink,
+    };
+    let ending = exploration.carry_out(&mut series, &args.seeds.0, &earlier)?;
+    if ending == Ending::Interrupted {
+        campaign.is_interrupted = true;
+    } else if !args.no_shrink {
+        args.shrink(&mut campaign, &series);
+    }
     fs::write(&page, report::page(&campaign)).map_err(broken)?;
-    super::print_either(&campaign, args.output.json, |campaign| {
+    super::print_either(&campaign, output.json, |campaign| {
         report::text(campaign, &page)
     });
     Ok(campaign.exit())
@@ -186,62 +201,13 @@ impl CampaignArgs {
             target: target.name,
             combinations,
             notes,
+            is_interrupted: false,
         })
     }
 
-    /// Runs the combinations while time remains. Returns false if the campaign must end at once.
-    fn explore(
-        &self,
-        campaign: &mut Campaign,
-        folder: &Folder,
-        options: &Options,
-    ) -> io::Result<bool> {
-        let (mut journal, earlier) = (folder.journal(None)?, Reader::all(folder)?);
-        for combination in &mut campaign.combinations {
-            let runs = earlier.of(&combination.case).into_iter();
-            let usable = runs.filter(|run| run.harness.is_empty() && run.ok_ops > 0);
-            combination.runs = usable.cloned().collect();
-        }
-        for &seed in &self.seeds.0 {
-            for at in 0..campaign.combinations.len() {
-                let next = &campaign.combinations[at];
-                if campaign.is_settled(next) || next.runs.iter().any(|run| run.seed == seed) {
-                    continue;
-                }
-                if !self.has_time(campaign, options.started) {
-                    return Ok(true);
-                }
-                let ran = matrix::run(&next.case, seed, &[], options);
-                if ran.interrupted {
-                    return Ok(false);
-                }
-                journal.write(&ran.record)?;
-                if !self.output.quiet {
-                    errln!("{}", report::ended(&ran.record));
-                }
-                campaign.combinations[at].runs.push(ran.record);
-                fs::write(folder.path().join(PAGE), report::page(campaign))?;
-                // The first run doubles as a smoke test, so no separate probe is needed.
-                if campaign.runs().all(|run| run.ok_ops == 0) {
-                    let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
-                    campaign.notes.insert(note.to_owned());
-                    return Ok(false);
-                }
-            }
-        }
-        Ok(true)
-    }
-
-    /// Whether there is time for another run, assuming it takes as long as the longest so far.
-    fn has_time(&self, campaign: &Campaign, started: Instant) -> bool {
-        let shrinks = !self.no_shrink && !campaign.findings().is_empty();
-        let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
-        let longest = campaign.runs().map(|run| run.seconds).fold(0.0, f64::max);
-        started.elapsed().as_secs_f64() + longest < share * self.time_limit.as_secs_f64()
-    }
-
     /// Divides the remaining time among the findings.
-    fn shrink(&self, campaign: &mut Campaign, started: Instant) {
+    fn shrink(&self, campaign: &mut Campaign, series: &Series) {
+        let shrinking = Shrinking::after(series, &self.output.series);
         let mut dirs: Vec<String> = campaign
             .findings()
             .iter()
@@ -249,12 +215,14 @@ impl CampaignArgs {
             .collect();
         dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
         for (done, dir) in dirs.iter().enumerate() {
-            let left = self.time_limit.saturating_sub(started.elapsed());
+            let left = self
+                .time_limit
+                .saturating_sub(series.options.started.elapsed());
             if left.is_zero() {
                 return;
             }
             let within = left / (dirs.len() - done) as u32;
-            if let Err(failure) = self.output.for_shrinking().find(Path::new(dir), within) {
+            if let Err(failure) = shrinking.find(Path::new(dir), within) {
                 let note = format!("faultbench shrink {dir}: {}", failure.message);
                 campaign.notes.insert(note);
             }

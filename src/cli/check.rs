@@ -114,7 +114,7 @@ pub struct CheckArgs {
 
     /// Time limit for checking each file; if it runs out, the verdict is unknown
     #[arg(long, default_value = "60s", value_name = "TIME",
-          value_parser = crate::common::duration::parse)]
+          value_parser = crate::text::duration::parse)]
     budget: Duration,
 
     /// Skip and report unreadable lines; if any are skipped, the verdict is at best `unknown`

@@ -1,22 +1,23 @@
 //! `faultbench compare`: runs the same workload and faults against several stores.
 
 use std::fs;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::time::Instant;
 
 use clap::Args;
 
 use super::options::{PlanOptions, fresh_seed};
-use super::run::{OutputOptions, check_installed};
+use super::series::OutputOptions;
 use super::{CommandResult, Failure};
-use crate::backend::execute::execute;
 use crate::plan::Plan;
 use crate::report::compare::{page, table};
 use crate::report::progress;
 use crate::series::compare::Row;
+use crate::series::spec::RunSpec;
+use crate::series::{Job, Keep};
 use crate::verdict::Exit;
 
-/// Run several stores under the same workload and faults, and compare consistency and cost
+/// Compare the consistency and cost of several stores under the same workload and faults
 ///
 /// Each store is checked against the consistency models available for the workload, regardless of
 /// what the store promises. The table shows the strongest model that held, along with read
@@ -53,37 +54,51 @@ pub struct CompareArgs {
 }
 
 pub fn main(args: &CompareArgs) -> CommandResult {
-    let started = Instant::now();
+    let (options, output) = (
+        args.output.options(progress::for_stderr),
+        &args.output.series,
+    );
     let seed = args.seed.unwrap_or_else(fresh_seed);
-    let excluded = args.options.excluded_faults(args.output.fabric);
-    let plans = args
-        .options
-        .plans_to_compare(&args.targets, seed, &excluded)?;
-    check_installed(&plans)?;
+    let mut spec = args.options.spec();
+    // Which faults work depends only on the backend, and every backend can run the default target.
+    spec.excluded = RunSpec {
+        workload: None,
+        ..spec.clone()
+    }
+    .fitted(options.fabric.as_ref())
+    .excluded;
+    let plans = spec.plans_to_compare(&args.targets, seed)?;
     let title = title(&plans[0], seed);
-    let options = args.output.enter(&plans, started, progress::for_stderr)?;
-    let (mut rows, mut exit) = (Vec::new(), Exit::Valid);
-    for plan in plans {
-        if !args.output.quiet {
+    let mut series = output.start(&plans, options)?;
+    let jobs = plans.into_iter().map(|plan| {
+        if !output.quiet {
             errln!("{}, seed {seed}", plan.setting.target_name());
         }
-        let results = execute(plan, &options).map_err(Failure::harness)?;
-        rows.push(Row::of(&results).map_err(Failure::harness)?);
+        Job::from(plan)
+    });
+    let (mut rows, mut exit) = (Vec::new(), Exit::Valid);
+    let ending = series.each(jobs, Keep::All, |judged| {
+        let results = &judged.results;
+        rows.push(Row::of(results)?);
+        if let Some(run) = results
+            .virtual_time
+            .as_ref()
+            .filter(|run| run.repeatable.is_some())
+        {
+            errln!("{}: {run}", results.setting.target_name());
+        }
         if !results.verdict.harness.ok() {
-            exit = exit.worse(Exit::Harness);
+            exit = Exit::Harness;
         }
-        if results.interrupted {
-            exit = exit.worse(Exit::Coverage);
-            break;
-        }
-    }
+        Ok(ControlFlow::Continue(()))
+    })?;
     if let Some(path) = &args.html {
         let unwritten =
             |error| Failure::harness(format!("cannot write {}: {error}", path.display()));
         fs::write(path, page::page(&title, &rows)).map_err(unwritten)?;
     }
-    super::print_either(&rows, args.output.json, |rows| table(rows));
-    Ok(exit)
+    super::print_either(&rows, output.json, |rows| table(rows));
+    Ok(ending.exit(exit))
 }
 
 fn title(plan: &Plan, seed: u64) -> String {

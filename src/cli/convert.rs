@@ -14,7 +14,7 @@ use flate2::write::GzEncoder;
 
 use super::input::open;
 use super::{CommandResult, Failure};
-use crate::common::names::counted;
+use crate::text::names::counted;
 use crate::verdict::Exit;
 
 /// Convert a history to another format

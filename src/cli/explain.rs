@@ -4,8 +4,8 @@ use clap::Args;
 use faultbench_checkers::consistency::{Anomaly, MODELS, Model, ruled_out};
 
 use super::{CommandResult, Failure};
-use crate::common::names;
 use crate::report::layout::{field, fields, fitted};
+use crate::text::names;
 use crate::verdict::Exit;
 use crate::verdict::glossary::{self, Entry};
 

@@ -64,8 +64,6 @@ pub fn main(args: &FixtureArgs) -> CommandResult {
 
 fn add(args: &AddArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
-    #[cfg(can_run)]
-    crate::backend::maelstrom::adopt_names(&run.plan());
     let plan = Plan::load(&run.plan()).map_err(Failure::usage)?;
     let name = args.name.clone().unwrap_or_else(|| {
         let what = plan.setting.bug.as_ref().unwrap_or(&plan.setting.workload);

@@ -87,7 +87,7 @@ pub fn main(args: &GateArgs) -> CommandResult {
             .on
             .carry_out(engine.as_ref(), &args.matrix, file, text, &gate),
         None => {
-            let folder = Folder::of_file(&args.matrix.output.store, file);
+            let folder = Folder::of_file(&args.matrix.output.series.store, file);
             if !args.matrix.list {
                 folder
                     .claim(file)

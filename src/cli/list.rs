@@ -9,17 +9,16 @@ use faultbench_workloads::WORKLOADS;
 use serde::Serialize;
 
 use super::CommandResult;
-use crate::common::shell::command;
 use crate::faults::choice::CHOICES;
 use crate::faults::{FAMILIES, Family};
 use crate::series::gate::selftest;
 use crate::targets::description::Choices;
 use crate::targets::{self, TARGETS, TargetKind};
+use crate::text::shell::command;
 use crate::verdict::Exit;
 use crate::verdict::glossary;
 
-/// List targets, workloads, nemeses, bugs, promises, checkers, consistency models, anomalies and
-/// history formats
+/// List targets, workloads, nemeses, bugs, checkers, consistency models and more
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -1,23 +1,26 @@
 //! Runs and reports a test matrix. Shared by `gate`, `selftest` and `findings`.
 
+use std::collections::HashMap;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 
 use super::options::PlanSource;
-use super::run::{OutputOptions, check_installed};
-use super::{CommandResult, Failure, fabric};
-use crate::backend::execute::{Options, execute};
+use super::series::OutputOptions;
+use super::shrink::Shrinking;
+use super::{CommandResult, Failure};
+use crate::backend::{self, Options};
 use crate::plan::Plan;
 use crate::report::progress;
-use crate::series::gate::conduct::{self, GateRun, Ran};
+use crate::series::Job;
+use crate::series::gate::conduct::GateRun;
 use crate::series::gate::file::Case;
 use crate::series::gate::journal::{Folder, Reader};
-use crate::series::gate::record::Record;
 use crate::series::gate::shard::Shard;
-use crate::series::gate::summary::Summary;
+use crate::series::gate::summary::{GateEvent, Summary};
 use crate::series::gate::{junit, markdown};
 use crate::verdict::Exit;
 
@@ -43,7 +46,7 @@ pub struct MatrixOptions {
     /// Start no new runs after this time. If the runs finish early, the remaining time goes first
     /// to shrinking any new, unexpected violations. After that, cases with an open-ended seed range
     /// run more seeds
-    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
     pub time_limit: Option<Duration>,
 
     /// Also keep the runs that went as expected
@@ -72,7 +75,7 @@ pub struct Files {
 /// A command's formatters for progress and summary.
 pub struct Formatters {
     /// Formats a finished run or case. Returns `None` if there is nothing to print.
-    pub ended: fn(&conduct::GateEvent<'_>) -> Option<String>,
+    pub ended: fn(&GateEvent<'_>) -> Option<String>,
     pub summary: fn(&Summary) -> String,
 }
 
@@ -87,30 +90,30 @@ pub struct ProgressPrinter<'a> {
 
 /// Validates a case's `run` options and returns the outline of its first plan.
 pub fn check(case: &Case) -> Result<Plan, Failure> {
-    PlanSource::parse(&case.args)?.outline(case.seeds.first())
+    let plan = PlanSource::parse(&case.args)?
+        .spec()?
+        .outline(case.seeds.first())?;
+    backend::check_faults(&plan)?;
+    Ok(plan)
 }
 
-/// Generates a case's plan. `excluded` lists the fault families to exclude from random mixes.
-pub fn plan(case: &Case, seed: u64, excluded: &[&str]) -> Result<Plan, Failure> {
-    PlanSource::parse(&case.args)?.plan(seed, excluded)
-}
-
-pub fn run(case: &Case, seed: u64, excluded: &[&str], options: &Options) -> Ran {
-    let start = Instant::now();
-    let results = plan(case, seed, excluded)
-        .map_err(|failure| failure.message)
-        .and_then(|plan| execute(plan, options));
-    let took = start.elapsed();
-    match results {
-        Ok(results) => Ran {
-            record: Record::of(&case.name, &case.args, &results, took),
-            interrupted: results.interrupted,
-        },
-        Err(problem) => Ran {
-            record: Record::broken(&case.name, &case.args, seed, problem, took),
-            interrupted: false,
-        },
+/// Parses the cases' options, and returns a function that makes the run of a case with one seed.
+pub fn jobs(
+    cases: &[Case],
+    options: &Options,
+) -> Result<impl Fn(&Case, u64) -> Job + use<>, Failure> {
+    let mut specs = HashMap::new();
+    for case in cases {
+        let spec = PlanSource::parse(&case.args)?.spec()?;
+        specs.insert(
+            case.args.clone(),
+            Arc::new(spec.fitted(options.fabric.as_ref())),
+        );
     }
+    Ok(move |case: &Case, seed| {
+        let spec = Arc::clone(&specs[&case.args]);
+        Job::drawn(case.run_id(seed), move |seed| Ok(spec.plan(seed)?))
+    })
 }
 
 pub fn list(cases: &[Case]) {
@@ -142,7 +145,10 @@ impl MatrixOptions {
         cases: &[Case],
         words: &Formatters,
     ) -> Result<Option<Summary>, Failure> {
-        let started = Instant::now();
+        let (options, output) = (
+            self.output.options(progress::bar_on_terminal),
+            &self.output.series,
+        );
         let mine = match self.shard {
             Some(shard) => shard.of(cases.to_vec()),
             None => cases.to_vec(),
@@ -152,39 +158,34 @@ impl MatrixOptions {
             return Ok(None);
         }
         let outlines = mine.iter().map(check).collect::<Result<Vec<_>, _>>()?;
-        check_installed(&outlines)?;
-        let excluded = fabric::excluded_faults(self.output.fabric);
-        let options = self
-            .output
-            .enter(&outlines, started, progress::bar_on_terminal)?;
-        let folder = Folder::of(&self.output.store, name);
+        let job = jobs(&mine, &options)?;
+        let mut series = output.start(&outlines, options)?;
+        let folder = Folder::of(&output.store, name);
         let broken = |error| broken(&folder, error);
         let _held = folder.hold(self.shard.is_some()).map_err(broken)?;
         let prepared = folder.prepare(cases, self.shard, self.resume);
         prepared.map_err(broken)?;
         let journal = folder.journal(self.shard).map_err(broken)?;
         let records = Reader::all(&folder).map_err(broken)?;
-        let mut printer = ProgressPrinter::new(words, &mine, self.output.quiet);
-        let conduct = GateRun {
-            run: &mut |case, seed| run(case, seed, &excluded, &options),
-            shrink: &mut |run, within| self.shrink(run, within),
+        series.journal(journal, records.clone());
+        let mut printer = ProgressPrinter::new(words, &mine, output.quiet);
+        let shrinking = Shrinking::after(&series, output);
+        let gate = GateRun {
+            job: &job,
+            shrink: &mut |run, within| {
+                // A failure to shrink does not change the run's result.
+                if let Err(failure) = shrinking.find(run, within) {
+                    errln!("faultbench: {}", failure.message);
+                }
+            },
             watch: &mut |ended| printer.print(&ended),
-            journal,
             records,
-            until: self.time_limit.map(|limit| started + limit),
-            store: &self.output.store,
+            until: self.time_limit.map(|limit| series.options.started + limit),
             keep: self.keep,
         };
-        let summary = conduct.carry_out(&mine).map_err(Failure::harness)?;
+        let summary = gate.carry_out(&mut series, &mine)?;
         self.print(&summary, words)?;
         Ok(Some(summary))
-    }
-
-    fn shrink(&self, run: &Path, within: Duration) {
-        // A failure to shrink does not change the run's result.
-        if let Err(failure) = self.output.for_shrinking().find(run, within) {
-            errln!("faultbench: {}", failure.message);
-        }
     }
 
     /// The command-line arguments for a worker that runs one shard. `--store` is not included.
@@ -200,7 +201,7 @@ impl MatrixOptions {
     /// Writes the report files and prints the summary.
     pub fn print(&self, summary: &Summary, words: &Formatters) -> Result<(), Failure> {
         self.files.write(summary)?;
-        print(summary, words, self.output.json);
+        print(summary, words, self.output.series.json);
         Ok(())
     }
 }
@@ -241,8 +242,8 @@ impl<'a> ProgressPrinter<'a> {
         }
     }
 
-    pub fn print(&mut self, ended: &conduct::GateEvent<'_>) {
-        self.number += usize::from(matches!(ended, conduct::GateEvent::Run { .. }));
+    pub fn print(&mut self, ended: &GateEvent<'_>) {
+        self.number += usize::from(matches!(ended, GateEvent::Run { .. }));
         let line = (self.words.ended)(ended).filter(|_| !self.quiet);
         if let Some(line) = line {
             let of = self.total.map(|total| format!("/{total}"));

@@ -23,7 +23,7 @@ pub struct NodeArgs {
 }
 
 pub fn main(args: &NodeArgs) -> CommandResult {
-    crate::common::log::init_node();
+    crate::text::log::init_node();
     let store = store_named(&args.store)
         .ok_or_else(|| Failure::usage(format!("there is no store {:?}", args.store)))?;
     let node = store

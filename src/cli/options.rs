@@ -1,33 +1,18 @@
 //! Options that describe a run, shared by `run` and `plan`.
 
 mod asked;
-mod comparison;
-mod timing;
-mod virtual_time;
 
-use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, FromArgMatches};
-use faultbench_workloads::workload_named;
 
-use super::Failure;
-use super::fabric::{self, FabricArg};
-use super::typed;
-use crate::common::names::{self, same};
-use crate::common::seed::Seed;
+use super::{Failure, typed};
 use crate::faults::link::conditions::Conditions;
-use crate::faults::request::Request;
-use crate::plan::schedule::FaultTiming;
-use crate::plan::script::Script;
-use crate::plan::swarm;
-use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, UNSUPPORTED};
-use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing};
-use crate::targets::{self, description::Description};
+use crate::plan::virtual_time::VirtualTime;
+use crate::series::spec::{Concurrency, RunSpec};
+use crate::targets;
 use asked::GivenArgs;
-use timing::TimingOptions;
-pub use virtual_time::VirtualOptions;
 
 /// What to run.
 #[derive(Args, Clone)]
@@ -82,12 +67,18 @@ pub struct PlanOptions {
     #[arg(long)]
     overlap: bool,
 
-    #[command(flatten)]
-    timing: TimingOptions,
+    /// Mean duration of a fault [default: 3s, or twice the target's failure detection time]
+    #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
+    fault_duration: Option<Duration>,
 
-    /// Overrides the target's failure detection time.
-    #[arg(skip)]
-    notices: Option<Duration>,
+    /// Mean time between faults [default: 1500ms, or the target's failure detection time]
+    #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
+    fault_gap: Option<Duration>,
+
+    /// How long clients send operations [default: 30s, or longer if a slow target needs more time
+    /// for one fault of each kind]
+    #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
+    time_limit: Option<Duration>,
 
     /// Number of concurrent clients, such as 10, or 2n for two per node
     #[arg(long, short, default_value = "2n", value_parser = parse_concurrency, value_name = "N")]
@@ -102,14 +93,34 @@ pub struct PlanOptions {
     virtual_time: VirtualOptions,
 }
 
-/// Either `Plan::draw` (a full plan) or `Plan::outline` (a plan without operations).
-type Draw = fn(Setting, &Timing) -> Result<Plan, PlanError>;
+#[derive(Args, Clone, Copy)]
+pub struct VirtualOptions {
+    /// Run in virtual time, inside a user-mode Linux. The same seed then gives the same history,
+    /// byte for byte
+    #[arg(long = "virtual")]
+    is_virtual: bool,
+
+    /// Seed for scheduling and random numbers in virtual time; implies --virtual [default: the
+    /// run's seed]
+    #[arg(long, value_name = "N")]
+    kernel_seed: Option<u64>,
+}
+
+impl VirtualOptions {
+    pub fn asked(self) -> Option<VirtualTime> {
+        (self.is_virtual || self.kernel_seed.is_some()).then_some(VirtualTime {
+            kernel_seed: self.kernel_seed,
+            kernel: None,
+        })
+    }
+}
 
 /// Either options to generate a plan from, or an existing plan file.
+#[cfg(can_run)]
 #[derive(Args, Clone)]
 pub struct PlanSource {
     #[command(flatten)]
-    pub options: PlanOptions,
+    options: PlanOptions,
 
     /// Run this plan file, such as the output of `shrink`, instead of generating a plan. --seed
     /// still controls random network behavior
@@ -117,9 +128,10 @@ pub struct PlanSource {
     file: Option<PathBuf>,
 }
 
+#[cfg(can_run)]
 impl PlanSource {
     /// Parses the arguments that follow `faultbench run`.
-    pub fn parse<S: AsRef<OsStr>>(args: &[S]) -> Result<PlanSource, Failure> {
+    pub fn parse(args: &[impl AsRef<std::ffi::OsStr>]) -> Result<PlanSource, Failure> {
         let command = PlanSource::augment_args(clap::Command::new("run").no_binary_name(true));
         let args = args.iter().map(|arg| arg.as_ref().to_owned()).collect();
         let args = typed::tidied(&command, args);
@@ -132,30 +144,16 @@ impl PlanSource {
         })
     }
 
-    /// The plan for one seed. `excluded` lists the fault families to exclude from random mixes.
-    pub fn plan(&self, seed: u64, excluded: &[&str]) -> Result<Plan, Failure> {
-        self.drawn(seed, excluded, Plan::draw)
-    }
-
-    /// Like `plan`, but skips generating the operations.
-    pub fn outline(&self, seed: u64) -> Result<Plan, Failure> {
-        self.drawn(seed, &[], Plan::outline)
-    }
-
-    fn drawn(&self, seed: u64, excluded: &[&str], draw: Draw) -> Result<Plan, Failure> {
-        let Some(file) = &self.file else {
-            return self.options.drawn(seed, excluded, draw);
-        };
-        let mut given = self.options.asked.0.iter();
-        if let Some(other) = given.find(|argument| !VirtualOptions::includes(argument)) {
+    pub fn spec(&self) -> Result<RunSpec, Failure> {
+        let spec = self.options.spec();
+        let is_of_backend = |arg: &str| arg == "--virtual" || arg.starts_with("--kernel-seed=");
+        let other = spec.asked.iter().find(|arg| !is_of_backend(arg));
+        if let Some(other) = other.filter(|_| self.file.is_some()) {
             let problem = format!("--plan already defines all settings; remove {other}");
             return Err(Failure::usage(problem));
         }
-        let mut plan = Plan::load(file).map_err(Failure::usage)?;
-        plan.setting.seed = seed;
-        // The original options would not reproduce this plan.
-        plan.setting.asked.clear();
-        self.options.virtual_time.apply(plan)
+        let file = self.file.clone();
+        Ok(RunSpec { file, ..spec })
     }
 }
 
@@ -188,27 +186,16 @@ pub struct TargetOptions {
 
     /// How long a client waits for a response before it records the outcome as unknown
     #[arg(long, default_value = "1s", value_name = "TIME",
-          value_parser = crate::common::duration::parse)]
+          value_parser = crate::text::duration::parse)]
     op_timeout: Duration,
 
     /// Time limit for the cluster to start serving requests. Applies at startup and again after the
     /// faults are healed [default: set by the target, or 20s]
-    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
     recovery_deadline: Option<Duration>,
 }
 
-/// The `--nemesis` entry that requests a random mix of faults.
-const ALL: &str = "all";
-
-const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
-
-#[derive(Clone, Copy)]
-enum Concurrency {
-    Clients(usize),
-    PerNode(usize),
-}
-
-fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
+pub fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
     let text = text.trim();
     let (digits, make): (_, fn(usize) -> Concurrency) = match text.strip_suffix(['n', 'N']) {
         Some(digits) => (digits.trim_end(), Concurrency::PerNode),
@@ -235,199 +222,42 @@ fn parse_program(text: &str) -> Result<(String, PathBuf), String> {
 }
 
 impl TargetOptions {
-    /// The base setting for this target: one client, no faults, a time limit of `TIME_MS_MAX`.
-    pub fn setting(&self, target: &str, workload: &str, seed: u64) -> Result<Setting, Failure> {
-        let description = targets::describe(target).map_err(Failure::usage)?;
-        let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
-        let known = || description.workloads.iter().map(String::as_str);
-        let workload = names::find(workload, known()).ok_or_else(|| {
-            let missing = names::missing("workload", workload, known());
-            Failure::usage(format!("target {}: {missing}", description.name))
-        })?;
-        let custom = description.workload.get(workload);
+    pub fn spec(&self, target: &str, workload: Option<String>) -> RunSpec {
         let reads = self.reads.iter().map(|kind| ("reads".into(), kind.clone()));
-        Ok(Setting {
-            version: PLAN_VERSION,
-            seed,
-            target: absolute(target)?,
-            bug: self.bug.clone(),
+        RunSpec {
+            target: Some(target.to_owned()),
+            workload,
             options: self.options.iter().cloned().chain(reads).collect(),
             binaries: self.binaries.iter().cloned().collect(),
             upgrades: self.upgrades.iter().cloned().collect(),
-            nodes: self.nodes.unwrap_or(description.nodes.default),
-            leaderless: description.is_leaderless(),
-            workload: workload.to_owned(),
-            consistency: description
-                .promised(workload)
-                .map_or_else(|| claimed(workload), <[String]>::to_vec),
-            promised: None,
-            custom_workload: custom.cloned(),
-            model: custom.and_then(|custom| custom.model.clone()),
-            network: Conditions::default(),
-            nemesis: Vec::new(),
-            mixed: false,
-            simulated: false,
-            virtual_time: None,
-            concurrency: 1,
-            rate_per_s: 1,
-            time_limit_ms: TIME_MS_MAX,
-            op_timeout_ms: millis(self.op_timeout),
-            recovery_deadline_ms: millis(recovery_deadline.unwrap_or(RECOVERY_DEADLINE)),
-            asked: Vec::new(),
-            origin: None,
-        })
+            bug: self.bug.clone(),
+            nodes: self.nodes,
+            op_timeout: Some(self.op_timeout),
+            recovery_deadline: self.recovery_deadline,
+            ..RunSpec::default()
+        }
     }
-}
-
-/// A workload's default consistency models.
-fn claimed(workload: &str) -> Vec<String> {
-    let claim = workload_named(workload).map(|kind| (kind.build)().claim());
-    let models = claim.map(|claim| claim.consistency).unwrap_or_default();
-    models.iter().map(ToString::to_string).collect()
-}
-
-/// Makes a target file's path absolute, so that the plan can be run from any directory.
-fn absolute(target: &str) -> Result<String, Failure> {
-    if targets::is_built_in(target) {
-        return Ok(target.to_owned());
-    }
-    let path = std::path::absolute(target).map_err(Failure::usage)?;
-    Ok(path.display().to_string())
 }
 
 impl PlanOptions {
-    fn workload(&self) -> &str {
-        self.workload.as_deref().unwrap_or("bank")
-    }
-
-    /// Whether `--nemesis` includes `all`. With `all`, faults overlap so that more fit in a run.
-    fn is_swarm(&self) -> bool {
-        self.nemesis.iter().any(|entry| same(entry, ALL))
-    }
-
-    /// Whether `all` is the only nemesis given.
-    fn is_mixed(&self) -> bool {
-        self.is_swarm() && self.nemesis.len() == 1
-    }
-
-    /// The fault families that a random mix must exclude, given the host and the fabric.
-    pub fn excluded_faults(&self, on: Option<FabricArg>) -> Vec<&'static str> {
-        if self.virtual_time.are_given() {
-            return UNSUPPORTED.to_vec();
-        }
-        if self.is_swarm() { fabric::excluded_faults(on) } else { Vec::new() }
-    }
-
-    /// Parses `--nemesis` or `--schedule`, which may name the target's own faults.
-    fn faults(
-        &self,
-        target: &Description,
-        seed: Seed,
-        excluded: &[&str],
-    ) -> Result<(Vec<Request>, Option<Script>), String> {
-        let mut custom = target.custom_faults()?;
-        if let Some(schedule) = &self.schedule {
-            let script = Script::parse(schedule, &custom)
-                .map_err(|problem| format!("--schedule: {problem}"))?;
-            return Ok((script.requests(), Some(script)));
-        }
-        if self.timing.fault_duration.is_some() {
-            custom
-                .iter_mut()
-                .for_each(|request| request.duration = None);
-        }
-        let excluded = if target.has_hosts() { &target.forbidden() } else { excluded };
-        let mut in_all = custom.clone();
-        in_all.retain(|request| target.fault[request.family()].in_all);
-        let mut requests = Vec::new();
-        for entry in &self.nemesis {
-            if same(entry, ALL) {
-                requests.extend(swarm::draw(&in_all, excluded, seed));
-            } else {
-                let request = Request::parse(entry, &custom);
-                requests.push(request.map_err(|problem| format!("--nemesis: {problem}"))?);
-            }
-        }
-        Ok((requests, None))
-    }
-
-    /// Rejects a run that has no consistency model to check, because such a run would always pass.
-    fn check_promised(&self, setting: &Setting, description: &Description) -> Result<(), Failure> {
-        let nothing = description.promised(&setting.workload) == Some(&[]) && self.model.is_none();
-        if nothing && setting.consistency.is_empty() {
-            Err(Failure::usage(format!(
-                "target {} promises no consistency model for workload {}; choose a model to \
-                 check, such as \
-                 `--consistency read-your-writes`",
-                description.name,
-                self.workload()
-            )))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Generates the plan for one seed. `excluded` lists the fault families to exclude from random
-    /// mixes.
-    pub fn plan(&self, seed: u64, excluded: &[&str]) -> Result<Plan, Failure> {
-        self.drawn(seed, excluded, Plan::draw)
-    }
-
-    fn drawn(&self, seed: u64, excluded: &[&str], draw: Draw) -> Result<Plan, Failure> {
-        let alone = self.run.setting(&self.target, self.workload(), seed)?;
-        let description = targets::describe(&self.target).map_err(Failure::usage)?;
-        let mut suitable = alone.workload().map_err(Failure::usage)?.rate_per_s();
-        if self.virtual_time.are_given() {
-            suitable = suitable.min(DEFAULT_RATE_PER_S);
-        }
-        let consistency = if self.consistency.is_empty() && self.model.is_none() {
-            alone.consistency.clone()
-        } else {
-            self.consistency.clone()
-        };
-        let (nemesis, script) = self
-            .faults(&description, Seed(seed), excluded)
-            .map_err(Failure::usage)?;
-        let overlap = self.overlap || self.is_swarm();
-        let in_turn = if overlap { 1 } else { nemesis.len() };
-        let times = self
-            .timing
-            .times(self.notices.or(description.notices), in_turn);
-        let setting = Setting {
-            consistency,
-            model: self.model.clone().or(alone.model.clone()),
+    pub fn spec(&self) -> RunSpec {
+        RunSpec {
+            model: self.model.clone(),
+            consistency: self.consistency.clone(),
+            nemesis: self.nemesis.clone(),
+            schedule: self.schedule.clone(),
             network: self.network,
-            nemesis,
-            mixed: self.is_mixed(),
-            concurrency: match self.concurrency {
-                Concurrency::Clients(n) => n,
-                Concurrency::PerNode(n) => n.saturating_mul(alone.nodes),
-            },
-            rate_per_s: self.rate.unwrap_or(suitable),
-            time_limit_ms: millis(times.load),
+            overlap: self.overlap,
+            fault_duration: self.fault_duration,
+            fault_gap: self.fault_gap,
+            time_limit: self.time_limit,
+            concurrency: Some(self.concurrency),
+            rate: self.rate,
+            virtual_time: self.virtual_time.asked(),
             asked: self.asked.0.clone(),
-            ..alone
-        };
-        self.check_promised(&setting, &description)?;
-        let timing = match script {
-            Some(script) => Timing::Written(script),
-            None => Timing::Drawn(FaultTiming {
-                fault: times.fault,
-                calm: times.calm,
-                overlap,
-                mixed: self.is_mixed(),
-            }),
-        };
-        let plan = draw(setting, &timing).map_err(Failure::usage)?;
-        let plan = self.virtual_time.apply(plan)?;
-        targets::build(&plan.setting).map_err(Failure::usage)?;
-        Ok(plan)
+            ..self.run.spec(&self.target, self.workload.clone())
+        }
     }
-}
-
-/// Returns `u64::MAX` on overflow. Plan validation rejects that value later.
-fn millis(time: Duration) -> u64 {
-    time.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
 pub fn fresh_seed() -> u64 {

@@ -1,17 +1,17 @@
 //! `faultbench probe`: a smoke test for a target.
 
-use std::time::Instant;
+use std::ops::ControlFlow;
 
 use clap::Args;
 
 use super::options::{TargetOptions, fresh_seed};
-use super::run::{OutputOptions, check_installed};
+use super::series::OutputOptions;
 use super::{CommandResult, Failure};
 use crate::backend::cluster::hosts::Hosts;
-use crate::backend::execute::execute;
 use crate::plan::Plan;
 use crate::report;
-use crate::series::probe;
+use crate::runner::Silent;
+use crate::series::{Job, Keep, probe};
 use crate::targets;
 use crate::verdict::Exit;
 
@@ -45,41 +45,42 @@ pub struct ProbeArgs {
 }
 
 pub fn main(args: &ProbeArgs) -> CommandResult {
-    let started = Instant::now();
+    let (options, output) = (
+        args.output.options(|| Box::new(Silent)),
+        &args.output.series,
+    );
     let plans = plans(args)?;
-    check_installed(&plans)?;
-    let options = args
-        .output
-        .enter(&plans, started, || Box::new(report::progress::Silent))?;
+    let mut series = output.start(&plans, options)?;
     if let Some(plan) = plans
         .first()
         .filter(|plan| targets::has_hosts(&plan.setting))
     {
-        let hosts = Hosts::open(plan, &options.store).map_err(Failure::harness)?;
+        let hosts = Hosts::open(plan, &output.store).map_err(Failure::harness)?;
         hosts.drill().map_err(Failure::harness)?;
-        if !args.output.json {
+        if !output.json {
             outln!("hosts\n  {}", hosts.summary().join("\n  "));
         }
     }
     let mut worst = Exit::Valid;
     let mut all = Vec::new();
-    for plan in plans {
-        let results = execute(plan, &options).map_err(Failure::harness)?;
-        let probed = probe::read(&results).map_err(Failure::harness)?;
-        if !args.output.json {
+    let ending = series.each(plans.into_iter().map(Job::from), Keep::All, |judged| {
+        let results = &judged.results;
+        let probed = probe::read(results)?;
+        if !output.json {
             out!("{}", report::probe::text(&probed, &results.verdict));
         }
         all.push(probed);
         worst = worst.worse(results.verdict.exit());
         // A cluster that failed to start would also fail for the next workload.
-        if results.interrupted || results.times_ms.ready.is_none() {
-            break;
-        }
-    }
-    if args.output.json {
+        Ok(results
+            .times_ms
+            .ready
+            .map_or(ControlFlow::Break(()), |_| ControlFlow::Continue(())))
+    })?;
+    if output.json {
         super::print_json(&all);
     }
-    Ok(worst)
+    Ok(ending.exit(worst))
 }
 
 fn plans(args: &ProbeArgs) -> Result<Vec<Plan>, Failure> {
@@ -89,7 +90,10 @@ fn plans(args: &ProbeArgs) -> Result<Vec<Plan>, Failure> {
         None => description.workloads,
     };
     let plan = |workload: String| {
-        let setting = args.run.setting(&args.target, &workload, fresh_seed())?;
+        let setting = args
+            .run
+            .spec(&args.target, Some(workload))
+            .setting(fresh_seed())?;
         probe::plan(setting).map_err(Failure::usage)
     };
     workloads.into_iter().map(plan).collect()

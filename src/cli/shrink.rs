@@ -1,28 +1,22 @@
 //! `faultbench shrink`: minimizes the plan of a run that found a violation.
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::thread::available_parallelism;
 use std::time::Duration;
 
 use clap::Args;
 
-use super::fabric::{FabricArg, enter_sandbox};
+use super::series::{FabricArg, SeriesOptions, jobs};
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::backend::maelstrom;
-use crate::common::log;
-use crate::plan::Plan;
-use crate::report::html;
+use crate::backend::Options;
 use crate::report::layout::fitted;
 use crate::report::shrinking::Searching;
-use crate::report::shrunk;
+use crate::report::{html, shrunk};
 use crate::series::shrink::of_run::{self, ShrinkError, Shrunk};
-use crate::series::shrink::reruns::Settings;
+use crate::series::{Keep, Series};
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
-
-/// Several runs can share a core, because a run with a small plan is mostly idle.
-const RUNS_PER_CORE: usize = 2;
 
 /// Find the smallest plan that reproduces a run's violation or liveness failure
 ///
@@ -52,7 +46,7 @@ pub struct ShrinkArgs {
 
     /// Time limit for the search
     #[arg(long, default_value = "3m", value_name = "TIME",
-          value_parser = crate::common::duration::parse)]
+          value_parser = crate::text::duration::parse)]
     within: Duration,
 
     #[command(flatten)]
@@ -61,6 +55,10 @@ pub struct ShrinkArgs {
     /// The network fabric between nodes [default: same as for `faultbench run`]
     #[arg(long, value_enum, value_name = "KIND")]
     fabric: Option<FabricArg>,
+
+    /// Number of runs at once [default: two per core]
+    #[arg(long, short, value_name = "N", value_parser = jobs())]
+    jobs: Option<usize>,
 
     /// Print the result as JSON
     #[arg(long)]
@@ -73,41 +71,67 @@ pub struct ShrinkArgs {
 
 pub fn main(args: &ShrinkArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
-    // Maelstrom nodes need no namespaces.
-    let fallback = maelstrom::adopt_names(&run.plan()).then_some(FabricArg::Loopback);
-    if !Plan::load(&run.plan()).is_ok_and(|plan| plan.setting.is_deterministic()) {
-        // The sandbox stops all child processes when this process exits or is killed.
-        enter_sandbox(args.fabric.or(fallback))?;
-        log::init(0);
-    }
-    let how = ShrinkOptions {
-        fabric: args.fabric,
+    let how = Shrinking {
+        options: Options {
+            fabric: args.fabric.map(FabricArg::choice),
+            ..Options::default()
+        },
+        jobs: args.jobs,
         json: args.json,
         quiet: args.quiet,
     };
     how.shrink(run.path(), args.within)
 }
 
-pub struct ShrinkOptions {
-    pub fabric: Option<FabricArg>,
+pub struct Shrinking {
+    pub options: Options,
+    pub jobs: Option<usize>,
     pub json: bool,
     pub quiet: bool,
 }
 
-impl ShrinkOptions {
-    /// Shrinks a run's plan and prints the result. For a run in real time, the caller must already
-    /// have entered the sandbox.
+impl Shrinking {
+    /// For the runs of this series.
+    pub fn after(series: &Series, output: &SeriesOptions) -> Shrinking {
+        Shrinking {
+            options: series.options.clone(),
+            jobs: output.jobs,
+            json: output.json,
+            quiet: output.quiet,
+        }
+    }
+
+    /// Shrinks a run's plan and prints the result.
     pub fn shrink(&self, run: &Path, within: Duration) -> CommandResult {
         let shrunk = self.find(run, within)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&shrunk::text(shrunk)));
-        if shrunk.plan.setting.target == maelstrom::TARGET {
-            let messages = maelstrom::show_smallest(&shrunk.plan, Path::new(&shrunk.run));
-            let messages = messages.map_err(Failure::harness)?;
+        if shrunk.plan.setting.is_maelstrom() {
+            let messages = self.messages(&shrunk)?;
             if !self.json {
                 out!("{messages}");
             }
         }
         Ok(Exit::Valid)
+    }
+
+    /// Runs the smallest plan of Maelstrom nodes once more, and adds its messages to the page of
+    /// the original run. Also returns them as text.
+    fn messages(&self, shrunk: &Shrunk) -> Result<String, Failure> {
+        let run = RunDir::open(Path::new(&shrunk.run));
+        let options = Options {
+            store: run.scratch(),
+            ..Options::default()
+        };
+        let (plan, mut text) = (shrunk.plan.clone(), String::new());
+        let mut series = Series::of_workers(&plan, options, 1)?;
+        let ran = series.each([plan.into()].into_iter(), Keep::All, |judged| {
+            let added = html::messages::add_smallest(&run, &judged.results);
+            text = added.map_err(|error| error.to_string())?;
+            Ok(ControlFlow::Continue(()))
+        });
+        // The next search removes whatever is left.
+        let _ = std::fs::remove_dir_all(run.scratch());
+        Ok(ran.map(|_| text)?)
     }
 
     /// Shrinks a run's plan, then updates the run's report page. Does not print the result.
@@ -120,19 +144,8 @@ impl ShrinkOptions {
         };
         // Resolve `latest` first, because the next run will move the link.
         let run = RunDir::open(&run.canonicalize().map_err(missing)?);
-        if Plan::load(&run.plan()).is_ok_and(|plan| crate::targets::has_hosts(&plan.setting)) {
-            return Err(Failure::usage(
-                "cannot shrink a run on existing hosts, because shrinking needs many clusters at \
-                 once; use `faultbench fixture` to minimize the history",
-            ));
-        }
-        let settings = Settings {
-            at_once: RUNS_PER_CORE * available_parallelism().map_or(1, usize::from),
-            args: Vec::from_iter(self.fabric.map(FabricArg::flag)),
-            scratch: run.path().join("shrinking"),
-        };
         let searching = Searching::begin(self.quiet);
-        let shrunk = of_run::shrink(&run, within, settings, &searching);
+        let shrunk = of_run::shrink(&run, within, &self.options, self.jobs, &searching);
         drop(searching);
         let shrunk = shrunk.map_err(|error| Failure {
             exit: match error {
@@ -145,7 +158,7 @@ impl ShrinkOptions {
         let page = run.page();
         if let Err(error) = html::add_smallest(&page, &shrunk::section(&shrunk)) {
             let page = page.display();
-            tracing::warn!("cannot update {page} with the smallest plan: {error}");
+            errln!("faultbench: cannot update {page} with the smallest plan: {error}");
         }
         Ok(shrunk)
     }

@@ -6,7 +6,7 @@ use clap::builder::{PossibleValue, TypedValueParser};
 use clap::{Arg, Command};
 use faultbench_checkers::consistency::{MODELS, Model, ModelKind};
 
-use crate::common::names;
+use crate::text::names;
 use crate::verdict::analysis::model_program;
 
 /// Rewrites option values to their canonical spelling. Unrecognized values are left unchanged.

@@ -4,12 +4,12 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 
-use crate::topology::Topology;
 use super::Scope;
 use super::in_place::InPlace;
 use super::selector::NodeSelector;
-use crate::common::names::same;
 pub use crate::compat::choice::*;
+use crate::text::names::same;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// A named choice of nodes or links, such as `minority`.

@@ -16,9 +16,9 @@ use super::selector::SelectedNodes;
 use super::task::FaultTask;
 use super::testbed::Testbed;
 use super::{Action, Family, Mode, Scope, Strength};
-use crate::common::duration;
-use crate::common::names::counted;
 use crate::faults::skew::{RATE_MAX, Skew};
+use crate::text::duration;
+use crate::text::names::counted;
 use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
@@ -201,7 +201,10 @@ impl SkewedClocks {
                     unseen.push(format!("the clock of {node} could not be read: {error}"))
                 }
             }
-            if let Err(error) = clocks.clone().and_then(|clocks| clocks.set_clock(node, Skew::NONE)) {
+            if let Err(error) = clocks
+                .clone()
+                .and_then(|clocks| clocks.set_clock(node, Skew::NONE))
+            {
                 tracing::warn!("{error}");
             }
         }

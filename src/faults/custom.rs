@@ -12,8 +12,8 @@ use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{FaultStep, Testbed};
 use super::{Family, Mode, Scope, Strength};
-use crate::common::names::{self, Name};
-use crate::common::shell::excerpt;
+use crate::text::names::{self, Name};
+use crate::text::shell::excerpt;
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -63,7 +63,12 @@ impl super::Action for Commands {
 }
 
 async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: FaultEnd) -> Evidence {
-    let step = async |step| testbed.custom_faults()?.run_fault_step(fault, step, node).await;
+    let step = async |step| {
+        testbed
+            .custom_faults()?
+            .run_fault_step(fault, step, node)
+            .await
+    };
     let before = match step(FaultStep::Evidence).await {
         Ok(before) => before,
         Err(why) => {

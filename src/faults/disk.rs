@@ -13,10 +13,10 @@ use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, Mode, Scope, Strength};
-use crate::common::duration;
-use crate::common::names::counted;
 use crate::faults::disk_fault::DiskFault;
 use crate::faults::link::units::Share;
+use crate::text::duration;
+use crate::text::names::counted;
 use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
@@ -108,7 +108,10 @@ impl Action for DiskAction {
 async fn heal(testbed: Arc<dyn Testbed>, before: Vec<(NodeId, u64)>) -> Evidence {
     let mut hit = 0;
     for (node, before) in before {
-        match testbed.files().and_then(|files| files.trouble_disk(node, None)) {
+        match testbed
+            .files()
+            .and_then(|files| files.trouble_disk(node, None))
+        {
             Ok(after) => hit += after - before,
             Err(reason) => return Evidence::Indeterminate { reason },
         }

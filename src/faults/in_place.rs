@@ -1,10 +1,10 @@
 //! Tracks the faults that are active at a point in a plan, so that the planner schedules only
 //! faults that can be injected.
 
-use crate::topology::Topology;
 use super::selector::NodeSelector;
 use super::{Fault, Outage};
 use crate::faults::link::{Link, largest_side};
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// Describes the cluster that the faults are planned for.
@@ -65,7 +65,9 @@ impl InPlace {
     /// The number of nodes stopped by faults that select a role, such as "leader".
     pub fn stopped_by_role(&self) -> usize {
         let stopped = self.selected(Outage::Nodes);
-        stopped.map(|selector| selector.by_role(&self.topology)).sum()
+        stopped
+            .map(|selector| selector.by_role(&self.topology))
+            .sum()
     }
 
     /// Whether some running node can still reach a majority, and so could become leader.

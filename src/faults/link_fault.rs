@@ -11,11 +11,11 @@ use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, Outage};
-use crate::common::names::counted;
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
+use crate::text::names::counted;
 
 /// Conditions imposed on links.
 #[derive(Debug)]

@@ -89,7 +89,8 @@ async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, _: FaultEnd) -> 
 async fn shrink(testbed: Arc<dyn Testbed>, mut nodes: Vec<NodeId>, end: FaultEnd) -> Changes {
     let restarts = testbed.restarts()?;
     nodes.retain(|node| {
-        restarts.commands(*node)
+        restarts
+            .commands(*node)
             .is_ok_and(|running| !running.is_empty())
     });
     if nodes.len() == testbed.topology().size() {

@@ -38,7 +38,10 @@ fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
 async fn heal(testbed: Arc<dyn Testbed>, limits: Vec<(NodeId, u64)>) -> Evidence {
     let mut observed = Vec::new();
     for (node, limit) in limits {
-        let result = match testbed.resources().and_then(|of| of.refuse_memory(node, false)) {
+        let result = match testbed
+            .resources()
+            .and_then(|of| of.refuse_memory(node, false))
+        {
             Ok(0) => "exited".to_owned(),
             Ok(used) => format!("used {:.1} MiB at the end", used as f64 / MIB),
             Err(reason) => return Evidence::Indeterminate { reason },

@@ -22,9 +22,8 @@ use super::link_fault::LinkFault;
 use super::plain::Plain;
 use super::selector::NodeSelector;
 use super::{Action, FAMILIES, Family, Fault, GROW, Mode, Outage, Scope, Strength};
-use crate::common::names::{self, same};
 use crate::faults::link::Link;
-use crate::topology::node::NodeId;
+use crate::text::names::{self, same};
 
 /// One `--nemesis` entry: a family with an optional mode, strength and choice of nodes.
 #[derive(Debug, Clone, Serialize)]

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::topology::Topology;
 use super::testbed::Testbed;
 use crate::faults::link::{Link, between, largest_side, one_way};
+use crate::topology::Topology;
 use crate::topology::node::{NodeId, names};
 
 /// Selects nodes or links. If a link fault selects nodes, it targets their links to other nodes.
@@ -293,7 +293,12 @@ mod tests {
         assert_eq!(links.len(), 12);
         assert_eq!(reaches(&links, 5, 0), [2]);
         assert_eq!(reaches(&links, 5, 4), [1, 3]);
-        assert_eq!(NodeSelector::Nodes(nodes(&[0, 1, 2])).links(&Topology::of(3)).len(), 6);
+        assert_eq!(
+            NodeSelector::Nodes(nodes(&[0, 1, 2]))
+                .links(&Topology::of(3))
+                .len(),
+            6
+        );
     }
 
     #[test]
@@ -321,7 +326,8 @@ mod tests {
     #[test]
     fn ring_members_reach_different_majorities() {
         for n in 4..=9 {
-            let links = NodeSelector::MajorityRing(NodeId::all(n).collect()).links(&Topology::of(n));
+            let links =
+                NodeSelector::MajorityRing(NodeId::all(n).collect()).links(&Topology::of(n));
             let heard: BTreeSet<Vec<usize>> = (0..n)
                 .map(|i| {
                     let mut heard = reaches(&links, n, i);

@@ -10,8 +10,6 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 
-use crate::topology::Topology;
-use crate::common::names::counted;
 pub use crate::compat::testbed::*;
 use crate::faults::disk_fault::DiskFault;
 use crate::faults::link::Link;
@@ -19,6 +17,8 @@ use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
+use crate::text::names::counted;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// A real or simulated cluster that faults can be injected into. Every cluster has [`Processes`]

@@ -2,7 +2,7 @@
 
 use nix::sys::utsname::uname;
 
-use crate::common::names::counted;
+use crate::text::names::counted;
 
 /// For example `Linux 6.1.0 x86_64, 4 cores, 15.6 GiB`. Omits values that cannot be read.
 pub fn describe() -> String {

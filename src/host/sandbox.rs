@@ -31,6 +31,7 @@ pub use crate::compat::sandbox::*;
 use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 use signals::Signals;
+pub use signals::is_ignored;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Options {

@@ -9,12 +9,13 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
 
-pub(crate) const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
+const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
 
 /// A serialized plan. The fault type depends on the format version.
 #[derive(Deserialize)]
@@ -76,6 +77,13 @@ impl Plan {
         write_lines(&mut out, "faults", &self.faults)?;
         write_lines(&mut out, "ops", &self.ops)?;
         out.write_all(b"\n}\n")
+    }
+
+    /// The SHA-256 of the plan's file.
+    pub fn hash(&self) -> String {
+        let mut hasher = Sha256::new();
+        self.write(&mut hasher).expect("hashing cannot fail");
+        format!("{:x}", hasher.finalize())
     }
 
     pub fn save(&self, path: &Path) -> Result<(), String> {

@@ -6,12 +6,12 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
-use crate::topology::Topology;
-use crate::common::seed::Seed;
 pub use crate::compat::schedule::*;
 use crate::faults::Fault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
+use crate::seed::Seed;
+use crate::topology::Topology;
 
 /// A scheduled fault. Times are in milliseconds from the start of the load phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

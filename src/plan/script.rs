@@ -11,11 +11,11 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::schedule::PlannedFault;
-use crate::common::duration;
-use crate::common::names::same;
-use crate::common::seed::Seed;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
+use crate::seed::Seed;
+use crate::text::duration;
+use crate::text::names::same;
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(3);
 

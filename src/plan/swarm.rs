@@ -4,9 +4,9 @@
 use rand::Rng;
 use rand::seq::SliceRandom;
 
-use crate::common::seed::Seed;
 use crate::faults::FAMILIES;
 use crate::faults::request::Request;
+use crate::seed::Seed;
 
 /// The maximum number of fault families per run, so that each family gets enough time.
 const FAMILIES_MAX: usize = 5;

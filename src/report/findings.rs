@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use super::gate;
-use crate::common::shell::command;
 use crate::series::gate::file::Case;
 use crate::series::gate::findings::measured::{Measured, Measurements};
 use crate::series::gate::markdown::cell;
 use crate::series::gate::summary::Summary;
 use crate::targets::version::number;
+use crate::text::shell::command;
 
 const INTRO: &str = "\
 # Findings in real databases
@@ -123,11 +123,11 @@ pub fn summary(summary: &Summary) -> String {
 mod tests {
     use super::*;
     use crate::series::gate::findings::{self, Versions};
-    use crate::series::gate::record::tests::record;
-    use crate::series::gate::record::{Elements, Record};
     use crate::series::gate::records::Records;
     use crate::series::gate::seeds::Seeds;
     use crate::series::gate::summary::CaseOutcome;
+    use crate::series::record::tests::record;
+    use crate::series::record::{Elements, Record};
     use crate::verdict::Exit;
 
     /// The outcome of a case with one run per entry of `exits`.

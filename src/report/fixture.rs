@@ -14,9 +14,9 @@ use faultbench_checkers::check::report::{Claim, Finding, Report, Validity};
 use faultbench_checkers::check::shrink::least;
 use faultbench_checkers::formats::{self, OpReader, json_lines};
 
-use crate::common::shell::command;
 use crate::plan::Setting;
 use crate::report::text;
+use crate::text::shell::command;
 use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::{Context, Explanation};
 use crate::verdict::run_dir::RunDir;
@@ -165,7 +165,7 @@ fn check_command(path: &str, request: &Request) -> String {
     let program = request
         .model_program
         .as_ref()
-        .map(|path| crate::common::shell::quote(&path.to_string_lossy()));
+        .map(|path| crate::text::shell::quote(&path.to_string_lossy()));
     let model = program
         .as_deref()
         .or(request.asked.model.map(|model| model.name));

@@ -6,9 +6,9 @@ use super::layout::field;
 use super::style::{BAD, DIM, GOOD};
 use super::text::word;
 use crate::series::gate::class::classes;
-use crate::series::gate::conduct::GateEvent;
-use crate::series::gate::service::Service;
+use crate::series::gate::summary::GateEvent;
 use crate::series::gate::summary::{CaseOutcome, Summary};
+use crate::series::service::Service;
 use crate::verdict::Exit;
 
 pub fn ended(ended: &GateEvent<'_>) -> Option<String> {

@@ -8,7 +8,7 @@ use maud::{Markup, PreEscaped, html};
 use super::html::{STYLE, class, texts::clipped};
 pub use super::markup::encoded;
 use super::markup::{self, document, scripts, table};
-use crate::common::names::counted;
+use crate::text::names::counted;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::listing::{Entry, State};
 

@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut, Range};
 use terminal_size::{Width, terminal_size_of};
 
 use super::style::DIM;
-pub use crate::common::names::counted;
+pub use crate::text::names::counted;
 
 /// Aligns continuation lines with a field's text.
 const INDENT: usize = 16;

@@ -29,13 +29,13 @@ fn bar_or(without_terminal: Box<dyn Progress>) -> Box<dyn Progress> {
     Box::new(Bar(bar(None, "{prefix:>11} [{bar:30}] {msg}")))
 }
 
-/// A progress bar that counts simulated seeds, on a terminal only.
-pub fn of_seeds(count: usize) -> ProgressBar {
-    if count == 1 || !std::io::stderr().is_terminal() {
+/// A progress bar that counts up to a number of seeds, if one is given. Only for a terminal.
+pub fn of_seeds(count: Option<u64>) -> ProgressBar {
+    if count.is_none() || !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
     let template = "[{bar:30}] {pos} of {len} seeds, {per_sec}, {eta} left";
-    bar(Some(count as u64), template)
+    bar(count, template)
 }
 
 fn bar(length: Option<u64>, template: &str) -> ProgressBar {

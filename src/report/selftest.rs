@@ -5,10 +5,10 @@ use std::fmt::Write;
 use super::gate::surprises;
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::text::word;
-use crate::common::names::counted;
-use crate::series::gate::conduct::GateEvent;
 use crate::series::gate::expect::VALID;
+use crate::series::gate::summary::GateEvent;
 use crate::series::gate::summary::{CaseOutcome, Summary};
+use crate::text::names::counted;
 use crate::verdict::Exit;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -129,10 +129,8 @@ fn shown_by(seen: &Reproduction) -> String {
 
 /// The lines of a gate case that runs the plan and expects its anomalies.
 fn gate_case(shrunk: &Shrunk) -> Vec<String> {
-    // A gate can neither run Maelstrom nodes nor expect a liveness failure.
-    if shrunk.violation == Violation::not_live()
-        || shrunk.plan.setting.target == crate::backend::maelstrom::TARGET
-    {
+    // A gate cannot expect a liveness failure.
+    if shrunk.violation == Violation::not_live() {
         return Vec::new();
     }
     let mut anomalies = shrunk.reproduction.anomalies.clone();
@@ -144,8 +142,8 @@ fn gate_case(shrunk: &Shrunk) -> Vec<String> {
         .collect();
     let file = toml::Value::String(shrunk.file.clone());
     let setting = &shrunk.plan.setting;
-    // In virtual time, only the plan's own seed is known to fail.
-    let seeds = if setting.virtual_time.is_some() {
+    // Where runs repeat, only the plan's own seed is known to fail.
+    let seeds = if crate::backend::of(setting).repeats() {
         setting.seed.to_string()
     } else {
         GATE_SEEDS.to_owned()

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use crate::topology::{PerNode, Topology};
 use crate::topology::node::NodeId;
+use crate::topology::{PerNode, Topology};
 
 /// For each node, the latest invocation time of any successful call.
 pub struct Answers(PerNode<AtomicI64>);

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
-use crate::common::shell::Output;
+use crate::text::shell::Output;
 use crate::topology::node::NodeId;
 pub use rules::{CheckNodes, CheckRules};
 

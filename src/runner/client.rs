@@ -6,7 +6,7 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Outcome};
 
 use super::checks::CheckRules;
-use crate::common::shell::Output;
+use crate::text::shell::Output;
 use crate::topology::node::NodeId;
 
 /// A connection to one node, or a session that moves between nodes. A client connects on first use

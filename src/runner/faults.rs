@@ -12,11 +12,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::RunContext;
-use crate::common::names::Name;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::selector::{SelectedNodes, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::plan::schedule::PlannedFault;
+use crate::text::names::Name;
 use crate::topology::node::{NodeId, names};
 
 /// One fault as it happened.
@@ -24,7 +24,7 @@ use crate::topology::node::{NodeId, names};
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FaultRecord {
     pub id: u32,
-    #[serde(deserialize_with = "crate::common::names::deserialize")]
+    #[serde(deserialize_with = "crate::text::names::deserialize")]
     pub family: Name,
     /// The request that produced this fault, such as `kill` or `kill:leader`.
     #[serde(default)]

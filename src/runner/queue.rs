@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::time::Instant;
 
-use crate::topology::Topology;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// The planned calls, split into sub-queues called lanes, each in plan order. Each client named in
@@ -55,7 +55,9 @@ impl OpQueue {
     pub fn workers(&self, sharing: usize, topology: &Topology) -> Vec<(usize, NodeId)> {
         let of = |(lane, it): (usize, &Lane)| match it.by {
             Some(by) => vec![(lane, by.node)],
-            None => std::iter::repeat_n(lane, sharing).zip(topology.servers().cycle()).collect(),
+            None => std::iter::repeat_n(lane, sharing)
+                .zip(topology.servers().cycle())
+                .collect(),
         };
         self.lanes.iter().enumerate().flat_map(of).collect()
     }

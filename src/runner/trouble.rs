@@ -11,7 +11,7 @@ use tokio::sync::SetOnce;
 use tokio::time::Instant;
 
 use super::client::System;
-use crate::common::names::{self, Name};
+use crate::text::names::{self, Name};
 use crate::topology::node::NodeId;
 
 #[derive(Default)]

@@ -29,7 +29,10 @@ pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
             watches.spawn(watch.boxed());
         }
     }
-    if testbed.clocks().is_ok_and(|clocks| !clocks.ahead().is_empty()) {
+    if testbed
+        .clocks()
+        .is_ok_and(|clocks| !clocks.ahead().is_empty())
+    {
         let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
         let watch = async move { clocks(&context, &*testbed).await };
         watches.spawn(watch.boxed());

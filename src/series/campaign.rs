@@ -1,16 +1,20 @@
 //! A campaign is a gate derived from a target file: settings × workloads × faults, ordered so that
 //! the first minutes cover the combinations that most often reveal a bug.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
 
 use faultbench_workloads::workload_named;
 use serde::Serialize;
 
+use crate::backend::RunError;
 use crate::series::gate::expect::{Expectation, Minimum};
 use crate::series::gate::file::Case;
-use crate::series::gate::record::Record;
 use crate::series::gate::seeds::Seeds;
+use crate::series::journal::Records;
+use crate::series::record::Record;
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::targets::description::Description;
 use crate::verdict::Exit;
 
@@ -19,6 +23,9 @@ const FIRST_WORKLOADS: [&str; 6] = ["set", "register", "list-append", "queue", "
 
 /// The request rate. It is low enough that a cluster and its client programs can share a few cores.
 const RATE_PER_S: u32 = 40;
+
+/// After the first finding, this share of the time limit is reserved for shrinking.
+const SHRINKING_SHARE: f64 = 0.35;
 
 /// The combinations to test. Each list starts with its most promising entry.
 pub struct Matrix {
@@ -47,6 +54,8 @@ pub struct Campaign {
     pub combinations: Vec<Combination>,
     /// Why combinations were left out, and why plans could not be shrunk.
     pub notes: BTreeSet<String>,
+    #[serde(rename = "interrupted")]
+    pub is_interrupted: bool,
 }
 
 impl Matrix {
@@ -180,11 +189,101 @@ impl Campaign {
             .collect()
     }
 
-    /// The worst verdict. A campaign without runs never passes.
+    /// The worst verdict. A campaign that was interrupted or has no runs never passes.
     pub fn exit(&self) -> Exit {
         self.runs()
             .map(Record::exit)
+            .chain(self.is_interrupted.then_some(Exit::Coverage))
             .reduce(Exit::worse)
             .unwrap_or(Exit::Coverage)
+    }
+}
+
+/// Runs a campaign's combinations while time remains.
+pub struct Exploration<'a> {
+    pub campaign: &'a mut Campaign,
+    /// The run of a case with one seed.
+    pub job: &'a dyn Fn(&Case, u64) -> Job,
+    /// Called after each run.
+    pub watch: &'a mut dyn FnMut(&Campaign, &Record) -> Result<(), String>,
+    pub started: Instant,
+    pub time_limit: Duration,
+    /// Whether to leave time for shrinking the findings.
+    pub shrinks: bool,
+}
+
+struct Exploring<'a> {
+    of: Exploration<'a>,
+    /// Each seed with the position of each combination.
+    runs: Box<dyn Iterator<Item = (u64, usize)> + 'a>,
+    /// The combinations of the runs in progress.
+    started: VecDeque<usize>,
+}
+
+impl<'a> Exploration<'a> {
+    /// Skips the `earlier` runs in which the target served.
+    pub fn carry_out(
+        self,
+        series: &mut Series,
+        seeds: &'a [u64],
+        earlier: &Records,
+    ) -> Result<Ending, RunError> {
+        for combination in &mut self.campaign.combinations {
+            let runs = earlier.of(&combination.case).into_iter();
+            let usable = runs.filter(|run| run.harness.is_empty() && run.ok_ops > 0);
+            combination.runs = usable.cloned().collect();
+        }
+        let count = self.campaign.combinations.len();
+        let runs = seeds
+            .iter()
+            .flat_map(move |&seed| (0..count).map(move |at| (seed, at)));
+        series.run(&mut Exploring {
+            of: self,
+            runs: Box::new(runs),
+            started: VecDeque::new(),
+        })
+    }
+}
+
+impl Source for Exploring<'_> {
+    fn next(&mut self) -> Option<Job> {
+        let campaign = &*self.of.campaign;
+        let (seed, at) = self.runs.find(|(seed, at)| {
+            let next = &campaign.combinations[*at];
+            !campaign.is_settled(next) && next.runs.iter().all(|run| run.seed != *seed)
+        })?;
+        self.started.push_back(at);
+        Some((self.of.job)(&campaign.combinations[at].case, seed))
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        let at = self.started.pop_front().expect("each run was started");
+        if ran.is_interrupted() {
+            return Ok(ControlFlow::Continue(()));
+        }
+        let campaign = &mut *self.of.campaign;
+        campaign.combinations[at].runs.push(ran.record.clone());
+        (self.of.watch)(campaign, &ran.record)?;
+        // The first run doubles as a smoke test, so no separate probe is needed.
+        if campaign.runs().any(|run| run.ok_ops > 0) {
+            return Ok(ControlFlow::Continue(()));
+        }
+        let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
+        campaign.notes.insert(note.to_owned());
+        Ok(ControlFlow::Break(()))
+    }
+
+    /// Assumes that the next run takes as long as the longest so far.
+    fn deadline(&self) -> Deadline {
+        let shrinks = self.of.shrinks && !self.of.campaign.findings().is_empty();
+        let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
+        let longest = self
+            .of
+            .campaign
+            .runs()
+            .map(|run| run.seconds)
+            .fold(0.0, f64::max);
+        let seconds = share * self.of.time_limit.as_secs_f64() - longest;
+        Deadline::ToStart(self.of.started + Duration::from_secs_f64(seconds.max(0.0)))
     }
 }

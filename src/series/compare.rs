@@ -1,6 +1,8 @@
 //! Compares stores under the same workload and faults: consistency, latency, stale reads and
 //! availability.
 
+mod plans;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 

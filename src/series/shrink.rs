@@ -15,17 +15,13 @@ pub mod of_run;
 pub mod recorded;
 #[cfg(can_run)]
 pub mod reruns;
-#[cfg(can_run)]
-mod simulations;
-pub mod smaller;
 pub mod violation;
 
 use std::collections::HashSet;
-use std::hash::{DefaultHasher, Hasher};
 
 use faultbench_checkers::check::shrink::least;
 
-use crate::plan::Plan;
+use crate::plan::{Plan, edit};
 
 /// Limits on the gap between events, tried in order. 200 ms is enough for a call to finish. 1500 ms
 /// is enough for nodes to detect a fault. `u64::MAX` keeps the original gaps.
@@ -81,13 +77,13 @@ struct Search<'a> {
     /// The smallest failing plan found so far.
     best: Plan,
     /// Hashes of the plans that passed. The search does not retry these plans.
-    rejected: HashSet<u64>,
+    rejected: HashSet<String>,
     trial: &'a mut dyn Trial,
 }
 
 impl Search<'_> {
     fn minimize(&mut self) -> Option<()> {
-        self.adopt(smaller::with_room(&self.best))?;
+        self.adopt(edit::with_room(&self.best))?;
         self.without_idling()?;
         self.shortest_prefix()?;
         loop {
@@ -110,7 +106,7 @@ impl Search<'_> {
         if candidate == self.best {
             return Some(false);
         }
-        let hash = hash(&candidate);
+        let hash = candidate.hash();
         if self.rejected.contains(&hash) {
             return Some(false);
         }
@@ -126,7 +122,7 @@ impl Search<'_> {
     /// Removes idle time, which speeds up later trials.
     fn without_idling(&mut self) -> Option<()> {
         for gap_ms in GAPS_MS {
-            if self.adopt(smaller::without_idling(&self.best, gap_ms))? {
+            if self.adopt(edit::without_idling(&self.best, gap_ms))? {
                 break;
             }
         }
@@ -139,7 +135,7 @@ impl Search<'_> {
         let (mut fine, mut fails) = (0, whole.ops.len());
         while fails - fine > 1 {
             let middle = fine + (fails - fine) / 2;
-            if self.adopt(smaller::beginning(&whole, middle))? {
+            if self.adopt(edit::beginning(&whole, middle))? {
                 fails = middle;
             } else {
                 fine = middle;
@@ -159,22 +155,22 @@ impl Search<'_> {
     }
 
     fn fewer_faults(&mut self) -> Option<()> {
-        self.fewer(self.best.faults.clone(), smaller::with_faults)
+        self.fewer(self.best.faults.clone(), edit::with_faults)
     }
 
     fn fewer_calls(&mut self) -> Option<()> {
-        self.fewer(self.best.ops.clone(), smaller::with_ops)
+        self.fewer(self.best.ops.clone(), edit::with_ops)
     }
 
     /// Removes individual steps from transactions.
     fn fewer_steps(&mut self) -> Option<()> {
-        self.fewer(smaller::steps(&self.best), smaller::with_steps)
+        self.fewer(edit::steps(&self.best), edit::with_steps)
     }
 
     /// Removes nodes that receive no calls, starting with the last node.
     fn fewer_nodes(&mut self) -> Option<()> {
         for node in self.best.setting.topology().nodes().rev() {
-            if let Some(candidate) = smaller::without_node(&self.best, node) {
+            if let Some(candidate) = edit::without_node(&self.best, node) {
                 self.adopt(candidate)?;
             }
         }
@@ -182,10 +178,10 @@ impl Search<'_> {
     }
 
     fn shorter_and_milder(&mut self) -> Option<()> {
-        self.adopt(smaller::on_a_good_network(&self.best))?;
+        self.adopt(edit::on_a_good_network(&self.best))?;
         for n in 0..self.best.faults.len() {
-            self.repeat_while_failing(|plan| smaller::with_shorter_fault(plan, n))?;
-            self.repeat_while_failing(|plan| smaller::with_milder_fault(plan, n))?;
+            self.repeat_while_failing(|plan| edit::with_shorter_fault(plan, n))?;
+            self.repeat_while_failing(|plan| edit::with_milder_fault(plan, n))?;
         }
         Some(())
     }
@@ -198,15 +194,6 @@ impl Search<'_> {
         }
         Some(())
     }
-}
-
-fn hash(plan: &Plan) -> u64 {
-    let mut bytes = Vec::new();
-    let written = plan.write(&mut bytes);
-    written.expect("writing to a Vec cannot fail");
-    let mut hasher = DefaultHasher::new();
-    hasher.write(&bytes);
-    hasher.finish()
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! `client = { built-in = "NAME" }`: a target file that uses the client of a built-in target.
 
 use super::description::{ClientKind, ClientPlacement, Description};
-use crate::common::names;
+use crate::text::names;
 
 /// The built-in targets whose clients a target file may use, with each client's options.
 const CLIENTS: [(&str, &[&str]); 7] = [

@@ -26,12 +26,13 @@ use faultbench_workloads::{WORKLOADS, workload_named};
 use serde::Deserialize;
 
 use super::template::Template;
-use crate::common::names;
-use crate::common::typed;
 pub use crate::compat::description::*;
 use crate::faults::testbed::Moment;
+use crate::text::names;
+use crate::text::typed;
 pub use client::{ClientKind, ClientPlacement, Database};
 pub use custom::{CustomCheck, CustomFault};
+pub use hosts::check_supported_on_hosts;
 pub use lists::NodeList;
 pub use nodes::Nodes;
 pub use process::{On, Probe, ProcessKind, Start};
@@ -85,13 +86,13 @@ pub struct Description {
     #[serde(default)]
     pub clients: ClientPlacement,
     /// The default time limit for a node to resume serving requests.
-    #[serde(default, deserialize_with = "crate::common::duration::deserialize")]
-    #[cfg_attr(feature = "schemas", schemars(with = "crate::common::duration::Time"))]
+    #[serde(default, deserialize_with = "crate::text::duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]
     pub recovery_deadline: Option<Duration>,
     /// How long the cluster may take to detect a failed node and continue without it. By default,
     /// faults last longer than this.
-    #[serde(default, deserialize_with = "crate::common::duration::deserialize")]
-    #[cfg_attr(feature = "schemas", schemars(with = "crate::common::duration::Time"))]
+    #[serde(default, deserialize_with = "crate::text::duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]
     pub notices: Option<Duration>,
     /// Assumptions about how the store orders writes, named as in `faultbench check --assume`.
     #[serde(default, deserialize_with = "typed::list")]

@@ -14,8 +14,8 @@ use super::json;
 use super::location::ClientLocation;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
 use super::template::Template;
-use crate::common::shell::excerpt;
 use crate::runner::client::Client;
+use crate::text::shell::excerpt;
 use crate::topology::node::NodeId;
 
 pub struct HttpClient {

@@ -3,10 +3,10 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use crate::topology::Topology;
 use super::Options;
 use super::description::Description;
 use super::template::Template;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// The context in which a node's placeholders are expanded.

@@ -11,8 +11,12 @@ use serde::{Deserialize, Serialize};
 /// The field is an index only in a cluster that begins with `n1`. Maelstrom's begin with `n0`, so
 /// code that serves every backend asks the [`Topology`](super::Topology) for nodes and positions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "schemas",
+    derive(schemars::JsonSchema),
+    schemars(description = "A node, such as n1.")
+)]
 #[serde(into = "String", try_from = "String")]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct NodeId(pub usize);
 
 impl NodeId {

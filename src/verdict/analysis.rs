@@ -23,6 +23,7 @@ use faultbench_checkers::registry::{
 };
 use faultbench_checkers::statistics::{Collector, Statistics};
 use faultbench_workloads::maelstrom;
+use serde::{Deserialize, Serialize};
 
 use crate::plan::Setting;
 use crate::targets;
@@ -169,7 +170,7 @@ impl Request {
 }
 
 /// Limits on the analysis of one history.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Limits {
     /// Wall-clock time, including the time to read the history.
     pub wall: Duration,
@@ -280,7 +281,7 @@ impl Workers for Cores<'_> {
 }
 
 /// How a violation's examples will be used. Each use has its own time limit for shrinking.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Examples {
     /// Saved for other programs and for report pages.
     Kept,

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use faultbench_checkers::statistics::Statistics;
 
-use crate::common::names::counted;
 use crate::plan::Setting;
 use crate::runner::{Ended, RunFacts};
+use crate::text::names::counted;
 use crate::topology::node::NodeId;
 
 /// The share of scheduled calls that clients must make while no fault is active. Stalls on a busy

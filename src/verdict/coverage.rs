@@ -9,10 +9,11 @@ use std::collections::HashSet;
 
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
-use crate::plan::Setting;
-use crate::topology::Topology;
 use super::{Cause, Part, VerdictInputs};
+use crate::plan::Setting;
+use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
+use crate::topology::Topology;
 
 /// The minimum number of values read per run. With this many reads, a bug that affects 10% of
 /// responses is caught in 96% of runs.
@@ -36,6 +37,8 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         return part;
     }
     part.add(Cause::NothingTested, nothing(findings));
+    let cut_short = findings.facts.and_then(interrupted).filter(|_| part.ok());
+    part.add(Cause::Interrupted, cut_short);
     let statistics = findings.statistics.filter(|_| part.ok());
     let is_drawn = findings.setting.is_some_and(|setting| setting.is_drawn());
     let statistics = statistics.filter(|_| is_drawn);
@@ -85,6 +88,16 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         part.add(Cause::NoFailover, unserved(&kinds).filter(|_| part.ok()));
     }
     part
+}
+
+fn interrupted(facts: &RunFacts) -> Option<String> {
+    let (seconds, issued) = (facts.load.as_secs_f64(), facts.issued);
+    facts.interrupted.then(|| {
+        format!(
+            "the run was interrupted after {seconds:.1} s and {issued} calls, before the end of \
+             its plan; no violation had shown by then"
+        )
+    })
 }
 
 /// A custom workload's function must succeed at least once if it is called this many times.

@@ -211,7 +211,7 @@ fn nodes<'a>(operations: impl Iterator<Item = &'a Operation>) -> Option<String> 
     let mut nodes: Vec<&str> = operations.filter_map(|op| op.node.as_deref()).collect();
     nodes.sort_by_key(|node| (node.len(), *node));
     nodes.dedup();
-    crate::common::names::joined(&nodes)
+    crate::text::names::joined(&nodes)
 }
 
 #[cfg(test)]

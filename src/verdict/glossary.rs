@@ -5,7 +5,7 @@
 
 use faultbench_checkers::consistency::Model;
 
-use crate::common::names;
+use crate::text::names;
 
 const PAGE: &str = include_str!("../../docs/reference/glossary.md");
 

@@ -28,6 +28,7 @@ pub enum Cause {
     CheckBroken,
     FaultNotHealed,
     NothingTested,
+    Interrupted,
     TooFewReads,
     FunctionNeverSucceeded,
     FaultNotObserved,

@@ -10,15 +10,12 @@ use std::path::{Path, PathBuf};
 
 use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::Statistics;
-use faultbench_workloads::maelstrom;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 
-use crate::common::names::Name;
 use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
-use crate::topology::node::NodeId;
+use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::{Exit, Verdict};
 
@@ -30,10 +27,10 @@ pub const RESULTS_VERSION: u32 = 1;
 pub struct Results {
     pub version: u32,
     /// The version of faultbench that wrote these results.
-    #[serde(deserialize_with = "crate::common::names::deserialize")]
+    #[serde(deserialize_with = "crate::text::names::deserialize")]
     pub faultbench: Name,
     /// The commit, target platform and features of the faultbench binary.
-    #[serde(default, deserialize_with = "crate::common::names::deserialize")]
+    #[serde(default, deserialize_with = "crate::text::names::deserialize")]
     pub build: Name,
     /// When the run began, RFC 3339 in UTC.
     pub started: String,
@@ -152,12 +149,10 @@ pub enum ReadError {
     Newer { path: PathBuf, version: u32 },
 }
 
-/// The fields that determine how the rest of a file is read.
+/// The field that determines how the rest of a file is read.
 #[derive(Deserialize)]
 struct Head {
     version: u32,
-    #[serde(default)]
-    setting: Json,
 }
 
 impl Results {
@@ -180,21 +175,14 @@ impl Results {
             path: path(),
             source,
         };
-        let Head { version, setting } = serde_json::from_slice(text).map_err(malformed)?;
+        let Head { version } = serde_json::from_slice(text).map_err(malformed)?;
         if version > RESULTS_VERSION {
             return Err(ReadError::Newer {
                 path: path(),
                 version,
             });
         }
-        let results = if setting["target"] == maelstrom::TARGET {
-            serde_json::from_slice(text)
-                .map(renamed_from_zero)
-                .and_then(Results::deserialize)
-        } else {
-            serde_json::from_slice(text)
-        };
-        let results = results.map_err(malformed)?;
+        let results: Results = serde_json::from_slice(text).map_err(malformed)?;
         let code = results.verdict.exit_code;
         let unknown = || serde_json::Error::custom(format!("there is no exit code {code}"));
         Exit::from_code(code)
@@ -218,28 +206,4 @@ impl Results {
         text.push(b'\n');
         std::fs::write(path, text)
     }
-}
-
-/// Maelstrom numbers its nodes from `n0`. Gives each node the name by which [`NodeId`] knows it.
-fn renamed_from_zero(mut results: Json) -> Json {
-    let rename = |name: &mut Json| {
-        if let Some(index) = name
-            .as_str()
-            .and_then(|name| name.strip_prefix('n')?.parse::<u16>().ok())
-        {
-            *name = NodeId(index.into()).to_string().into();
-        }
-    };
-    results
-        .pointer_mut("/setting/origin/leader")
-        .into_iter()
-        .for_each(rename);
-    let faults = results.get_mut("faults").and_then(Json::as_array_mut);
-    for fault in faults.into_iter().flatten() {
-        for list in ["minority_side", "stopped"] {
-            let nodes = fault.get_mut(list).and_then(Json::as_array_mut);
-            nodes.into_iter().flatten().for_each(rename);
-        }
-    }
-    results
 }

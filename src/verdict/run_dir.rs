@@ -46,6 +46,11 @@ impl RunDir {
         Ok(RunDir { path })
     }
 
+    /// Points the store's `latest` link to this run.
+    pub fn make_latest(&self, store: &Path) -> io::Result<()> {
+        point_latest(store, &self.path)
+    }
+
     /// Opens an existing run, given its directory or a file in it.
     pub fn open(path: &Path) -> RunDir {
         let path = if path.is_file() {
@@ -100,6 +105,11 @@ impl RunDir {
     /// The minimized plan written by `shrink`.
     pub fn smallest(&self) -> PathBuf {
         self.path.join(SMALLEST)
+    }
+
+    /// The store for the runs that `shrink` tries.
+    pub fn scratch(&self) -> PathBuf {
+        self.path.join("shrinking")
     }
 
     pub fn page(&self) -> PathBuf {

@@ -3,10 +3,10 @@
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
-use crate::common::names::counted;
 use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::targets;
+use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 use crate::verdict::{Exit, Part, Verdict};
@@ -215,7 +215,7 @@ fn models(names: impl IntoIterator<Item = impl AsRef<str>>) -> ModelSet {
 
 fn names(models: impl IntoIterator<Item = Model>) -> Option<String> {
     let names: Vec<&str> = models.into_iter().map(Model::name).collect();
-    crate::common::names::joined(&names)
+    crate::text::names::joined(&names)
 }
 
 /// Formats the first line of the first problem, followed by the number of other problems.

@@ -6,4 +6,4 @@ pub mod clients;
 pub mod faults;
 pub mod healing;
 pub mod refusals;
-mod site;
+pub mod site;

@@ -36,7 +36,7 @@ fn test(lab: &Lab, mode: &str, options: &str, code: i32) -> Ended {
 }
 
 /// Skips the test if the host forbids fast-forwarding, because the runs would take minutes.
-fn lab() -> Result<Lab, Skipped> {
+pub fn lab() -> Result<Lab, Skipped> {
     let lab = Lab::anywhere();
     let run = lab.faultbench(&[
         "maelstrom",

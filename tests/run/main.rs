@@ -3,6 +3,8 @@
 //! Tests that need namespaces are ignored if the host forbids them.
 
 #[cfg(target_os = "linux")]
+mod backends;
+#[cfg(target_os = "linux")]
 mod campaign;
 #[cfg(target_os = "linux")]
 mod clients;
@@ -66,6 +68,7 @@ fn main() -> std::process::ExitCode {
         manual::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,
+        backends::TESTS,
         real::TESTS,
         campaign::TESTS,
         extending::TESTS,

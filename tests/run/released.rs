@@ -277,17 +277,8 @@ fn assert_holds(now: &Value, then: &Value, place: &str) {
 fn results_of_released_versions_lose_nothing() -> Outcome {
     with_each(&Lab::anywhere(), |_, version| {
         for path in runs(version).iter().map(|run| run.join("results.json")) {
-            let mut then: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            let then: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
             let results = Results::read(&path).unwrap();
-            if results.setting.target == "maelstrom" {
-                // Maelstrom's `n0` is the node with index 0, whatever this process calls it.
-                let side = then["faults"][0]
-                    .as_object_mut()
-                    .unwrap()
-                    .remove("minority_side");
-                let index = results.faults[0].minority_side[0].0;
-                assert_eq!(side.unwrap()[0], format!("n{index}"));
-            }
             assert_holds(&serde_json::to_value(&results).unwrap(), &then, text(&path));
         }
     });

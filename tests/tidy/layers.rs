@@ -16,8 +16,8 @@ const LAYERS: [(&str, &str); 2] = [
     ),
     (
         "src",
-        "common topology faults plan runner targets verdict host backend series report in_tests cli \
-         compat main",
+        "text seed topology faults plan runner targets verdict host backend series report in_tests \
+         cli compat main",
     ),
 ];
 

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use faultbench::analysis::room::MEMORY_PERCENT_MAX;
+use faultbench::backend::{BACKENDS, Parallelism};
 use faultbench::faults::FAMILIES;
 use faultbench::gate::file::Case;
 use faultbench::gate::seeds::RUNS_MAX;
@@ -89,6 +90,31 @@ fn fabrics() -> String {
     let mut rows = merged(rows);
     rows.push("other network faults | ✓ | ✓ | ✓".to_owned());
     table("fault | `user` | `kernel` | `loopback`", rows)
+}
+
+fn backends() -> String {
+    let backends = || BACKENDS.iter().rev();
+    let marks = |has: &dyn Fn(&dyn faultbench::backend::Backend) -> bool| {
+        let marks = backends().map(|backend| if has(*backend) { "✓" } else { "–" });
+        marks.collect::<Vec<_>>().join(" | ")
+    };
+    let is_parallel = marks(&|backend| backend.parallelism() != Parallelism::Never);
+    let mut rows = vec![
+        format!("`replay`, `run --plan`, `gate` | {}", marks(&|_| true)),
+        format!("`shrink`, `--shrink`, `--jobs` | {is_parallel}"),
+        format!("`--twice` | {}", marks(&|backend| backend.repeats())),
+        format!("`--pcap` | {}", marks(&|backend| backend.has_packets())),
+    ];
+    let supports = |name| (name, marks(&|backend| backend.refusal(name).is_none()));
+    let faults = merged(
+        FAMILIES
+            .iter()
+            .map(|family| supports(family.name))
+            .collect(),
+    );
+    rows.extend(faults.into_iter().map(|row| format!("faults: {row}")));
+    let names: Vec<&str> = backends().map(|backend| backend.name()).collect();
+    table(&format!("command or fault | {}", names.join(" | ")), rows)
 }
 
 fn built_in_targets() -> String {
@@ -233,6 +259,7 @@ fn generated_tables_are_up_to_date() {
             built_in_targets(),
         ),
         ("reference/consistency-models.md", "claims", claims()),
+        ("reference/backends.md", "backends", backends()),
         ("reference/fabrics.md", "fabrics", fabrics()),
         ("reference/size-limits.md", "run-limits", run_limits()),
         ("reference/target-files.md", "placeholders", placeholders()),

@@ -58,7 +58,8 @@ fn options(command: &Command, above: &str, found: &mut BTreeSet<String>) {
         found.insert(format!("command{name}"));
         for arg in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
             let Some(long) = arg.get_long() else { continue };
-            found.insert(format!("option{name} --{long}"));
+            let longs = arg.get_all_aliases().into_iter().flatten().chain([long]);
+            found.extend(longs.map(|long| format!("option{name} --{long}")));
             found.extend(
                 arg.get_short()
                     .map(|short| format!("option{name} -{short}")),

@@ -13,12 +13,12 @@ use std::time::{Duration, Instant};
 
 use super::clocks::Clocks;
 use super::{Cluster, log};
-use crate::common::shell::{OUTPUT_BYTES_MAX, Output};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Process, Spawn, User};
 use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
+use crate::text::shell::{OUTPUT_BYTES_MAX, Output};
 use crate::topology::node::NodeId;
 
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);

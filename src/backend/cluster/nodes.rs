@@ -6,12 +6,12 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use super::command::COMMAND_TIMEOUT;
-use crate::common::shell::Output;
+use crate::faults::testbed::Testbed;
 use crate::faults::testbed::{FaultStep, Moment};
-use crate::runner::client::System;
 use crate::targets::location::ClientLocation;
 use crate::targets::template::Template;
 use crate::targets::{NodeStatus, Target, newest_leader, one_leads};
+use crate::text::shell::Output;
 use crate::topology::node::{NodeId, names};
 
 /// Environment variables passed to hooks.
@@ -24,7 +24,7 @@ pub const READY_POLL: Duration = Duration::from_millis(20);
 const LEADER_STATUS_POLL: Duration = Duration::from_millis(200);
 const LEADER_COMMAND_POLL: Duration = Duration::from_secs(2);
 
-pub(super) trait Nodes: System {
+pub(super) trait Nodes: Testbed {
     /// Timeout for a status request. A healthy node always responds sooner.
     const STATUS_WITHIN: Duration;
 
@@ -84,7 +84,7 @@ pub(super) trait Nodes: System {
         if self.target().description.leader.is_empty() {
             return newest_leader(&self.statuses().await);
         }
-        let answers = join_all(NodeId::all(self.nodes()).map(|node| self.is_leader(node))).await;
+        let answers = join_all(self.topology().nodes().map(|node| self.is_leader(node))).await;
         answers.iter().position(|leads| *leads).map(NodeId)
     }
 
@@ -112,7 +112,7 @@ pub(super) trait Nodes: System {
 
     /// Asks every node for its status. A node's entry is `None` if the node does not respond.
     async fn statuses(&self) -> Vec<Option<NodeStatus>> {
-        join_all(NodeId::all(self.nodes()).map(|node| self.status(node))).await
+        join_all(self.topology().nodes().map(|node| self.status(node))).await
     }
 
     async fn status(&self, node: NodeId) -> Option<NodeStatus> {
@@ -139,8 +139,10 @@ pub(super) trait Nodes: System {
     async fn one_leads(&self) -> Result<(), String> {
         let mut statuses = self.statuses().await;
         // Ignore removed nodes by giving them the status of the first remaining member.
-        let (members, removed): (Vec<_>, Vec<_>) =
-            NodeId::all(self.nodes()).partition(|node| self.is_member(*node));
+        let (members, removed): (Vec<_>, Vec<_>) = self
+            .topology()
+            .nodes()
+            .partition(|node| self.is_member(*node));
         for node in removed {
             statuses[node.0] = members.first().and_then(|member| statuses[member.0]);
         }
@@ -150,7 +152,7 @@ pub(super) trait Nodes: System {
     /// Waits until every node has caught up with the others. Fails on timeout.
     async fn until_caught_up(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
-        for node in NodeId::all(self.nodes()) {
+        for node in self.topology().nodes() {
             let location = self.monitor(node);
             let limit = location.with_handshake(Self::STATUS_WITHIN);
             let caught_up = || timeout(limit, self.target().has_caught_up(&location));
@@ -176,7 +178,11 @@ pub(super) trait Nodes: System {
             if hook.when != moment || !(of_all || hook.fault.as_deref() == Some(family)) {
                 continue;
             }
-            for node in NodeId::all(self.nodes()).filter(|node| hook.on.includes(node.0)) {
+            for node in self
+                .topology()
+                .nodes()
+                .filter(|node| hook.on.includes(node.0))
+            {
                 let env = [(FAULT, family), (TARGETED, &names(selected))];
                 self.run_command(node, &hook.command, &env).await?;
             }

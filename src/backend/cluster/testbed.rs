@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::topology::Topology;
 use super::nodes::Nodes;
 use super::{Cluster, disks};
 use crate::faults::disk_fault::DiskFault;
@@ -17,8 +16,10 @@ use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
 use crate::faults::testbed::{
-    ClockSeen, Contents, FaultStep, Moment, Pause, PowerCut, StartMode, Testbed, Processes, Links, Leaders, Restarts, Disks, Files, Clocks, Resources, Membership, CustomFaults,
+    ClockSeen, Clocks, Contents, CustomFaults, Disks, FaultStep, Files, Leaders, Links, Membership,
+    Moment, Pause, PowerCut, Processes, Resources, Restarts, StartMode, Testbed,
 };
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// Grace period between SIGTERM and SIGKILL.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
@@ -19,20 +19,12 @@ use crate::runner::client::{Client, System};
 use crate::targets::json;
 use crate::topology::node::NodeId;
 
-pub struct Clients {
-    pub cluster: Arc<Cluster>,
-    pub kind: Kind,
-    /// The number of clients created so far. The runner creates one client per process, so process
-    /// 7 is client `c7`. Process 0 makes no calls, so `c0` is free to send the setup requests.
-    pub count: AtomicU64,
-}
-
-impl System for Clients {
+impl System for Cluster {
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         Box::new(Connection {
-            cluster: Arc::clone(&self.cluster),
-            kind: self.kind,
-            address: Address::Client(self.count.fetch_add(1, Ordering::Relaxed)),
+            cluster: self.this.upgrade().expect("the cluster is in use"),
+            kind: self.exercise.kind,
+            address: Address::Client(self.clients.fetch_add(1, Ordering::Relaxed)),
             node,
             requests: 0,
             offsets: BTreeMap::new(),
@@ -42,7 +34,7 @@ impl System for Clients {
     /// Nodes do not report convergence, so always wait for the full duration.
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            if self.kind.converges() {
+            if self.exercise.kind.converges() {
                 tokio::time::sleep(within).await;
             }
             Ok(())
@@ -269,7 +261,10 @@ mod tests {
                 r#"{{"id":["\"12345678901234567890",true,12345678901234567890123456789{last}]}}"#
             );
             let line = format!(r#"{{"src":"n1","dest":"c1","body":{body}}}"#);
-            identifier(&Message::parse(&line, NodeId(0), &crate::topology::Topology::of(1)).unwrap()).unwrap()
+            identifier(
+                &Message::parse(&line, NodeId(0), &crate::topology::Topology::of(1)).unwrap(),
+            )
+            .unwrap()
         };
         assert_eq!(id(1), id(1));
         assert_ne!(id(1), id(2));

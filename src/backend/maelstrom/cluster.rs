@@ -4,13 +4,19 @@
 //! below waits only if all nodes are idle. Otherwise, the loop advances the clock at the pace of
 //! real time.
 
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use faultbench_workloads::Workload;
+use faultbench_workloads::maelstrom::Exercise;
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, timeout_at};
 
 use super::router::{Abort, Router};
+use crate::backend::drive::{Deployment, Ending};
 
 /// The resolution of Tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
@@ -26,6 +32,13 @@ pub struct Cluster {
     router: Mutex<Router>,
     changed: Notify,
     pub start: Instant,
+    pub exercise: Exercise,
+    /// The number of clients created so far. The runner creates one client per process, so process
+    /// 7 is client `c7`. Process 0 makes no calls, so `c0` is free to send the setup requests.
+    pub clients: AtomicU64,
+    pub this: Weak<Cluster>,
+    /// Why the run was abandoned.
+    pub abort: OnceLock<Abort>,
 }
 
 /// How the clock proceeds after a round.
@@ -44,13 +57,54 @@ struct Pace {
     busy: Duration,
 }
 
+impl Deployment for Cluster {
+    /// Waits until every node has answered its setup requests. The router enforces the time limit.
+    fn until_ready(&self, _: Duration) -> BoxFuture<'_, Result<Duration, String>> {
+        Box::pin(async {
+            while !self
+                .router
+                .lock()
+                .nodes
+                .iter()
+                .all(|(_, node)| node.is_ready())
+            {
+                tokio::time::sleep(TICK).await;
+            }
+            Ok(self.start.elapsed())
+        })
+    }
+
+    fn workload(&self) -> Option<Box<dyn Workload>> {
+        Some(Box::new(self.exercise))
+    }
+
+    fn supervise(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async { drop(self.abort.set(self.drive().await)) })
+    }
+
+    /// The nodes end with the router. One that crashed has ended the run, and is in `abort`.
+    fn finish(&self) -> Ending {
+        Ending {
+            crashes: Vec::new(),
+            damage: None,
+        }
+    }
+}
+
 impl Cluster {
-    pub fn new(router: Router) -> Cluster {
-        Cluster {
+    /// Starts the router's nodes.
+    pub fn start(mut router: Router, exercise: Exercise) -> Arc<Cluster> {
+        let nodes = router.nodes.topology.clone();
+        nodes.nodes().for_each(|node| router.start(node));
+        Arc::new_cyclic(|this| Cluster {
             router: Mutex::new(router),
             changed: Notify::new(),
             start: Instant::now(),
-        }
+            exercise,
+            clients: AtomicU64::new(0),
+            this: Weak::clone(this),
+            abort: OnceLock::new(),
+        })
     }
 
     /// Locks the router, and wakes the routing task so that it acts on the caller's changes.
@@ -59,15 +113,8 @@ impl Cluster {
         self.router.lock()
     }
 
-    /// Waits until every node has answered its setup requests.
-    pub async fn until_ready(&self) {
-        while !self.router.lock().nodes.iter().all(|(_, node)| node.is_ready()) {
-            tokio::time::sleep(TICK).await;
-        }
-    }
-
     /// Routes messages and moves the clocks. Returns only if the run cannot continue.
-    pub async fn drive(&self) -> Abort {
+    async fn drive(&self) -> Abort {
         let mut pace = Pace::default();
         loop {
             match self.round(&mut pace) {

@@ -36,8 +36,8 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
         };
         [messages.latency_median_ms, messages.latency_max_ms] =
             latencies_ns.map(|ns| Some(ns? / NS_PER_MS));
-        // Limits apply to a full run, not to the few calls of a shrunk plan.
-        if results.setting.is_drawn() {
+        // Limits apply to a full run, not to the few calls of a shrunk or interrupted one.
+        if results.setting.is_drawn() && !results.interrupted {
             let must_answer = kind == Kind::Echo && results.faults.is_empty();
             problems.extend(unavailable(
                 load,

@@ -10,23 +10,24 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
-use crate::topology::node::NodeId;
 use super::options::{Distribution, Options};
 use super::protocol::{Address, Message};
-use crate::common::seed::Seed;
 use crate::faults::link::Link;
+use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::{LinkCounters, LiveCounters, count};
 use crate::faults::link::dice::{Dice, Rolls};
 use crate::faults::link::fate::Fate;
-use crate::faults::link::impositions::ActiveConditions;
+use crate::faults::link::impositions::{ActiveConditions, Imposed};
 use crate::plan::Setting;
+use crate::seed::Seed;
+use crate::topology::node::NodeId;
 
 /// A reordered message or a duplicate arrives up to this much later.
 const LATE_MS_MAX: u64 = 200;
 
 pub struct Network {
     /// Holds the links [by position](by_position).
-    pub conditions: ActiveConditions,
+    conditions: ActiveConditions,
     lanes: BTreeMap<Link, Lane>,
     /// Messages by arrival time and id.
     in_flight: BTreeMap<(Instant, u64), Message>,
@@ -43,7 +44,7 @@ struct Lane {
 }
 
 /// Names a link's ends by their positions, as the conditions and the dice do: `n0` is `NodeId(0)`.
-pub fn by_position(link: Link) -> Link {
+fn by_position(link: Link) -> Link {
     let [from, to] = [link.from, link.to].map(|node| NodeId(node.number()));
     Link { from, to }
 }
@@ -76,6 +77,23 @@ impl Network {
             seed: setting.seed,
             rng: Seed(setting.seed).stream("latency", 0),
         }
+    }
+
+    pub fn impose(&mut self, links: &[Link], conditions: &Conditions) -> Imposed {
+        let links = Vec::from_iter(links.iter().copied().map(by_position));
+        self.conditions.impose(&links, conditions)
+    }
+
+    /// Lifts one fault's conditions, or all of them.
+    pub fn lift(&mut self, imposed: Option<Imposed>) {
+        match imposed {
+            Some(imposed) => self.conditions.lift(imposed),
+            None => self.conditions.lift_all(),
+        }
+    }
+
+    pub fn is_cut(&self, link: Link) -> bool {
+        self.conditions.of(by_position(link)).cut
     }
 
     pub fn send(&mut self, id: u64, message: Message) {
@@ -140,8 +158,12 @@ impl Network {
             .entry(link)
             .or_insert_with(|| Lane::new(self.seed, link));
         let rolls = lane.draw();
-        lane.fate
-            .drops(self.conditions.of(by_position(link)), &rolls, 0, &lane.counters)
+        lane.fate.drops(
+            self.conditions.of(by_position(link)),
+            &rolls,
+            0,
+            &lane.counters,
+        )
     }
 
     pub fn counters(&self, link: Link) -> LinkCounters {

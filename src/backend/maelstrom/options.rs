@@ -5,12 +5,12 @@ use std::path::Path;
 
 use clap::{Args, Parser, ValueEnum, value_parser};
 use faultbench_workloads::maelstrom::{Exercise, Keys, Kind, WORKLOADS};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::topology::Topology;
-use crate::common::names;
 use crate::plan::Setting;
+use crate::text::names;
 
 #[derive(Debug, Clone, PartialEq, Parser, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -84,7 +84,7 @@ pub enum Distribution {
 }
 
 // No doc comment here, because clap would use it as the command's description.
-#[derive(Debug, Clone, Copy, Default, Args)]
+#[derive(Debug, Clone, Copy, Default, Args, Serialize, Deserialize)]
 pub struct Output {
     /// Print the nodes' standard error
     #[arg(long)]
@@ -97,9 +97,6 @@ pub struct Output {
     /// Print each message when it is received
     #[arg(long)]
     pub log_net_recv: bool,
-
-    #[arg(skip)]
-    pub shows_progress: bool,
 }
 
 impl Options {

@@ -9,7 +9,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::options::Options;
 use crate::host::process::{Process, Spawn};
-use crate::report::html::texts::clipped;
+use crate::text::clip::clipped;
 
 /// The size limit for one line of a node's output, and for the node's unread input.
 pub const BUFFER_BYTES_MAX: usize = 64 << 20;

@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde_json::Value as Json;
 
+use crate::text::clip::clipped;
 use crate::topology::Topology;
-use crate::report::html::texts::clipped;
 use crate::topology::node::NodeId;
 
 pub const NOT_SUPPORTED: i64 = 10;

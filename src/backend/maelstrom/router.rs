@@ -13,7 +13,6 @@ use serde_json::Value as Json;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::topology::PerNode;
 use super::journal::Journal;
 use super::network::{Network, link_of};
 use super::options::{Options, Output};
@@ -22,6 +21,7 @@ use super::protocol::{Address, Message, Undeliverable, quoted};
 use super::services::Services;
 use crate::host::clock::virtual_time::Timekeeper;
 use crate::plan::Setting;
+use crate::topology::PerNode;
 use crate::topology::node::NodeId;
 use crate::verdict::run_dir::RunDir;
 
@@ -177,7 +177,7 @@ impl Router {
         for program in self
             .nodes
             .iter_mut()
-            .filter_map(|node| node.program.as_mut())
+            .filter_map(|(_, node)| node.program.as_mut())
         {
             if program.flush() {
                 has_written = true;
@@ -195,7 +195,7 @@ impl Router {
         };
         let (node, link) = (&self.nodes[node], link_of(message));
         if let Some(link) = link.filter(|link| self.network.drops(*link)) {
-            return Some(if self.network.conditions.of(link).cut { "partition" } else { "loss" });
+            return Some(if self.network.is_cut(link) { "partition" } else { "loss" });
         }
         // Nodes do not expect requests from their peers until setup has finished.
         let is_request = link.is_some() && message.body["in_reply_to"].is_null();
@@ -285,11 +285,7 @@ impl Router {
     }
 
     fn print_logs(&mut self) {
-        for (id, node) in self
-            .nodes
-            .iter_mut()
-            .take_while(|_| self.output.log_stderr)
-        {
+        for (id, node) in self.nodes.iter_mut().take_while(|_| self.output.log_stderr) {
             for line in node.program.iter_mut().flat_map(Program::new_log_lines) {
                 errln!("{}: {line}", id);
             }

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value as Json, json};
 
 use super::protocol::{Address, KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED, Service};
-use crate::common::seed::Seed;
+use crate::seed::Seed;
 
 /// A read from `seq-kv` may be stale by at most this many writes.
 const STALE_WRITES_MAX: u64 = 31;

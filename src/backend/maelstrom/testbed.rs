@@ -3,14 +3,13 @@
 use std::io;
 use std::time::Duration;
 
-use super::network::by_position;
-use crate::topology::Topology;
 use super::cluster::Cluster;
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
-use crate::faults::testbed::{Pause, Testbed, Processes, Links};
+use crate::faults::testbed::{Links, Pause, Processes, Testbed};
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 impl Testbed for Cluster {
@@ -20,7 +19,7 @@ impl Testbed for Cluster {
 
     fn heal_all(&self) -> Result<(), String> {
         let mut router = self.router();
-        router.network.conditions.lift_all();
+        router.network.lift(None);
         router.nodes.topology.clone().nodes().try_for_each(|node| {
             router.start(node);
             router.resume(node)
@@ -66,16 +65,15 @@ impl Processes for Cluster {
 
 impl Links for Cluster {
     fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
-        let links = Vec::from_iter(links.iter().copied().map(by_position));
-        Ok(self.router().network.conditions.impose(&links, conditions))
+        Ok(self.router().network.impose(links, conditions))
     }
 
     fn lift(&self, imposed: Imposed) {
-        self.router().network.conditions.lift(imposed);
+        self.router().network.lift(Some(imposed));
     }
 
     fn is_cut(&self, link: Link) -> bool {
-        self.router().network.conditions.of(by_position(link)).cut
+        self.router().network.is_cut(link)
     }
 
     fn counters(&self, link: Link) -> LinkCounters {

@@ -54,7 +54,10 @@ mod tests {
         ] {
             let found = topology.neighbors(NodeId::numbered(node), nodes);
             assert!(
-                found.iter().map(|node| node.number()).eq(expected.iter().copied()),
+                found
+                    .iter()
+                    .map(|node| node.number())
+                    .eq(expected.iter().copied()),
                 "{topology:?}: {found:?}"
             );
         }

@@ -15,10 +15,11 @@ use rand::RngCore;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::wires::Wires;
-use crate::common::seed::Seed;
+use crate::backend::drive::{Deployment, Ending};
 use crate::faults::Needs;
 use crate::plan::Plan;
 use crate::runner::client::{Client, System};
+use crate::seed::Seed;
 use crate::targets::embedded::node_status;
 use crate::targets::embedded::session::{Session, Way};
 use crate::targets::template::Template;
@@ -68,19 +69,9 @@ impl Cluster {
         NodeId::all(self.size)
     }
 
-    /// Starts all nodes, waits until they are ready, and returns the time taken.
-    pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
-        let start = Instant::now();
-        for node in self.all() {
-            self.nodes.start(id(node), false);
-        }
-        self.until_ready(within).await?;
-        Ok(start.elapsed())
-    }
-
     /// Waits until every node is ready. If the store has a leader, all nodes must report the same
     /// leader.
-    pub(super) async fn until_ready(&self, within: Duration) -> Result<(), String> {
+    pub(super) async fn until_serving(&self, within: Duration) -> Result<(), String> {
         let ready = || async {
             let statuses = self.statuses().await;
             if self.target.says_leader() {
@@ -104,12 +95,6 @@ impl Cluster {
             .into_iter()
             .map(|status| status.as_ref().map(node_status))
             .collect()
-    }
-
-    pub fn crashes(&self) -> Vec<String> {
-        let describe =
-            |(id, how)| format!("{} exited unexpectedly: {how}", NodeId(id as usize - 1));
-        self.nodes.crashes().into_iter().map(describe).collect()
     }
 
     /// A digest of all messages and the history.
@@ -143,6 +128,32 @@ where
     Ok(())
 }
 
+impl Deployment for Cluster {
+    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>> {
+        Box::pin(async move {
+            let start = Instant::now();
+            for node in self.all() {
+                self.nodes.start(id(node), false);
+            }
+            self.until_serving(within).await?;
+            Ok(start.elapsed())
+        })
+    }
+
+    fn finish(&self) -> Ending {
+        let describe = |(id, how)| {
+            format!(
+                "{} exited unexpectedly: {how}",
+                NodeId::numbered(id as usize)
+            )
+        };
+        Ending {
+            crashes: self.nodes.crashes().into_iter().map(describe).collect(),
+            damage: None,
+        }
+    }
+}
+
 impl System for Cluster {
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         let moves = self.target.description.clients.moves();
@@ -159,7 +170,7 @@ impl System for Cluster {
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            self.until_ready(within).await?;
+            self.until_serving(within).await?;
             let caught_up = || async {
                 for node in self.all() {
                     let status = self.status(node).await;

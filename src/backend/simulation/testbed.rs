@@ -7,15 +7,18 @@ use faultbench_stores::protocol::{Op, Reply, Token};
 use faultbench_stores::simulation::{self, Forgotten};
 use futures_util::future::BoxFuture;
 
-use crate::topology::Topology;
 use super::cluster::{Cluster, id};
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
-use crate::faults::testbed::{ClockSeen, Contents, Pause, PowerCut, StartMode, Testbed, Processes, Links, Leaders, Restarts, Disks, Clocks, Membership};
+use crate::faults::testbed::{
+    ClockSeen, Clocks, Contents, Disks, Leaders, Links, Membership, Pause, PowerCut, Processes,
+    Restarts, StartMode, Testbed,
+};
 use crate::targets::newest_leader;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 const LEADER_POLL: Duration = Duration::from_millis(200);
@@ -150,7 +153,7 @@ impl Restarts for Cluster {
     }
 
     fn until_serves(&self, _node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(self.until_ready(self.recovery_deadline()))
+        Box::pin(self.until_serving(self.recovery_deadline()))
     }
 
     /// Simulated nodes have no command lines.

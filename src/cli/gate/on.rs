@@ -11,18 +11,17 @@ use clap::{Args, ValueEnum};
 use super::WORDS;
 use crate::cli::matrix::{self, MatrixOptions, ProgressPrinter};
 use crate::cli::{CommandResult, Failure};
-use crate::common::names::counted;
-use crate::series::gate::conduct;
 use crate::series::gate::engine::kubernetes::Kubernetes;
 use crate::series::gate::engine::slurm::Slurm;
 use crate::series::gate::engine::{Engine, Job};
 use crate::series::gate::file::{Case, Gate};
 use crate::series::gate::journal::{Folder, Reader};
-use crate::series::gate::record::Record;
 use crate::series::gate::records::Records;
 use crate::series::gate::resources::Resources;
 use crate::series::gate::shard::Shard;
-use crate::series::gate::summary::{RunOutcome, Summary};
+use crate::series::gate::summary::{GateEvent, RunOutcome, Summary};
+use crate::series::record::Record;
+use crate::text::names::counted;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -87,7 +86,7 @@ impl OnOptions {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         let program = env::current_exe().map_err(Failure::harness)?;
         let began = SystemTime::now().duration_since(UNIX_EPOCH);
-        let store = &*matrix.output.store;
+        let store = &*matrix.output.series.store;
         let job = Job {
             name: name.into_owned(),
             file: file.display().to_string(),
@@ -116,7 +115,7 @@ impl OnOptions {
             return Ok(known.exit());
         }
         let running = Running::begin(engine, &described, &job.folder, matrix.resume)?;
-        if !matrix.output.quiet {
+        if !matrix.output.series.quiet {
             let (id, name) = (&running.id, engine.name());
             let shards = counted(job.resources.count(), "shard");
             let cancel = engine.cancel(id);
@@ -125,7 +124,7 @@ impl OnOptions {
                  reattach with --resume, or cancel it with `{cancel}`"
             );
         }
-        let mut printer = ProgressPrinter::new(&WORDS, &gate.cases, matrix.output.quiet);
+        let mut printer = ProgressPrinter::new(&WORDS, &gate.cases, matrix.output.series.quiet);
         let records = running.follow(&gate.cases, &mut printer)?;
         let summary = Summary::of(&gate.cases, &records);
         matrix.print(&summary, &WORDS)?;
@@ -220,7 +219,7 @@ fn print(cases: &[Case], known: &Records, record: &Record, printer: &mut Progres
     let case = case.filter(|case| known.get(case, record.seed).is_none());
     if let Some(case) = case {
         let run = RunOutcome::of(case, record);
-        printer.print(&conduct::GateEvent::Run {
+        printer.print(&GateEvent::Run {
             run: &run,
             again: false,
         });

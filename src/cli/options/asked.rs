@@ -63,7 +63,8 @@ mod tests {
             let matches = command.try_get_matches_from(args).unwrap();
             PlanOptions::from_arg_matches(&matches)
                 .unwrap()
-                .plan(7, &[])
+                .spec()
+                .plan(7)
                 .unwrap()
         };
         let given = "-w set --target quorum --with r=1 --with n=3 --nemesis kill,pause:one \

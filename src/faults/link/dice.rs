@@ -9,7 +9,7 @@ use rand_chacha::rand_core::RngCore;
 use super::Link;
 use super::conditions::{Delay, Distribution, Loss};
 use super::units::Share;
-use crate::common::seed::Seed;
+use crate::seed::Seed;
 
 /// 32-bit words per ChaCha block.
 const BLOCK_WORDS: u128 = 16;

@@ -1,7 +1,7 @@
 //! Presets for common networks. The conditions apply to each direction of a link.
 
 use super::conditions::Conditions;
-use crate::common::names::same;
+use crate::text::names::same;
 
 pub(super) const NONE: &str = "none";
 

@@ -8,7 +8,7 @@ use std::str::FromStr;
 use super::conditions::{Conditions, Delay, Distribution, Loss};
 use super::presets::{self, PRESETS};
 use super::units::{Share, parse_rate, parse_us, show_rate, show_us};
-use crate::common::names::{self, same};
+use crate::text::names::{self, same};
 
 /// A longer delay would be indistinguishable from `cut` or `hold`.
 const DELAY_US_MAX: u32 = 60_000_000;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::topology::Topology;
 use super::*;
-use crate::common::seed::Seed;
+use crate::seed::Seed;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 fn faults(request: &str, nodes: usize, count: usize) -> Vec<Fault> {
@@ -89,7 +89,9 @@ fn every_partition_cuts_something_and_fits_the_cluster() {
     for nodes in 2..8 {
         for fault in faults("partition", nodes, 60) {
             let links = match &fault.on {
-                NodeSelector::Leader => NodeSelector::Nodes(vec![NodeId(0)]).links(&Topology::of(nodes)),
+                NodeSelector::Leader => {
+                    NodeSelector::Nodes(vec![NodeId(0)]).links(&Topology::of(nodes))
+                }
                 on => on.links(&Topology::of(nodes)),
             };
             assert!(!links.is_empty(), "{nodes} nodes: {fault}");

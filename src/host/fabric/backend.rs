@@ -49,6 +49,11 @@ impl Backend {
         }
     }
 
+    /// Whether a thread forwards whole packets, as with `--fabric user`.
+    pub fn is_in_user_space(self) -> bool {
+        matches!(self, Backend::Tun | Backend::PacketSocket)
+    }
+
     pub const fn lacks(self) -> Lacks {
         match self {
             Backend::Tun | Backend::PacketSocket => Lacks {

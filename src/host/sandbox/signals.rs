@@ -24,7 +24,7 @@ impl Signals {
         held.add(Signal::SIGCHLD);
         ALWAYS_FORWARDED.into_iter().for_each(|s| held.add(s));
         // If SIGHUP is ignored, as under nohup(1), the run should survive a terminal hangup.
-        if !ignored(Signal::SIGHUP) {
+        if !is_ignored(Signal::SIGHUP) {
             held.add(Signal::SIGHUP);
         }
         // Restore the default actions. Ignoring SIGCHLD would discard exit statuses. Any other
@@ -58,7 +58,8 @@ fn default_action(signal: Signal) -> Result<(), Errno> {
     unsafe { sigaction(signal, &default) }.map(|_| ())
 }
 
-fn ignored(signal: Signal) -> bool {
+/// Whether this process ignores the signal.
+pub fn is_ignored(signal: Signal) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     ignored_in(&status, signal)
 }

@@ -20,6 +20,9 @@ pub fn add_smallest(original: &RunDir, rerun: &Results) -> Result<String, PageEr
     if rerun.verdict.exit() != Exit::Safety {
         title += ", from a run that did not show the violation";
     }
+    let kept = original.path().join(SMALLEST_MESSAGES);
+    let moved = std::fs::rename(std::path::Path::new(&rerun.dir).join(MESSAGES), &kept);
+    moved.map_err(|error| PageError::Write(kept, error))?;
     let text = draw(
         original,
         SMALLEST_MESSAGES,

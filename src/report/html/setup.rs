@@ -4,10 +4,10 @@ use std::fmt::Write;
 
 use maud::{Markup, html};
 
-use crate::common::names::counted;
 use crate::plan::Setting;
 use crate::report::text;
 use crate::targets::version::number;
+use crate::text::names::counted;
 use crate::verdict::results::Results;
 
 /// The files in the run directory that the page links to.

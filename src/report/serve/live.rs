@@ -9,9 +9,9 @@ use faultbench_checkers::formats::{Format, ReadOptions};
 use faultbench_checkers::history::Pairing;
 use parking_lot::Mutex;
 
-use crate::common::names::counted;
 use crate::report::html::survey::Survey;
 use crate::report::html::{self, PageContent, lookup};
+use crate::text::names::counted;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::run_dir::listing;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use faultbench_checkers::check::commands::{CommandCheck, CommandResult};
 use serde::Deserialize;
 
-use crate::common::shell::{Output, excerpt};
+use crate::text::shell::{Output, excerpt};
 use crate::topology::node::{NodeId, names};
 
 #[derive(Debug, Clone, Default)]

@@ -96,8 +96,8 @@ pub fn classes(runs: &[RunOutcome]) -> Vec<Class<'_>> {
 mod tests {
     use super::*;
     use crate::series::gate::file;
-    use crate::series::gate::record::Record;
-    use crate::series::gate::record::tests::record;
+    use crate::series::record::Record;
+    use crate::series::record::tests::record;
     use crate::verdict::{Cause, Exit};
 
     /// The outcomes of these runs in a case that expects them to be valid.

@@ -1,15 +1,18 @@
-//! Executes a gate's runs in sequence.
+//! Decides which runs a gate makes, keeps and shrinks.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::class;
 use super::file::Case;
-use super::journal::Journal;
-use super::record::Record;
-use super::records::Records;
+pub use super::summary::GateEvent;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
+use crate::backend::RunError;
+use crate::series::journal::Records;
+use crate::series::record::Record;
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
@@ -19,39 +22,27 @@ const SHRINKING_MAX: Duration = Duration::from_secs(180);
 /// If a case's seed range is open-ended, keep at most this many runs per kind of unexpected result.
 const KEPT_OF_A_KIND_MAX: usize = 3;
 
-pub struct Ran {
-    pub record: Record,
-    /// The user stopped the run, so the record is incomplete.
-    pub interrupted: bool,
-}
-
-pub enum GateEvent<'a> {
-    /// A run finished. `again` is true if the result is an earlier one, loaded from a journal.
-    Run { run: &'a RunOutcome, again: bool },
-    /// All runs of a case finished.
-    Case(&'a CaseOutcome),
-}
-
 pub struct GateRun<'a> {
-    /// Runs a case with one seed.
-    pub run: &'a mut dyn FnMut(&Case, u64) -> Ran,
+    /// The run of a case with one seed.
+    pub job: &'a dyn Fn(&Case, u64) -> Job,
     /// Minimizes a run's plan within the given time.
     pub shrink: &'a mut dyn FnMut(&Path, Duration),
     pub watch: &'a mut dyn FnMut(GateEvent<'_>),
-    pub journal: Journal,
     /// Records of the runs that have already finished.
     pub records: Records,
     /// No run starts after this deadline.
     pub until: Option<Instant>,
-    /// Where runs are kept.
-    pub store: &'a Path,
     /// Also keep the runs that went as expected.
     pub keep: bool,
 }
 
-#[derive(Default)]
-struct UnexpectedResults {
-    /// Number of runs per (case, kind of result).
+/// A gate in progress.
+struct Conducted<'a, 'b> {
+    gate: GateRun<'a>,
+    runs: Box<dyn Iterator<Item = (&'b Case, u64)> + 'b>,
+    /// The cases of the runs in progress.
+    started: VecDeque<&'b Case>,
+    /// Number of unexpected runs per (case, kind of result).
     kinds: HashMap<(String, String), usize>,
     /// Directories of runs with a new kind of violation, waiting to be shrunk.
     new: Vec<String>,
@@ -63,143 +54,117 @@ impl GateRun<'_> {
     /// Cases with a finite seed list run first. If a deadline is set, the remaining time is used to
     /// shrink one run for each new kind of violation. Finally, open-ended cases take turns, running
     /// one seed at a time.
-    pub fn carry_out(mut self, cases: &[Case]) -> Result<Summary, String> {
-        let mut unexpected = UnexpectedResults::default();
-        if self.limited(cases, &mut unexpected)? {
-            self.shrink_new(&mut unexpected);
-            self.endless(cases, &mut unexpected)?;
-        }
-        Ok(Summary::of(cases, &self.records))
-    }
-
-    /// Runs every case whose seed list is finite. Returns whether to continue.
-    fn limited(
-        &mut self,
-        cases: &[Case],
-        unexpected: &mut UnexpectedResults,
-    ) -> Result<bool, String> {
-        for case in cases.iter().filter(|case| case.seeds.count().is_some()) {
-            let mut goes_on = true;
-            for seed in case.seeds.iter() {
-                goes_on = self.run(case, seed, unexpected)?.is_some();
-                if !goes_on {
-                    break;
-                }
-            }
-            let outcome = CaseOutcome::of(case, &self.records);
-            if !self.keep {
-                self.remove_expected(&outcome)?;
-            }
-            if !goes_on {
-                return Ok(false);
-            }
-            (self.watch)(GateEvent::Case(&outcome));
-        }
-        Ok(true)
-    }
-
-    fn endless(
-        &mut self,
-        cases: &[Case],
-        unexpected: &mut UnexpectedResults,
-    ) -> Result<(), String> {
-        let endless = cases.iter().filter(|case| case.seeds.count().is_none());
-        let mut endless: Vec<_> = endless.map(|case| (case, case.seeds.iter())).collect();
-        while !endless.is_empty() {
-            for (case, seeds) in &mut endless {
-                let Some(seed) = seeds.next() else {
-                    return Ok(());
-                };
-                let Some(run) = self.run(case, seed, unexpected)? else {
-                    return Ok(());
-                };
-                let count =
-                    class::kind(&run).map(|kind| unexpected.kinds[&(case.name.clone(), kind)]);
-                if !self.keep && count.is_none_or(|count| count > KEPT_OF_A_KIND_MAX) {
-                    self.remove(&run)?;
-                }
-                self.shrink_new(unexpected);
-            }
-        }
-        Ok(())
-    }
-
-    /// Runs the case with one seed, unless the journal already has the outcome. Returns `None` if
-    /// time ran out or the user stopped the gate.
-    fn run(
-        &mut self,
-        case: &Case,
-        seed: u64,
-        unexpected: &mut UnexpectedResults,
-    ) -> Result<Option<RunOutcome>, String> {
-        let earlier = self.records.get(case, seed);
-        let earlier = earlier.filter(|record| record.harness.is_empty());
-        let outcome = earlier.map(|record| RunOutcome::of(case, record));
-        let again = outcome.is_some();
-        let run = match outcome {
-            Some(run) => run,
-            None if self.is_over() => return Ok(None),
-            None => {
-                let Ran {
-                    record,
-                    interrupted,
-                } = (self.run)(case, seed);
-                if interrupted {
-                    return Ok(None);
-                }
-                let written = self.journal.write(&record);
-                written.map_err(|error| format!("cannot write the gate's journal: {error}"))?;
-                let run = RunOutcome::of(case, &record);
-                self.records.add(record);
-                run
-            }
+    pub fn carry_out(self, series: &mut Series, cases: &[Case]) -> Result<Summary, RunError> {
+        let (finite, endless): (Vec<_>, Vec<_>) = cases.iter().partition(|case| is_finite(case));
+        let runs = finite.clone().into_iter();
+        let mut conducted = Conducted {
+            gate: self,
+            runs: Box::new(runs.flat_map(|case| case.seeds.iter().map(move |seed| (case, seed)))),
+            started: VecDeque::new(),
+            kinds: HashMap::new(),
+            new: Vec::new(),
         };
-        if let Some(kind) = class::kind(&run) {
-            let count = unexpected
-                .kinds
-                .entry((case.name.clone(), kind))
-                .or_default();
-            *count += 1;
-            let broke = run.record.is_finding();
-            unexpected
-                .new
-                .extend(run.record.dir.clone().filter(|_| *count == 1 && broke));
+        let ending = series.run(&mut conducted)?;
+        for case in finite.into_iter().filter(|_| !conducted.gate.keep) {
+            let outcome = CaseOutcome::of(case, &conducted.gate.records);
+            // If an expected anomaly occurred too rarely, the runs that lack it are the evidence.
+            let is_spare = |run: &&RunOutcome| {
+                run.surprise.is_none()
+                    && (outcome.missing.is_none() || run.record.exit() == Exit::Safety)
+            };
+            for dir in outcome
+                .runs
+                .iter()
+                .filter(is_spare)
+                .flat_map(|run| &run.record.dir)
+            {
+                series.discard(&RunDir::open(Path::new(dir)))?;
+            }
         }
-        (self.watch)(GateEvent::Run { run: &run, again });
-        Ok(Some(run))
+        if ending == Ending::Finished {
+            conducted.shrink_new();
+            conducted.runs = Box::new(in_turns(endless));
+            series.run(&mut conducted)?;
+        }
+        Ok(Summary::of(cases, &conducted.gate.records))
+    }
+}
+
+fn is_finite(case: &Case) -> bool {
+    case.seeds.count().is_some()
+}
+
+/// One seed of each case, then the next seed of each, and so on.
+fn in_turns(cases: Vec<&Case>) -> impl Iterator<Item = (&Case, u64)> {
+    let mut turns = VecDeque::from_iter(cases.into_iter().map(|case| (case, case.seeds.iter())));
+    std::iter::from_fn(move || {
+        let (case, mut seeds) = turns.pop_front()?;
+        let seed = seeds.next()?;
+        turns.push_back((case, seeds));
+        Some((case, seed))
+    })
+}
+
+impl Source for Conducted<'_, '_> {
+    fn next(&mut self) -> Option<Job> {
+        let (case, seed) = self.runs.next()?;
+        self.started.push_back(case);
+        Some((self.gate.job)(case, seed))
     }
 
-    fn is_over(&self) -> bool {
-        self.until.is_some_and(|until| Instant::now() >= until)
+    fn keeps(&mut self, record: &Record) -> bool {
+        let case = self.started[0];
+        self.gate.keep
+            || match class::kind(&RunOutcome::of(case, record)) {
+                Some(kind) => {
+                    let before = self.kinds.get(&(case.name.clone(), kind));
+                    is_finite(case) || before.is_none_or(|before| *before < KEPT_OF_A_KIND_MAX)
+                }
+                // Only the end of the case tells whether a run without its anomaly is evidence.
+                None => {
+                    let expects_anomaly = !case.expectation.anomalies.is_empty();
+                    is_finite(case) && expects_anomaly && record.exit() != Exit::Safety
+                }
+            }
     }
 
-    fn shrink_new(&mut self, unexpected: &mut UnexpectedResults) {
-        let Some(until) = self.until else { return };
-        for dir in unexpected.new.drain(..) {
+    fn take(&mut self, ran: Ran) -> Next {
+        let case = self.started.pop_front().expect("each run was started");
+        if ran.is_interrupted() {
+            return Ok(ControlFlow::Continue(()));
+        }
+        let run = RunOutcome::of(case, &ran.record);
+        self.gate.records.add(ran.record);
+        if let Some(kind) = class::kind(&run) {
+            let count = self.kinds.entry((case.name.clone(), kind)).or_default();
+            *count += 1;
+            let is_new = *count == 1 && run.record.is_finding();
+            self.new.extend(run.record.dir.clone().filter(|_| is_new));
+        }
+        let again = ran.judged.is_none();
+        (self.gate.watch)(GateEvent::Run { run: &run, again });
+        if !is_finite(case) {
+            self.shrink_new();
+        } else if case.seeds.iter().last() == Some(run.record.seed) {
+            (self.gate.watch)(GateEvent::Case(&CaseOutcome::of(case, &self.gate.records)));
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn deadline(&self) -> Deadline {
+        self.gate.until.map_or(Deadline::None, Deadline::ToStart)
+    }
+}
+
+impl Conducted<'_, '_> {
+    fn shrink_new(&mut self) {
+        let Some(until) = self.gate.until else { return };
+        for dir in self.new.drain(..) {
             let left = until.saturating_duration_since(Instant::now());
             if !left.is_zero() {
-                (self.shrink)(Path::new(&dir), left.min(SHRINKING_MAX));
+                (self.gate.shrink)(Path::new(&dir), left.min(SHRINKING_MAX));
             }
         }
-    }
-
-    /// Deletes the runs that went as expected. If an expected anomaly occurred too rarely, the runs
-    /// that lack the anomaly are kept as evidence.
-    fn remove_expected(&self, case: &CaseOutcome) -> Result<(), String> {
-        let missing = case.missing.is_some();
-        let is_suspect = |run: &&RunOutcome| missing && run.record.exit() != Exit::Safety;
-        let expected = case.runs.iter().filter(|run| run.surprise.is_none());
-        expected
-            .filter(|run| !is_suspect(run))
-            .try_for_each(|run| self.remove(run))
-    }
-
-    fn remove(&self, run: &RunOutcome) -> Result<(), String> {
-        let Some(dir) = &run.record.dir else {
-            return Ok(());
-        };
-        let removed = RunDir::open(Path::new(dir)).remove(self.store);
-        removed.map_err(|error| format!("cannot remove {dir}: {error}"))
     }
 }
 

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::record::Record;
-use crate::common::typed::whole;
+use crate::series::record::Record;
 use crate::targets::version::parts;
+use crate::text::typed::whole;
 use crate::verdict::Exit;
 
 /// The expected result of a case.
@@ -173,8 +173,8 @@ impl Expectation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::series::gate::record::tests::record;
-    use crate::series::gate::service::Service;
+    use crate::series::record::tests::record;
+    use crate::series::service::Service;
 
     fn expecting(anomalies: &[&str], shown_min: u64) -> Expectation {
         Expectation {

@@ -23,9 +23,9 @@ use toml::{Table, Value};
 use super::expect::{Expectation, Minimum, VALID};
 use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
-use crate::common::names::same;
-use crate::common::typed::Whole;
 use crate::targets::version;
+use crate::text::names::same;
+use crate::text::typed::Whole;
 use crate::verdict::glossary;
 
 /// The options that form a case's default name. They precede all other options, in this order.

@@ -15,9 +15,10 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use super::file::Case;
-use super::record::Record;
-use super::records::Records;
 use super::shard::Shard;
+pub use crate::series::journal::Journal;
+use crate::series::journal::Records;
+use crate::series::record::Record;
 
 const CASES: &str = "cases.json";
 
@@ -196,16 +197,6 @@ fn is_part(text: &str) -> bool {
     text.replacen("of", "/", 1).parse::<Shard>().is_ok()
 }
 
-pub struct Journal(File);
-
-impl Journal {
-    pub fn write(&mut self, record: &Record) -> io::Result<()> {
-        let mut line = serde_json::to_vec(record)?;
-        line.push(b'\n');
-        self.0.write_all(&line)
-    }
-}
-
 /// Reads all journals of a gate incrementally.
 pub struct Reader {
     folder: Folder,
@@ -273,7 +264,7 @@ mod tests {
     use std::thread;
 
     use super::*;
-    use crate::series::gate::record::tests::record;
+    use crate::series::record::tests::record;
     use crate::verdict::Exit;
 
     fn folder() -> (tempfile::TempDir, Folder) {

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::journal::{Folder, Reader};
-use super::record::Record;
+use crate::series::record::Record;
 use crate::verdict::run_dir::RunDir;
 
 /// The results of one shard, in a local copy of its store.
@@ -117,8 +117,8 @@ fn import_run(record: Record, from: &Path, store: &Path) -> io::Result<Record> {
 mod tests {
     use super::*;
     use crate::series::gate::file::{self, Case};
-    use crate::series::gate::record::tests::record;
     use crate::series::gate::records::Records;
+    use crate::series::record::tests::record;
     use crate::verdict::Exit;
 
     /// Creates a shard's store with one saved run.

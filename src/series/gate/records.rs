@@ -1,62 +1,45 @@
-//! The records of a gate's runs, collected from all workers.
-
-use std::collections::{BTreeMap, HashMap};
+//! Finds the records of a gate's cases.
 
 use super::file::Case;
-use super::record::Record;
+pub use crate::series::journal::Records;
+use crate::series::journal::RunId;
+use crate::series::record::Record;
 
-/// Holds one record per run. If a run was repeated, prefers records without a harness failure, and
-/// then the newest record.
-#[derive(Debug, Default)]
-pub struct Records(HashMap<String, BTreeMap<u64, Record>>);
-
-impl Records {
-    /// Adds a record unless a better one exists for the same run.
-    pub fn add(&mut self, record: Record) {
-        let of_case = self.0.entry(key(&record.case, &record.args)).or_default();
-        let rank = |record: &Record| (record.harness.is_empty(), record.started.clone());
-        let known = of_case.get(&record.seed);
-        if known.is_none_or(|known| rank(known) <= rank(&record)) {
-            of_case.insert(record.seed, record);
+impl Case {
+    pub fn run_id(&self, seed: u64) -> RunId {
+        RunId {
+            case: self.name.clone(),
+            args: self.args.clone(),
+            plan: None,
+            seed,
         }
-    }
-
-    /// The records that match a case's name, options and seeds, in seed order.
-    pub fn of(&self, case: &Case) -> Vec<&Record> {
-        let Some(all) = self.0.get(&key(&case.name, &case.args)) else {
-            return Vec::new();
-        };
-        match case.seeds.count() {
-            Some(_) => case
-                .seeds
-                .iter()
-                .filter_map(|seed| all.get(&seed))
-                .collect(),
-            None => all
-                .values()
-                .filter(|run| case.seeds.has(run.seed))
-                .collect(),
-        }
-    }
-
-    pub fn get(&self, case: &Case, seed: u64) -> Option<&Record> {
-        self.0.get(&key(&case.name, &case.args))?.get(&seed)
     }
 }
 
-/// Identifies a case by name and options. Sorts the options, because faultbench versions order them
-/// differently.
-fn key(case: &str, args: &[String]) -> String {
-    let mut args: Vec<&str> = args.iter().map(String::as_str).collect();
-    args.sort_unstable();
-    format!("{case}\n{}", args.join("\n"))
+impl Records {
+    /// The records that match a case's name, options and seeds, in seed order.
+    pub fn of(&self, case: &Case) -> Vec<&Record> {
+        if case.seeds.count().is_some() {
+            return case
+                .seeds
+                .iter()
+                .filter_map(|seed| self.get(case, seed))
+                .collect();
+        }
+        let all = self.from(&case.run_id(0));
+        all.filter(|run| case.seeds.has(run.seed)).collect()
+    }
+
+    pub fn get(&self, case: &Case, seed: u64) -> Option<&Record> {
+        self.find(&case.run_id(seed))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::series::gate::file;
-    use crate::series::gate::record::tests::record;
+    use crate::series::record::tests::record;
     use crate::verdict::Exit;
 
     #[test]

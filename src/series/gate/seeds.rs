@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::common::typed::Whole;
+use crate::text::typed::Whole;
 
 /// Maximum number of runs in a gate. An open-ended case counts as one run.
 pub const RUNS_MAX: u64 = 100_000;

@@ -6,10 +6,10 @@ use serde::Serialize;
 
 use super::expect::Surprise;
 use super::file::Case;
-use super::record::Record;
 use super::records::Records;
-use crate::common::names::counted;
-use crate::common::shell::quote;
+use crate::series::record::Record;
+use crate::text::names::counted;
+use crate::text::shell::quote;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
@@ -139,12 +139,20 @@ impl Summary {
     }
 }
 
+/// What a gate reports while it runs.
+pub enum GateEvent<'a> {
+    /// A run finished. `again` is true if the result is an earlier one, loaded from a journal.
+    Run { run: &'a RunOutcome, again: bool },
+    /// All runs of a case finished.
+    Case(&'a CaseOutcome),
+}
+
 #[cfg(test)]
 pub mod tests {
     use super::*;
     use crate::series::gate::file;
-    use crate::series::gate::record::tests::record;
     use crate::series::gate::seeds::Seeds;
+    use crate::series::record::tests::record;
 
     fn case(name: &str, anomalies: &[&str], records: Vec<Record>) -> CaseOutcome {
         let mut case = file::parse("[[case]]").unwrap().cases.remove(0);

@@ -1,32 +1,38 @@
 //! Shrinks the plan of a run that found a violation.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::BufReader;
+use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::check::report::Report;
 use serde::Serialize;
 
 use super::recorded::Recorded;
-use super::reruns::{Reproduction, Reruns, Settings, StopReason, Watch, was_not_live};
-use super::simulations::{self, Simulations};
+use super::reruns::{Reproduction, Reruns, StopReason, Watch};
 use super::violation::Violation;
 use super::{Smallest, smallest};
-use crate::common::names::counted;
+use crate::backend::{self, Options, Parallelism, RunError, Twice};
 use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
+use crate::series::Series;
+use crate::text::names::counted;
 use crate::verdict::analysis::{Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Explanation;
+use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 
 /// The number of runs used to measure the reproduction rate.
 const MEASURED_RUNS: usize = 20;
-/// The number of runs that confirm the result in virtual time.
+/// The number of runs that confirm the result on a backend that repeats.
 const CONFIRMING_RUNS: usize = 2;
 /// The minimum reproduction rate. If a plan's rate is lower, the next larger plan is tried.
 const SHARE_MIN: f64 = 0.8;
 /// The percentage of the time limit that is reserved for measuring the reproduction rate.
 const MEASURING_PERCENT: u32 = 15;
+
+/// Several runs can share a core, because a run with a small plan is mostly idle.
+const RUNS_PER_CORE: usize = 2;
 
 /// A minimized plan.
 #[derive(Debug, Clone, Serialize)]
@@ -70,11 +76,13 @@ pub enum ShrinkError {
     Broken(String),
 }
 
-/// Shrinks a run's plan within the time limit and saves the result in the run directory.
+/// Shrinks a run's plan within the time limit and saves the result in the run directory. `jobs` is
+/// the number of runs at once.
 pub fn shrink(
     run: &RunDir,
     within: Duration,
-    settings: Settings,
+    options: &Options,
+    jobs: Option<usize>,
     watch: &dyn Watch,
 ) -> Result<Shrunk, ShrinkError> {
     let started = Instant::now();
@@ -86,6 +94,7 @@ pub fn shrink(
     // Continue even if locking fails, although concurrent searches could then interfere.
     let _held = run.hold();
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
+    let series = series(run, &plan, options, jobs)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
     let violation = violation(run, &report)?;
     let same = report.findings.iter();
@@ -95,16 +104,14 @@ pub fn shrink(
     let history = run.read_history().map_err(ShrinkError::Unfit)?;
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
-    if plan.setting.is_deterministic() {
+    if backend::of(&plan.setting).repeats() {
         // Fall back to the original plan. The run is deterministic, so that plan must fail again.
         starts.push(plan.clone());
     }
-    let until = started + within;
-    let found = if plan.setting.simulated {
-        by_simulation(&starts, &violation, until, watch)
-    } else {
-        by_running(&starts, &violation, until, settings, watch)
-    }?;
+    let found = search(&starts, &violation, started + within, series, watch);
+    // The next search removes whatever is left.
+    let _ = fs::remove_dir_all(run.scratch());
+    let found = found?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
     let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
@@ -127,9 +134,48 @@ pub fn shrink(
     })
 }
 
+/// The series that tries the candidates, in a scratch directory of the run.
+fn series(
+    run: &RunDir,
+    plan: &Plan,
+    options: &Options,
+    jobs: Option<usize>,
+) -> Result<Series, ShrinkError> {
+    let backend = backend::of(&plan.setting);
+    if backend.parallelism() == Parallelism::Never {
+        return Err(ShrinkError::Unfit(format!(
+            "cannot shrink a run on {}, because shrinking needs many clusters at once; use \
+             `faultbench fixture` to minimize the history",
+            backend.name()
+        )));
+    }
+    let options = Options {
+        store: run.scratch(),
+        limits: Limits {
+            examples: Examples::Unseen,
+            ..options.limits
+        },
+        fabric: options
+            .fabric
+            .clone()
+            .filter(|fabric| backend.check_fabric(fabric).is_ok()),
+        twice: Twice::Never,
+        ..Options::default()
+    };
+    // A search that was killed may have left runs in the scratch directory.
+    let _ = fs::remove_dir_all(&options.store);
+    let jobs = jobs.unwrap_or(RUNS_PER_CORE * available_parallelism().map_or(1, usize::from));
+    Series::of_workers(plan, options, jobs).map_err(|error| match error {
+        RunError::Refused(problem) => ShrinkError::Unfit(problem),
+        RunError::Harness(problem) => ShrinkError::Broken(problem),
+    })
+}
+
 /// The failure to preserve. A safety violation takes precedence over a liveness failure.
 fn violation(run: &RunDir, report: &Report) -> Result<Violation, ShrinkError> {
-    let not_live = || was_not_live(run).then(Violation::not_live);
+    let results = Results::read(&run.results());
+    let was_live = results.map_or(true, |results| results.verdict.liveness.ok());
+    let not_live = || (!was_live).then(Violation::not_live);
     Violation::of(report).or_else(not_live).ok_or_else(|| {
         let (run, validity) = (run.path().display(), report.validity.name());
         ShrinkError::Unfit(format!(
@@ -146,47 +192,24 @@ struct Found {
     runs: usize,
 }
 
-/// Simulation is deterministic, so each candidate runs only once.
-fn by_simulation(
-    starts: &[Plan],
-    violation: &Violation,
-    until: Instant,
-    watch: &dyn Watch,
-) -> Result<Found, ShrinkError> {
-    let mut simulations = Simulations::new(violation, until, watch);
-    let found = smallest(starts, &mut simulations);
-    let runs = simulations.runs;
-    match found {
-        Some(Smallest { plan, is_least }) => Ok(Found {
-            example: simulations::example(&plan, violation).unwrap_or_default(),
-            plan,
-            reproduction: Reproduction {
-                shown: 1,
-                runs: 1,
-                anomalies: simulations.anomalies,
-            },
-            is_least,
-            runs,
-        }),
-        None => Err(ShrinkError::TooSoon {
-            violation: violation.clone(),
-            runs,
-        }),
-    }
-}
-
 /// Repeats each candidate until the result is clear, then measures the reproduction rate.
-fn by_running(
+fn search(
     starts: &[Plan],
     violation: &Violation,
     until: Instant,
-    settings: Settings,
+    series: Series,
     watch: &dyn Watch,
 ) -> Result<Found, ShrinkError> {
     let left = until.saturating_duration_since(Instant::now());
-    let search_until = until - left * MEASURING_PERCENT / 100;
-    let reruns = Reruns::new(violation, settings, watch, search_until);
-    let mut reruns = reruns.map_err(ShrinkError::Broken)?;
+    let mut reruns = Reruns {
+        violation,
+        series,
+        watch,
+        until: until - left * MEASURING_PERCENT / 100,
+        runs: 0,
+        failed: Vec::new(),
+        ended: None,
+    };
     let Some(Smallest { is_least, .. }) = smallest(starts, &mut reruns) else {
         let (violation, runs) = (violation.clone(), reruns.runs);
         return Err(match reruns.ended.take() {
@@ -231,13 +254,17 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reprodu
         let smallest = smallest_first.next().expect("a plan failed");
         return (smallest, Reproduction::default());
     }
-    reruns.until = until;
+    (reruns.until, reruns.ended) = (until, None);
     let misses_max = ((1.0 - SHARE_MIN) * MEASURED_RUNS as f64).round() as usize;
     let is_hopeless = |seen: &Reproduction| seen.runs - seen.shown > misses_max;
     let mut best: Option<(usize, Reproduction)> = None;
     for at in smallest_first {
         let plan = reruns.failed[at].0.clone();
-        let runs = if plan.setting.is_deterministic() { CONFIRMING_RUNS } else { MEASURED_RUNS };
+        let runs = if backend::of(&plan.setting).repeats() {
+            CONFIRMING_RUNS
+        } else {
+            MEASURED_RUNS
+        };
         let seen = reruns.measure(&plan, runs, is_hopeless);
         let is_enough = seen.share() >= SHARE_MIN || reruns.ended.is_some();
         let before = best.as_ref().map(|(_, before)| before.share());

@@ -14,7 +14,7 @@ use faultbench_checkers::history::events::{HARNESS, LEADER, Phase, Timeline};
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::Call;
 
-use super::smaller;
+use crate::plan::edit;
 use crate::plan::origin::{AssignedClient, Origin};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
@@ -241,13 +241,13 @@ impl Recorded {
         let faults: Vec<_> = faults.map(|(fault, _)| fault.clone()).collect();
         let mut ops: Vec<_> = excerpt.calls.iter().map(|n| plan.ops[*n].clone()).collect();
         ops.sort_by_key(|op| op.at_us);
-        let mut small = smaller::with_ops(&smaller::with_faults(plan, &faults), &ops);
+        let mut small = edit::with_ops(&edit::with_faults(plan, &faults), &ops);
         // A removed fault may have changed the leader, so record who leads when `small` starts.
         let starts = faults.iter().map(|fault| self.time(fault.start_ms));
         if let Some(origin) = &mut small.setting.origin {
             origin.leader = self.leader_at(starts.min().unwrap_or(excerpt.begin));
         }
-        smaller::without_idling(&small, u64::MAX)
+        edit::without_idling(&small, u64::MAX)
     }
 
     /// Like `only`, but removes races between calls and faults. If a call overlapped the start or
@@ -270,7 +270,7 @@ impl Recorded {
                 plan.ops[*n].at_us = plan.ops[*n].at_us.max(from_ms * 1000 + 1);
             }
         }
-        smaller::with_room(&self.only(&plan, excerpt))
+        edit::with_room(&self.only(&plan, excerpt))
     }
 
     /// Converts plan time to history time.

@@ -1,28 +1,26 @@
-//! Tries plans on real processes, with several `faultbench replay` commands in parallel.
+//! Tries a plan by running it until the result is clear.
 //!
-//! Runs of small plans are mostly idle, so several can share a core. Each run gets a new cluster,
-//! which starts quickly and carries no state from earlier plans.
+//! Each run gets a new cluster, which starts quickly and carries no state from earlier plans.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::ops::ControlFlow;
 use std::time::Instant;
 
-use faultbench_checkers::check::report::Validity;
-use serde::{Deserialize, Serialize};
-use tokio::process::Command;
-use tokio::runtime::Runtime;
-use tokio::task::JoinSet;
+use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::registry::Words;
+use serde::Serialize;
 
-use super::Trial;
-use super::example;
 use super::odds::Odds;
 use super::violation::{Violation, liveness_failure};
-use crate::backend::execute::Interrupts;
+use super::{Trial, example};
+use crate::backend::lifecycle::Judged;
+use crate::backend::{self, RunError};
 use crate::plan::Plan;
-use crate::verdict::explanation::Explanation;
-use crate::verdict::run_dir::RunDir;
-use crate::verdict::{Exit, Part};
+use crate::series::journal::RunId;
+use crate::series::record::Record;
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
+use crate::verdict::Exit;
+use crate::verdict::explanation::{Context, Explanation};
 
 /// Give up after this many consecutive harness failures.
 const BROKEN_MAX: usize = 3;
@@ -45,15 +43,6 @@ pub enum StopReason {
     Broken(String),
 }
 
-pub struct Settings {
-    /// The number of parallel runs.
-    pub at_once: usize,
-    /// Extra arguments for `faultbench replay`.
-    pub args: Vec<String>,
-    /// A temporary directory for the runs.
-    pub scratch: PathBuf,
-}
-
 /// How many runs of a plan showed the violation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Reproduction {
@@ -70,11 +59,9 @@ impl Reproduction {
 }
 
 pub struct Reruns<'a> {
-    violation: &'a Violation,
-    settings: Settings,
-    watch: &'a dyn Watch,
-    runtime: Runtime,
-    signals: Interrupts,
+    pub violation: &'a Violation,
+    pub series: Series,
+    pub watch: &'a dyn Watch,
     pub until: Instant,
     pub runs: usize,
     /// The failing plans from largest to smallest, each with an example run.
@@ -82,41 +69,7 @@ pub struct Reruns<'a> {
     pub ended: Option<StopReason>,
 }
 
-impl<'a> Reruns<'a> {
-    /// Creates the scratch directory and installs signal handlers.
-    pub fn new(
-        violation: &'a Violation,
-        settings: Settings,
-        watch: &'a dyn Watch,
-        until: Instant,
-    ) -> Result<Reruns<'a>, String> {
-        let scratch = &settings.scratch;
-        // A search that was killed may have left runs in the scratch directory.
-        let _ = std::fs::remove_dir_all(scratch);
-        std::fs::create_dir_all(scratch)
-            .map_err(|error| format!("cannot create {}: {error}", scratch.display()))?;
-        let cannot_listen =
-            |error| format!("cannot set up the runtime or signal handlers: {error}");
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(cannot_listen)?;
-        let entered = runtime.enter();
-        let signals = Interrupts::listen().map_err(cannot_listen)?;
-        drop(entered);
-        Ok(Reruns {
-            violation,
-            settings,
-            watch,
-            runtime,
-            signals,
-            until,
-            runs: 0,
-            failed: Vec::new(),
-            ended: None,
-        })
-    }
-
+impl Reruns<'_> {
     /// Runs a plan `runs` times, or until `is_enough` returns true.
     pub fn measure(
         &mut self,
@@ -127,198 +80,153 @@ impl<'a> Reruns<'a> {
         let mut seen = Reproduction::default();
         let (violation, watch) = (self.violation, self.watch);
         watch.measuring(&seen);
-        self.run(plan, runs, &mut |results| {
+        self.run(plan, runs, &mut |run| {
             seen.runs += 1;
-            seen.shown += usize::from(results.shows(violation));
-            seen.anomalies.extend(results.anomalies());
+            seen.shown += usize::from(run.and_then(|run| example(run, violation)).is_some());
+            let findings = run
+                .and_then(violated)
+                .into_iter()
+                .flat_map(|report| &report.findings);
+            seen.anomalies
+                .extend(findings.map(|finding| finding.anomaly.to_owned()));
             watch.measuring(&seen);
             if is_enough(&seen) { 0 } else { runs - seen.runs }
         });
         seen
     }
 
-    /// Runs a plan repeatedly. `wanted` is the initial number of runs. After each run, `note` says
-    /// how many more runs are needed. Returns `None` if the search stopped early.
-    fn run(
-        &mut self,
-        plan: &Plan,
-        mut wanted: usize,
-        note: &mut dyn FnMut(&Results) -> usize,
-    ) -> Option<()> {
-        let file = self.settings.scratch.join("plan.json");
-        if let Err(problem) = plan.save(&file) {
-            self.ended = Some(StopReason::Broken(problem));
-            return None;
-        }
-        let mut broken = 0;
-        let mut running = JoinSet::new();
-        let until = tokio::time::Instant::from_std(self.until);
-        let ended = self.runtime.block_on(async {
-            while wanted > 0 {
-                while running.len() < wanted.min(self.settings.at_once) {
-                    running.spawn(replay(command(&self.settings, &file)));
-                }
-                let ran = tokio::select! {
-                    biased;
-                    () = self.signals.next() => return Some(StopReason::Interrupted),
-                    () = tokio::time::sleep_until(until) => return Some(StopReason::TimeIsUp),
-                    Some(ran) = running.join_next() => ran,
-                };
-                self.runs += 1;
-                match ran.unwrap_or_else(|error| Err(error.to_string())) {
-                    Ok(results) => (wanted, broken) = (note(&results), 0),
-                    Err(problem) if broken + 1 == BROKEN_MAX => {
-                        return Some(StopReason::Broken(problem));
-                    }
-                    Err(_) => broken += 1,
-                }
-            }
-            None
-        });
-        // Aborting the tasks kills the remaining child processes.
-        self.runtime.block_on(running.shutdown());
-        self.ended = ended;
-        self.ended.is_none().then_some(())
+    /// Runs a plan repeatedly, at first `wanted` times. Returns `None` if the search stopped early.
+    fn run(&mut self, plan: &Plan, wanted: usize, note: Note<'_>) -> Option<()> {
+        let mut repeats = Repeats {
+            plan,
+            wanted,
+            started: 0,
+            broken: 0,
+            runs: &mut self.runs,
+            until: self.until,
+            note,
+        };
+        self.ended = match self.series.run(&mut repeats) {
+            Ok(Ending::Finished) => return Some(()),
+            Ok(Ending::TimeIsUp) => Some(StopReason::TimeIsUp),
+            Ok(Ending::Interrupted) => Some(StopReason::Interrupted),
+            Err(error) => Some(StopReason::Broken(format!("a run failed: {error}"))),
+        };
+        None
     }
 }
 
 impl Trial for Reruns<'_> {
     fn still_fails(&mut self, plan: &Plan) -> Option<bool> {
         self.watch.trying(plan, self.runs);
-        let mut odds = Odds::default();
-        let violation = self.violation;
-        let mut example = None;
-        // A run in virtual time is deterministic, so one run is enough.
-        let is_virtual = plan.setting.virtual_time.is_some();
-        let mut answer = None;
-        let wanted = if is_virtual { 1 } else { odds.runs_left() };
-        self.run(plan, wanted, &mut |results| {
-            example = example.take().or_else(|| results.example(violation));
-            let is_shown = results.shows(violation);
-            odds.note(is_shown);
-            answer = if is_virtual { Some(is_shown) } else { odds.answer() };
+        let (violation, repeats) = (self.violation, backend::of(&plan.setting).repeats());
+        let (mut odds, mut first, mut answer) = (Odds::default(), None, None);
+        let wanted = if repeats { 1 } else { odds.runs_left() };
+        self.run(plan, wanted, &mut |run| {
+            let shown = run.and_then(|run| example(run, violation));
+            odds.note(shown.is_some());
+            answer = if repeats { Some(shown.is_some()) } else { odds.answer() };
+            first = first.take().or(shown);
             if answer.is_some() { 0 } else { odds.runs_left() }
         })?;
         let fails = answer?;
         if fails {
             self.watch.smaller(plan, self.runs);
-            self.failed
-                .push((plan.clone(), example.unwrap_or_default()));
+            self.failed.push((plan.clone(), first.unwrap_or_default()));
         }
         Some(fails)
     }
 }
 
-impl Drop for Reruns<'_> {
-    fn drop(&mut self) {
-        // Retry, because a killed run may keep writing files for a moment.
-        for _ in 0..20 {
-            match std::fs::remove_dir_all(&self.settings.scratch) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    std::thread::sleep(std::time::Duration::from_millis(50));
-                }
-                _ => return,
+/// Receives each run, or `None` if the target rejects the plan. Says how many more runs are needed.
+type Note<'a> = &'a mut dyn FnMut(Option<&Judged>) -> usize;
+
+/// The runs of one plan.
+struct Repeats<'a, 'b> {
+    plan: &'a Plan,
+    wanted: usize,
+    /// The number of runs in progress.
+    started: usize,
+    /// The number of harness failures in a row.
+    broken: usize,
+    runs: &'a mut usize,
+    until: Instant,
+    note: Note<'b>,
+}
+
+impl Source for Repeats<'_, '_> {
+    fn next(&mut self) -> Option<Job> {
+        (self.started < self.wanted).then(|| {
+            self.started += 1;
+            let plan = self.plan.clone();
+            Job::drawn(RunId::default(), |_| Ok(plan))
+        })
+    }
+
+    fn keeps(&mut self, _: &Record) -> bool {
+        false
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        self.started -= 1;
+        *self.runs += 1;
+        let judged = match ran.judged {
+            Some(Err(RunError::Refused(_))) => None,
+            Some(Ok(judged)) if ran.record.exit() != Exit::Harness => Some(judged),
+            _ if self.broken + 1 == BROKEN_MAX => return Err(ran.record.problem().into()),
+            _ => {
+                self.broken += 1;
+                return Ok(ControlFlow::Continue(()));
             }
+        };
+        (self.wanted, self.broken) = ((self.note)(judged.as_ref()), 0);
+        Ok(if self.wanted == 0 {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        })
+    }
+
+    fn deadline(&self) -> Deadline {
+        Deadline::ToEnd(self.until)
+    }
+}
+
+fn violated(run: &Judged) -> Option<&Report> {
+    let report = run.results.report.as_ref();
+    report.filter(|report| report.validity == Validity::Invalid)
+}
+
+/// The run's finding of the violation, with the answer to each call; `None` if it has none.
+fn example(run: &Judged, violation: &Violation) -> Option<Explanation> {
+    let results = &run.results;
+    let history = || {
+        Some(Vec::from_iter(
+            run.history_reader().ok()?.map_while(Result::ok),
+        ))
+    };
+    if *violation == Violation::not_live() {
+        let problems = &results.verdict.liveness.problems;
+        let history = problems.first().and_then(|_| history())?;
+        return Some(example::of(liveness_failure(problems, &history)?, history));
+    }
+    let report = results
+        .report
+        .as_ref()
+        .filter(|report| violation.is_in(report))?;
+    let history = history().unwrap_or_default();
+    let findings = match run.dir() {
+        Some(_) => results.explanations.clone(),
+        // Findings are explained only when a run is saved.
+        None => Context {
+            words: &Words::default(),
+            statistics: results.statistics.as_ref()?,
+            faults: &results.faults,
         }
-        let left = self.settings.scratch.display();
-        tracing::warn!("{left} could not be removed");
-    }
-}
-
-fn command(settings: &Settings, plan: &Path) -> Command {
-    let mut command = Command::new("/proc/self/exe");
-    command
-        .arg("replay")
-        .arg(plan)
-        .args(["--quiet", "--json", "--store"]);
-    command.arg(&settings.scratch).args(&settings.args);
-    command.stdin(Stdio::null()).kill_on_drop(true);
-    command
-}
-
-/// The part of a run's results that the search needs.
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Results {
-    report: Option<Report>,
-    explanations: Vec<Explanation>,
-    dir: PathBuf,
-    verdict: Verdict,
-}
-
-#[derive(Deserialize, Default)]
-struct Verdict {
-    liveness: Part,
-}
-
-/// Whether a stored run has a liveness problem.
-pub(super) fn was_not_live(run: &RunDir) -> bool {
-    let text = std::fs::read(run.results()).unwrap_or_default();
-    serde_json::from_slice::<Results>(&text).is_ok_and(|results| !results.verdict.liveness.ok())
-}
-
-#[derive(Deserialize)]
-struct Report {
-    checker: String,
-    validity: String,
-}
-
-impl Results {
-    fn violated(&self) -> Option<&Report> {
-        self.report
-            .as_ref()
-            .filter(|report| report.validity == Validity::Invalid.name())
-    }
-
-    fn shows(&self, violation: &Violation) -> bool {
-        if *violation == Violation::not_live() {
-            return self.example(violation).is_some();
-        }
-        let anomalies = self.explanations.iter().map(|finding| &*finding.anomaly);
-        self.violated()
-            .is_some_and(|report| violation.is_among(&report.checker, anomalies))
-    }
-
-    fn anomalies(&self) -> impl Iterator<Item = String> {
-        let findings = self.violated().into_iter().flat_map(|_| &self.explanations);
-        findings.map(|finding| finding.anomaly.clone())
-    }
-
-    fn example(&self, violation: &Violation) -> Option<Explanation> {
-        let history = || RunDir::open(&self.dir).read_history().unwrap_or_default();
-        if *violation == Violation::not_live() {
-            let history = history();
-            let failure = liveness_failure(&self.verdict.liveness.problems, &history)?;
-            return Some(example::of(failure, history));
-        }
-        self.violated()?;
-        let finding = self
-            .explanations
-            .iter()
-            .find(|finding| finding.anomaly == violation.anomaly)?;
-        Some(example::of(finding.clone(), history()))
-    }
-}
-
-/// Runs one replay. If the target rejects the plan, returns results without a violation.
-async fn replay(mut command: Command) -> Result<Results, String> {
-    let ended = command
-        .output()
-        .await
-        .map_err(|error| format!("cannot start a run: {error}"))?;
-    let code = ended.status.code().and_then(|code| u8::try_from(code).ok());
-    match code.and_then(Exit::from_code) {
-        Some(Exit::Usage) => return Ok(Results::default()),
-        None | Some(Exit::Harness) => {
-            let stderr = String::from_utf8_lossy(&ended.stderr);
-            return Err(format!(
-                "a run failed ({}): {}",
-                ended.status,
-                stderr.trim()
-            ));
-        }
-        Some(_) => {}
-    }
-    serde_json::from_slice(&ended.stdout)
-        .map_err(|error| format!("cannot read a run's results: {error}"))
+        .explain(&report.findings, history.iter().cloned()),
+    };
+    let finding = findings
+        .into_iter()
+        .find(|found| found.anomaly == violation.anomaly);
+    Some(example::of(finding.unwrap_or_default(), history))
 }

@@ -73,7 +73,7 @@ fn a_correct_guess_shortens_the_search() {
         _ => false,
     };
     let ops: Vec<_> = whole.ops.iter().filter(is_needed).cloned().collect();
-    let guess = smaller::with_ops(&smaller::with_faults(&whole, &[]), &ops);
+    let guess = edit::with_ops(&edit::with_faults(&whole, &[]), &ops);
     let tries = |starts: &[Plan]| {
         let mut tries = 0;
         let found = smallest(starts, &mut |plan: &Plan| {
@@ -83,7 +83,7 @@ fn a_correct_guess_shortens_the_search() {
         assert_eq!(added(&found.unwrap().plan), needed);
         tries
     };
-    let wrong = smaller::with_ops(&whole, &[]);
+    let wrong = edit::with_ops(&whole, &[]);
     let with = tries(&[wrong, guess, whole.clone()]);
     let without = tries(std::slice::from_ref(&whole));
     assert!(
@@ -178,8 +178,8 @@ fn times(plan: &Plan) -> (Vec<u64>, Vec<u64>) {
 fn removing_idle_time_preserves_order() {
     let whole = generated(7, "set");
     let few: Vec<_> = whole.ops.iter().step_by(37).cloned().collect();
-    let few = smaller::with_ops(&whole, &few);
-    let short = smaller::without_idling(&few, 200);
+    let few = edit::with_ops(&whole, &few);
+    let short = edit::without_idling(&few, 200);
     let all = |plan: &Plan| {
         let (calls, faults) = times(plan);
         [calls, faults].concat()
@@ -196,7 +196,7 @@ fn removing_idle_time_preserves_order() {
     let gaps = times.windows(2).map(|pair| pair[1] - pair[0]);
     assert!(gaps.max().unwrap() <= 201_000, "{times:?}");
     assert_eq!(
-        smaller::without_idling(&few, u64::MAX).ops.len(),
+        edit::without_idling(&few, u64::MAX).ops.len(),
         few.ops.len()
     );
 }
@@ -204,7 +204,7 @@ fn removing_idle_time_preserves_order() {
 #[test]
 fn calls_get_room_between_faults() {
     let whole = generated(7, "set");
-    let roomy = smaller::with_room(&whole);
+    let roomy = edit::with_room(&whole);
     let (calls, faults) = times(&roomy);
     assert!(calls.is_sorted() && faults.is_sorted());
     for fault in &faults {
@@ -212,5 +212,5 @@ fn calls_get_room_between_faults() {
         assert!(nearest.unwrap() >= 99_000, "{nearest:?}");
     }
     assert!(roomy.setting.time_limit_ms >= calls.last().unwrap() / 1000);
-    assert_eq!(smaller::with_room(&roomy), roomy);
+    assert_eq!(edit::with_room(&roomy), roomy);
 }

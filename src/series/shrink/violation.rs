@@ -60,17 +60,10 @@ impl Violation {
 
     /// Whether any finding of the report matches this violation.
     pub fn is_in(&self, report: &Report) -> bool {
-        let anomalies = report.findings.iter().map(|finding| finding.anomaly);
-        report.validity == Validity::Invalid && self.is_among(report.checker, anomalies)
-    }
-
-    /// Whether `checker` and one of `anomalies` match this violation.
-    pub fn is_among<'a>(
-        &self,
-        checker: &str,
-        mut anomalies: impl Iterator<Item = &'a str>,
-    ) -> bool {
-        self.checker == checker && anomalies.any(|anomaly| anomaly == self.anomaly)
+        let mut anomalies = report.findings.iter().map(|finding| finding.anomaly);
+        report.validity == Validity::Invalid
+            && self.checker == report.checker
+            && anomalies.any(|anomaly| anomaly == self.anomaly)
     }
 }
 

@@ -7,11 +7,11 @@ use faultbench_workloads::workload_named;
 use serde::Deserialize;
 
 use super::{Argv, ClientKind, Description};
-use crate::common::{duration, names, typed};
 use crate::faults::FAMILIES;
 use crate::faults::request::Request;
 use crate::faults::testbed::FaultStep;
 use crate::runner::checks::{CheckNodes, CheckRules};
+use crate::text::{duration, names, typed};
 
 /// A `[fault.NAME]` table.
 #[derive(Debug, Clone, Deserialize)]

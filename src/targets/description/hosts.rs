@@ -1,10 +1,10 @@
 //! The rules for target files whose `nodes` are existing hosts.
 
 use super::{Argv, ClientPlacement, Description, ProcessKind};
-use crate::common::names;
 use crate::faults::{FAMILIES, Scope};
 use crate::plan::{Plan, Setting};
 use crate::targets::template::Template;
+use crate::text::names;
 
 /// The fault families that work on existing hosts.
 const SUPPORTED: [&str; 6] = [
@@ -101,7 +101,7 @@ impl Description {
             return Ok(());
         }
         if !self.fault.contains_key(family) {
-            check_supported(family)?;
+            check_supported_on_hosts(family)?;
         }
         Err(format!(
             "target {} does not allow the fault {family}; to permit it, add \"{family}\" to `allow` \
@@ -136,7 +136,7 @@ impl Description {
         self.allow
             .iter()
             .filter(|family| !self.fault.contains_key(*family))
-            .try_for_each(|family| check_supported(family))?;
+            .try_for_each(|family| check_supported_on_hosts(family))?;
         require(
             self.port != 0,
             "for existing hosts, set `port` to the port on which the store listens",
@@ -165,7 +165,7 @@ impl Description {
     }
 }
 
-fn check_supported(family: &str) -> Result<(), String> {
+pub fn check_supported_on_hosts(family: &str) -> Result<(), String> {
     if SUPPORTED.contains(&family) {
         return Ok(());
     }

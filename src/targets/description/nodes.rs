@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::common::typed::Whole;
+use crate::text::typed::Whole;
 
 /// How many nodes a cluster has.
 #[derive(Debug, Clone, Deserialize)]

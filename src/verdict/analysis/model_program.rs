@@ -13,7 +13,7 @@ use faultbench_checkers::registry::{CUSTOM, MODELS, model_named};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use crate::common::names;
+use crate::text::names;
 
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 pub const ANSWER_BYTES_MAX: u64 = 16 << 20;

@@ -8,10 +8,10 @@ use super::shell::Output;
 use super::{Hosts, lock};
 use crate::backend::cluster::command::COMMAND_TIMEOUT;
 use crate::backend::cluster::nodes::Nodes;
-use crate::common::shell::quote;
 use crate::faults::testbed::FaultStep;
 use crate::targets::template::Template;
 use crate::targets::version;
+use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 
 /// The command that ends a fault. The host runs it on a timer, unless [`Host::end`] runs it first.

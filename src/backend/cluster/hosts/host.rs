@@ -9,8 +9,8 @@ use tokio::task::block_in_place;
 use super::lock;
 use super::shell::{Output, Shell};
 use crate::backend::cluster::log;
-use crate::common::shell::quote;
 use crate::targets::NodeCommand;
+use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 
 const FUNCTIONS: &str = include_str!("functions.sh");

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use super::host::{Host, on_each};
 use super::rules::{self, Sender};
 use super::{Hosts, lock};
-use crate::common::shell::quote;
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::{ActiveConditions, Imposed};
+use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 
 /// How long the output of `nft list` is cached, to avoid running the command once per link.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::host::{ANSWER_WITHIN, Host};
 use super::{Hosts, lock};
-use crate::common::shell::quote;
 use crate::faults::testbed::Pause;
+use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 
 /// Timeout for `fb_down`, which waits for the store to exit after SIGTERM and again after SIGKILL.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::Hosts;
 use super::host::{Host, on_each};
 use super::survey::Survey;
-use crate::common::shell::quote;
 use crate::faults::Scope;
+use crate::text::shell::quote;
 
 const DRILL_LIFETIME: Duration = Duration::from_secs(1);
 

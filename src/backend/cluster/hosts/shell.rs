@@ -8,9 +8,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel, sync_channel}
 use std::thread;
 use std::time::{Duration, Instant};
 
-pub use crate::common::shell::Output;
-use crate::common::shell::quote;
 use crate::targets::NodeCommand;
+pub use crate::text::shell::Output;
+use crate::text::shell::quote;
 
 /// A command fails if it prints more than this to either stream.
 const OUTPUT_BYTES_MAX: usize = 16 << 20;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::topology::Topology;
 use super::host::on_each;
 use super::{Hosts, lock};
 use crate::backend::cluster::nodes::Nodes;
@@ -13,7 +12,10 @@ use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
-use crate::faults::testbed::{FaultStep, Moment, Pause, StartMode, Testbed, Processes, Links, Leaders, Restarts, CustomFaults};
+use crate::faults::testbed::{
+    CustomFaults, FaultStep, Leaders, Links, Moment, Pause, Processes, Restarts, StartMode, Testbed,
+};
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 impl Testbed for Hosts {

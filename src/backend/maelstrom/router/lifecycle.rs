@@ -101,10 +101,7 @@ impl Router {
 
     /// Ends the run if a setup request has timed out. Otherwise, returns the next deadline.
     pub fn check_setup(&mut self) -> Option<Instant> {
-        let running = self
-            .nodes
-            .iter()
-            .filter(|(_, node)| !node.is_paused);
+        let running = self.nodes.iter().filter(|(_, node)| !node.is_paused);
         let waiting =
             running.filter_map(|(id, node)| Some((id, node.setup?, node.program.as_ref()?)));
         let (id, (setup, deadline), program) =

@@ -1,42 +1,34 @@
 //! Tests which runs a gate executes, keeps and shrinks.
 
 use std::cell::RefCell;
-use std::fs;
-use std::path::PathBuf;
 
 use super::*;
+use crate::plan::Plan;
 use crate::series::gate::file;
 use crate::series::gate::journal::{Folder, Reader};
-use crate::series::gate::record::tests::record;
+use crate::series::run::tests::{kept, plan, series};
 
 struct Bench {
-    folder: tempfile::TempDir,
+    store: tempfile::TempDir,
+    /// The seeds of the runs that finished.
     ran: Vec<u64>,
-    shrunk: Vec<PathBuf>,
+    shrunk: Vec<u64>,
     until: Option<Instant>,
 }
 
 impl Bench {
     fn new() -> Bench {
         Bench {
-            folder: tempfile::tempdir().unwrap(),
+            store: tempfile::tempdir().unwrap(),
             ran: Vec::new(),
             shrunk: Vec::new(),
             until: None,
         }
     }
 
-    fn dir(&self, seed: u64) -> PathBuf {
-        self.folder.path().join(format!("family/{seed}"))
-    }
-
-    fn kept(&self, seeds: impl Iterator<Item = u64>) -> Vec<u64> {
-        seeds.filter(|seed| self.dir(*seed).exists()).collect()
-    }
-
-    /// Runs a gate with fake runs for seeds 1 to 3. A `None` in `exits` simulates an interrupt.
+    /// Simulates seeds 1 to 3. A `None` in `exits` is an interrupt just before that run.
     fn gate(&mut self, anomalies: &[&str], exits: [Option<Exit>; 3], resume: bool) -> Summary {
-        let exit = |seed| exits[seed as usize - 1];
+        let exit = |seed| exits.get(seed as usize - 1).copied().unwrap_or(VALID);
         self.seeds("1-3", anomalies, &exit, resume)
     }
 
@@ -47,54 +39,51 @@ impl Bench {
         exit: &dyn Fn(u64) -> Option<Exit>,
         resume: bool,
     ) -> Summary {
-        let gate = format!("[[case]]\nworkload = 'set'\nseeds = '{seeds}'");
-        let mut cases = file::parse(&gate).unwrap().cases;
+        let mut cases = file::parse(&format!("[[case]]\nseeds = '{seeds}'"))
+            .unwrap()
+            .cases;
         cases[0].expectation.anomalies = anomalies.iter().map(ToString::to_string).collect();
-        let store = self.folder.path().to_owned();
-        let folder = Folder::of(&store, "test");
+        let folder = Folder::of(self.store.path(), "test");
         folder.prepare(&cases, None, resume).unwrap();
-        let (ran, shrunk) = (RefCell::default(), RefCell::default());
-        let dir = |seed| self.dir(seed);
-        let summary = GateRun {
-            run: &mut |case, seed| {
-                RefCell::<Vec<u64>>::borrow_mut(&ran).push(seed);
-                let exit = exit(seed);
-                fs::create_dir_all(dir(seed)).unwrap();
-                let mut record = record(exit.unwrap_or(Exit::Valid), &["lost"]);
-                record.case.clone_from(&case.name);
-                record.args.clone_from(&case.args);
-                record.seed = seed;
-                record.dir = Some(dir(seed).display().to_string());
-                Ran {
-                    record,
-                    interrupted: exit.is_none(),
+        let (mut series, user) = series(self.store.path(), 1);
+        series.journal(folder.journal(None).unwrap(), Reader::all(&folder).unwrap());
+        let (mut ran, shrunk) = (Vec::new(), RefCell::new(Vec::new()));
+        let gate = GateRun {
+            job: &|case, seed| {
+                let has_bug = exit(seed) == WRONG;
+                Job::drawn(case.run_id(seed), move |seed| Ok(plan(seed, has_bug)))
+            },
+            shrink: &mut |run, _| {
+                let plan = Plan::load(&RunDir::open(run).plan()).unwrap();
+                shrunk.borrow_mut().push(plan.setting.seed);
+            },
+            watch: &mut |event| {
+                if let GateEvent::Run { run, again } = event {
+                    ran.extend((!again).then_some(run.record.seed));
+                    if exit(run.record.seed + 1).is_none() {
+                        user.request();
+                    }
                 }
             },
-            shrink: &mut |run, _| RefCell::<Vec<PathBuf>>::borrow_mut(&shrunk).push(run.to_owned()),
-            watch: &mut |_| {},
-            journal: folder.journal(None).unwrap(),
             records: Reader::all(&folder).unwrap(),
             until: self.until,
-            store: &store,
             keep: false,
-        }
-        .carry_out(&cases)
-        .unwrap();
-        self.ran = ran.into_inner();
-        self.shrunk = shrunk.into_inner();
+        };
+        let summary = gate.carry_out(&mut series, &cases).unwrap();
+        (self.ran, self.shrunk) = (ran, shrunk.into_inner());
         summary
     }
 }
 
 const VALID: Option<Exit> = Some(Exit::Valid);
-const LOST: Option<Exit> = Some(Exit::Safety);
+const WRONG: Option<Exit> = Some(Exit::Safety);
 
 #[test]
 fn only_unexpected_runs_are_kept() {
     let mut bench = Bench::new();
-    let summary = bench.gate(&[], [VALID, LOST, VALID], false);
+    let summary = bench.gate(&[], [VALID, WRONG, VALID], false);
     assert_eq!(summary.exit(), Exit::Safety);
-    assert_eq!(bench.kept(1..=3), [2]);
+    assert_eq!(kept(bench.store.path()), [2]);
     let runs = summary.cases[0].runs.iter();
     let named = runs.map(|run| run.record.dir.is_some());
     assert_eq!(named.collect::<Vec<_>>(), [false, true, false]);
@@ -103,10 +92,10 @@ fn only_unexpected_runs_are_kept() {
 #[test]
 fn runs_without_their_anomaly_are_kept() {
     let mut bench = Bench::new();
-    let summary = bench.gate(&["lost"], [LOST, VALID, LOST], false);
+    let summary = bench.gate(&["wrong-total"], [WRONG, VALID, WRONG], false);
     assert_eq!(summary.exit(), Exit::Coverage);
-    assert_eq!(bench.kept(1..=3), [2]);
-    let summary = bench.gate(&["lost"], [LOST; 3], false);
+    assert_eq!(kept(bench.store.path()), [2]);
+    let summary = bench.gate(&["wrong-total"], [WRONG; 3], false);
     assert_eq!(summary.exit(), Exit::Valid);
 }
 
@@ -114,7 +103,7 @@ fn runs_without_their_anomaly_are_kept() {
 fn stopped_gate_resumes() {
     let mut bench = Bench::new();
     let summary = bench.gate(&[], [VALID, None, VALID], false);
-    assert_eq!(bench.ran, [1, 2]);
+    assert_eq!(bench.ran, [1]);
     assert_eq!(summary.exit(), Exit::Coverage);
     let summary = bench.gate(&[], [VALID; 3], true);
     assert_eq!(bench.ran, [2, 3]);
@@ -140,28 +129,24 @@ fn no_run_starts_after_the_deadline() {
 #[test]
 fn spare_time_shrinks_each_new_violation_once() {
     let mut bench = Bench::new();
-    bench.gate(&[], [VALID, LOST, LOST], false);
-    assert_eq!(
-        bench.shrunk,
-        [""; 0].map(PathBuf::from),
-        "shrinking requires a time limit"
-    );
+    bench.gate(&[], [VALID, WRONG, WRONG], false);
+    assert_eq!(bench.shrunk, [0; 0], "shrinking requires a time limit");
     bench.until = Some(Instant::now() + Duration::from_secs(3600));
-    bench.gate(&[], [VALID, LOST, LOST], false);
-    assert_eq!(bench.shrunk, [bench.dir(2)]);
+    bench.gate(&[], [VALID, WRONG, WRONG], false);
+    assert_eq!(bench.shrunk, [2]);
 }
 
 #[test]
 fn open_ended_gate_runs_until_interrupted_and_keeps_few_runs() {
     let mut bench = Bench::new();
     let exit = |seed| match seed {
-        100 => None,
-        even if even % 2 == 0 => LOST,
+        21 => None,
+        even if even % 2 == 0 => WRONG,
         _ => VALID,
     };
     let summary = bench.seeds("11-", &[], &exit, false);
-    assert_eq!(bench.ran, (11..=100).collect::<Vec<_>>());
-    assert_eq!(bench.kept(11..=99), [12, 14, 16]);
-    assert_eq!(summary.ended(), 89);
+    assert_eq!(bench.ran, (11..=20).collect::<Vec<_>>());
+    assert_eq!(kept(bench.store.path()), [12, 14, 16]);
+    assert_eq!(summary.ended(), 10);
     assert_eq!(summary.exit(), Exit::Safety);
 }

@@ -12,9 +12,9 @@ use std::{fs, io};
 use serde_json::{Value, json};
 
 use super::{Engine, Job, ask};
-use crate::common::shell::quote;
 use crate::series::gate::journal::Folder;
-use crate::series::gate::record::Record;
+use crate::series::record::Record;
+use crate::text::shell::quote;
 
 /// How many times a shard is retried after its pod is lost.
 const RETRIES: u32 = 3;

@@ -3,8 +3,8 @@
 use std::fs;
 
 use super::{Engine, Job, ask};
-use crate::common::shell::quote;
 use crate::series::gate::journal::Folder;
+use crate::text::shell::quote;
 
 pub struct Slurm;
 

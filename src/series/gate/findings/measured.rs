@@ -7,8 +7,8 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 
 use crate::series::gate::file::Case;
-use crate::series::gate::record::{Elements, Record};
 use crate::series::gate::summary::CaseOutcome;
+use crate::series::record::{Elements, Record};
 use crate::verdict::Exit;
 
 /// The results of one case with one version of its database.

@@ -2,24 +2,7 @@
 
 use std::time::Duration;
 
-use clap::Args;
-
-/// Timing options of a run.
-#[derive(Args, Clone, Copy)]
-pub(super) struct TimingOptions {
-    /// Mean duration of a fault [default: 3s, or twice the target's failure detection time]
-    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
-    pub fault_duration: Option<Duration>,
-
-    /// Mean time between faults [default: 1500ms, or the target's failure detection time]
-    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
-    fault_gap: Option<Duration>,
-
-    /// How long clients send operations [default: 30s, or longer if a slow target needs more time
-    /// for one fault of each kind]
-    #[arg(long, value_name = "TIME", value_parser = crate::common::duration::parse)]
-    time_limit: Option<Duration>,
-}
+use super::RunSpec;
 
 pub(super) struct Times {
     pub fault: Duration,
@@ -34,11 +17,11 @@ const USUAL: Times = Times {
     load: Duration::from_secs(30),
 };
 
-impl TimingOptions {
+impl RunSpec {
     /// Chooses the durations of the faults, the gaps and the load. `in_turn` is the number of fault
     /// kinds, which are injected one after another. `notices` is the time that the target needs to
     /// detect a failure; a shorter fault would go unnoticed.
-    pub fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
+    pub(super) fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
         let notices = notices.unwrap_or_default();
         // The longest time needed to run each kind of fault once. The factor 1.4 allows for
         // durations up to 40% above their mean.
@@ -67,22 +50,18 @@ mod tests {
 
     #[test]
     fn faults_outlast_failure_detection() {
-        let given = TimingOptions {
-            fault_duration: None,
-            fault_gap: None,
-            time_limit: None,
-        };
-        let seconds = |options: TimingOptions, notices: Option<u64>, in_turn| {
+        let given = &RunSpec::default();
+        let seconds = |options: &RunSpec, notices: Option<u64>, in_turn| {
             let times = options.times(notices.map(Duration::from_secs), in_turn);
             [times.fault, times.calm, times.load].map(|time| time.as_secs_f64())
         };
         assert_eq!(seconds(given, None, 6), [3.0, 1.5, 30.0]);
         assert_eq!(seconds(given, Some(1), 1), [3.0, 1.5, 30.0]);
         assert_eq!(seconds(given, Some(10), 2), [20.0, 10.0, 84.0]);
-        let chosen = TimingOptions {
+        let chosen = &RunSpec {
             fault_duration: Some(Duration::from_secs(4)),
             time_limit: Some(Duration::from_secs(9)),
-            ..given
+            ..RunSpec::default()
         };
         assert_eq!(seconds(chosen, Some(10), 2), [4.0, 1.5, 9.0]);
         assert_eq!(seconds(chosen, Some(2), 1), [4.0, 2.0, 9.0]);

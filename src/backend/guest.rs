@@ -1,5 +1,8 @@
-//! The host's side of a run in virtual time: boots a guest, follows its progress, and collects the
+//! The backend for virtual time: boots a guest kernel, follows its progress, and collects the
 //! result. The history is checked on the host, because the checkers' time limits are in real time.
+
+mod exchange;
+pub mod inside;
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -9,19 +12,21 @@ use std::time::Duration;
 use std::{env, mem};
 
 use faultbench_checkers::history::events::Phase;
-use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
 
-use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP};
-use super::{Options, interrupts};
+use super::lifecycle::{Recorded, Running};
+use super::local::Local;
+use super::{Backend, Options, RunError, Twice};
 use crate::backend::outcome::FinishedRun;
+use crate::host::fabric::FabricChoice;
 use crate::host::uml::{self, Guest, init::SHARED};
-use crate::plan::virtual_time::VirtualTime;
+use crate::plan::virtual_time::{UNSUPPORTED, VirtualTime};
 use crate::plan::{Plan, Setting};
 use crate::runner::Progress;
-use crate::runner::stop::stop_pair;
-use crate::verdict::results::VirtualRun;
+use crate::runner::stop::Stop;
+use crate::verdict::results::{Results, VirtualRun};
 use crate::verdict::run_dir::RunDir;
+use exchange::{EVENTS, Event, JOB, Job, PLAN, STDERR, STOP};
 
 /// A guest is killed if its clock stands still for this much real time.
 pub const STALL_MAX: Duration = Duration::from_secs(300);
@@ -39,7 +44,62 @@ pub fn kernel() -> Result<PathBuf, String> {
     uml::find_kernel().map_err(|missing| format!("{missing}; {}", uml::HOW_TO_GET))
 }
 
-pub(super) struct Kernel {
+pub struct GuestKernel;
+
+impl Backend for GuestKernel {
+    fn name(&self) -> &'static str {
+        "guest kernel"
+    }
+
+    fn takes(&self, setting: &Setting) -> bool {
+        setting.virtual_time.is_some()
+    }
+
+    fn refusal(&self, family: &str) -> Option<String> {
+        UNSUPPORTED.contains(&family).then(|| {
+            format!(
+                "the {family} fault does not work with --virtual, because computing takes no \
+                 virtual time; use the pause fault instead"
+            )
+        })
+    }
+
+    fn repeats(&self) -> bool {
+        true
+    }
+
+    fn has_packets(&self) -> bool {
+        true
+    }
+
+    fn check_fabric(&self, fabric: &FabricChoice) -> Result<(), RunError> {
+        let problem = || RunError::Refused("--virtual supports only --fabric user".to_owned());
+        let is_supported = fabric.backend.is_in_user_space();
+        is_supported.then_some(()).ok_or_else(problem)
+    }
+
+    fn check(&self, plan: &Plan) -> Result<(), RunError> {
+        Local.check(plan)?;
+        kernel().map(drop).map_err(RunError::Refused)
+    }
+
+    fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
+        let kernel = Kernel::for_run(&mut run.plan.setting)?;
+        let dir = run.dir()?;
+        let (ran, virtual_run) = kernel.drive(run.take_plan(), &dir, run.options, run.stop)?;
+        let amend = move |results: &mut Results| {
+            results.warnings.extend(kernel.warnings(&virtual_run, &dir));
+            results.virtual_time = Some(virtual_run);
+            Ok(())
+        };
+        Ok(Recorded {
+            amend: Box::new(amend),
+            ..ran.into()
+        })
+    }
+}
+
+struct Kernel {
     path: PathBuf,
     hash: String,
     seed: u64,
@@ -48,32 +108,31 @@ pub(super) struct Kernel {
 }
 
 impl Kernel {
-    /// Finds the kernel and records its hash in the setting. Returns `None` for a run in real time.
-    pub fn for_run(setting: &mut Setting) -> Result<Option<Kernel>, String> {
-        let Some(virtual_time) = &mut setting.virtual_time else {
-            return Ok(None);
-        };
+    /// Finds the kernel and records its hash in the setting.
+    fn for_run(setting: &mut Setting) -> Result<Kernel, String> {
+        let virtual_time = setting.virtual_time.get_or_insert_default();
         let path = kernel()?;
         let hash = sha256(&path)?;
-        Ok(Some(Kernel {
+        Ok(Kernel {
             previous: virtual_time.kernel.replace(hash.clone()),
             seed: virtual_time.kernel_seed.unwrap_or(setting.seed),
             path,
             hash,
-        }))
+        })
     }
 
-    pub fn drive(
+    fn drive(
         &self,
         mut plan: Plan,
         run: &RunDir,
         options: &Options,
+        stop: &Stop,
     ) -> Result<(FinishedRun, VirtualRun), String> {
         // A run and its replay must give the guest the same input, so clear the fields that differ.
         plan.setting.asked.clear();
         plan.setting.virtual_time = Some(VirtualTime::default());
         let once = |run: &RunDir| {
-            let ran = self.run_guest(&plan, run, options);
+            let ran = self.run_guest(&plan, run, options, stop);
             // Leftover files do no harm.
             let _ = fs::remove_dir_all(exchange::dir(run));
             let ran = ran.map_err(|error| format!("the run in virtual time failed: {error}"))?;
@@ -82,7 +141,8 @@ impl Kernel {
         let (mut ran, history) = once(run)?;
         let mut repeatable = None;
         // Do not repeat a run that made no calls: two empty histories would prove nothing.
-        if options.twice && ran.facts.first_op.is_some() && !ran.facts.interrupted {
+        if options.twice == Twice::Always && ran.facts.first_op.is_some() && !ran.facts.interrupted
+        {
             let (again, second) = once(&second_run(run))?;
             ran.facts.interrupted = again.facts.interrupted;
             repeatable = (!again.facts.interrupted).then_some(second == history);
@@ -101,7 +161,13 @@ impl Kernel {
         Ok((ran, virtual_run))
     }
 
-    fn run_guest(&self, plan: &Plan, run: &RunDir, options: &Options) -> Fallible<FinishedRun> {
+    fn run_guest(
+        &self,
+        plan: &Plan,
+        run: &RunDir,
+        options: &Options,
+        stop: &Stop,
+    ) -> Fallible<FinishedRun> {
         let exchange = exchange::dir(run);
         fs::create_dir_all(&exchange)?;
         let inherited = |name: &&str| Some((name.to_string(), env::var(name).ok()?));
@@ -117,10 +183,7 @@ impl Kernel {
         let log = run.path().join(KERNEL_LOG);
         let guest = Guest::boot(&self.path, self.seed, &exchange, File::create(&log)?)
             .map_err(|error| format!("cannot start {}: {error}", self.path.display()))?;
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?;
-        let Some(mut ran) = runtime.block_on(follow(guest, run, &*(options.progress)()))? else {
+        let Some(mut ran) = follow(guest, run, &*(options.progress)(), stop)? else {
             let output = text(&log) + &text(&exchange.join(STDERR));
             let lines: Vec<&str> = output.lines().collect();
             let end = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n  ");
@@ -141,7 +204,7 @@ impl Kernel {
     }
 
     /// Warnings that the run may not be repeatable.
-    pub fn warnings(&self, virtual_run: &VirtualRun, run: &RunDir) -> Vec<String> {
+    fn warnings(&self, virtual_run: &VirtualRun, run: &RunDir) -> Vec<String> {
         let other = self
             .previous
             .iter()
@@ -177,13 +240,12 @@ impl Kernel {
 }
 
 /// Relays progress and interrupts until the guest ends. Returns `None` if the guest sent no result.
-async fn follow(
+fn follow(
     mut guest: Guest,
     run: &RunDir,
     progress: &dyn Progress,
+    stop: &Stop,
 ) -> Fallible<Option<FinishedRun>> {
-    let (stopper, stop) = stop_pair();
-    tokio::spawn(interrupts(stopper).boxed());
     let exchange = exchange::dir(run);
     let mut events = BufReader::new(File::open(exchange.join(EVENTS))?);
     // Events contain guest paths. Replace those with host paths, escaped for JSON.
@@ -213,7 +275,7 @@ async fn follow(
         if stop.is_requested() && !mem::replace(&mut is_stopping, true) {
             fs::write(exchange.join(STOP), "")?;
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        std::thread::sleep(POLL_EVERY);
         stalled += POLL_EVERY;
     }
     Err(format!(

@@ -1,12 +1,12 @@
-//! What all other modules use: text for people, logging, and random numbers.
+//! Text that people type or read: names, durations, shell words, the log and the version.
 
 #[macro_use]
 mod terminal;
 
+pub mod clip;
 pub(crate) mod duration;
 pub mod log;
 pub(crate) mod names;
-pub mod seed;
 pub mod shell;
 pub(crate) mod typed;
 pub mod version;

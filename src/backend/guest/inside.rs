@@ -5,26 +5,26 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{io, thread};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP, ToHost};
-use super::{Options, drive};
-use crate::common::log;
+use crate::backend::{Options, local};
 use crate::host::sandbox;
 use crate::host::uml::init;
 use crate::plan::Plan;
+use crate::runner::stop::Stop;
+use crate::text::log;
 use crate::verdict::Exit;
-use crate::verdict::analysis::Limits;
 use crate::verdict::run_dir::RunDir;
 
 const HEARTBEAT_EVERY: Duration = Duration::from_millis(100);
 
-/// The hidden command `faultbench guest`.
-pub fn main() -> Result<Exit, String> {
+/// The hidden command `faultbench guest`. `interrupts` starts listening for signals.
+pub fn main(interrupts: fn() -> io::Result<Stop>) -> Result<Exit, String> {
     let run = RunDir::open(Path::new(init::SHARED));
     if init::is_first_process() {
         if let Err(error) = supervise(&run) {
@@ -33,7 +33,7 @@ pub fn main() -> Result<Exit, String> {
         }
         init::power_off();
     } else {
-        execute(&run).map_err(|error| error.to_string())?;
+        execute(&run, interrupts).map_err(|error| error.to_string())?;
     }
     Ok(Exit::Valid)
 }
@@ -81,24 +81,20 @@ fn export_nodes(run: &RunDir, keep_data: bool) -> io::Result<()> {
     in_memory.copy(run.path())
 }
 
-fn execute(run: &RunDir) -> Result<(), Box<dyn Error>> {
+fn execute(run: &RunDir, interrupts: fn() -> io::Result<Stop>) -> Result<(), Box<dyn Error>> {
     let job = job(run)?;
     let plan = Plan::read(&*fs::read(exchange::dir(run).join(PLAN))?)?;
     sandbox::enter(sandbox::Options::default())?;
     let options = Options {
-        store: run.path().to_owned(),
-        limits: Limits::default(),
         keep_data: job.keep_data,
         capture: job.capture,
-        fabric: None,
-        twice: false,
         log: log::init(0),
         progress: || Box::new(ToHost),
-        started: Instant::now(),
+        ..Options::default()
     };
     // Do not append to the host's log: its size varies, which would break determinism.
     options.log.switch_to(&run.path().join("guest.log"))?;
-    let ran = drive(plan, run, &options).map(Box::new);
+    let ran = local::record(plan, run, &options, &interrupts()?).map(Box::new);
     ran.map_or_else(Event::Failed, Event::Finished)
         .send(io::stdout());
     Ok(())

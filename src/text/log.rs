@@ -4,7 +4,7 @@ use std::env;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tracing_subscriber::Layer;
@@ -49,7 +49,13 @@ impl<'a> MakeWriter<'a> for RunLog {
 
 /// Starts logging. `RUST_LOG` sets the level for standard error. Without `RUST_LOG`, `verbose` sets
 /// the level: 0 shows warnings, 1 adds run events, and 2 or more adds debug output.
+/// Later calls return the first log.
 pub fn init(verbose: u8) -> RunLog {
+    static LOG: OnceLock<RunLog> = OnceLock::new();
+    LOG.get_or_init(|| start(verbose)).clone()
+}
+
+fn start(verbose: u8) -> RunLog {
     // Silence fuser, which logs every unimplemented call and every call aborted by a power cut.
     let level = match verbose {
         0 => "warn,fuser=off",

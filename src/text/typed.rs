@@ -3,7 +3,7 @@
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-use crate::common::names;
+use crate::text::names;
 
 /// A whole number: `3`, `3.0` or `"3"`.
 #[derive(Debug, Clone, Copy, Deserialize)]

@@ -1,4 +1,5 @@
-//! Functions that each shrink one aspect of a plan and leave the rest unchanged.
+//! Edits that each change one aspect of a plan. The result is a plan that no seed made, and is
+//! identified by its [hash](Plan::hash).
 
 use faultbench_workloads::Call;
 

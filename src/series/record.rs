@@ -7,7 +7,7 @@ use faultbench_checkers::check::report::Report;
 use serde::{Deserialize, Serialize};
 
 use super::service::Service;
-use crate::common::shell::command;
+use crate::text::shell::command;
 use crate::verdict::glossary;
 use crate::verdict::results::Results;
 use crate::verdict::{Cause, Exit};
@@ -18,6 +18,9 @@ pub struct Record {
     pub seed: u64,
     /// Arguments of `faultbench run`, except the seed.
     pub args: Vec<String>,
+    /// The hash of a plan that no seed made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<String>,
     pub exit_code: u8,
     pub sentence: String,
     /// The distinct anomalies found, most significant first.
@@ -102,6 +105,7 @@ impl Record {
             case: case.to_owned(),
             seed: results.setting.seed,
             args: args.to_vec(),
+            plan: None,
             exit_code: verdict.exit_code,
             sentence: results.sentence.clone(),
             anomalies,
@@ -116,7 +120,7 @@ impl Record {
             seconds: took.as_secs_f64(),
             started: results.started.clone(),
             faultbench: results.faultbench.to_owned(),
-            dir: Some(results.dir.clone()),
+            dir: Some(results.dir.clone()).filter(|dir| !dir.is_empty()),
             version: results.target_version.clone(),
             shows_at_s: first_shown.map(|nanoseconds| nanoseconds as f64 / 1e9),
             elements: results.report.as_ref().and_then(Elements::of),
@@ -137,6 +141,7 @@ impl Record {
             case: case.to_owned(),
             seed,
             args: args.to_vec(),
+            plan: None,
             exit_code: Exit::Harness.code(),
             sentence: problem.clone(),
             anomalies: Vec::new(),
@@ -187,6 +192,7 @@ pub mod tests {
             case: "raft bank".into(),
             seed: 1,
             args: vec!["--workload=bank".into(), "--nemesis=partition:n1>n2".into()],
+            plan: None,
             exit_code: exit.code(),
             sentence: "example verdict".into(),
             anomalies: anomalies.iter().map(ToString::to_string).collect(),
@@ -213,7 +219,7 @@ pub mod tests {
             record(Exit::Valid, &[]).command(),
             "faultbench run --workload=bank '--nemesis=partition:n1>n2' --seed 1"
         );
-        assert_eq!(crate::common::shell::quote("it's"), r"'it'\''s'");
+        assert_eq!(crate::text::shell::quote("it's"), r"'it'\''s'");
     }
 
     #[test]

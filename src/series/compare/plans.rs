@@ -4,31 +4,24 @@ use faultbench_checkers::consistency::{MODELS, Model};
 use faultbench_checkers::registry::{ModelKind, model_named};
 use faultbench_workloads::workload_named;
 
-use super::{GivenArgs, PlanOptions, claimed};
-use crate::cli::Failure;
-use crate::plan::Plan;
+use crate::plan::{Plan, PlanError};
+use crate::series::spec::{RunSpec, claimed};
 use crate::targets;
 use crate::targets::description::Description;
 
-impl PlanOptions {
+impl RunSpec {
     /// Generates a plan per target. The plans share a fault schedule if all node counts match.
-    pub fn plans_to_compare(
-        &self,
-        names: &[String],
-        seed: u64,
-        excluded: &[&str],
-    ) -> Result<Vec<Plan>, Failure> {
+    pub fn plans_to_compare(&self, names: &[String], seed: u64) -> Result<Vec<Plan>, PlanError> {
         let described = names.iter().map(|name| targets::describe(name));
         let described: Vec<Description> = described
             .collect::<Result<_, _>>()
-            .map_err(Failure::usage)?;
+            .map_err(PlanError::Options)?;
         let mut common = self.clone();
-        common.run.nodes = common.run.nodes.or_else(|| nodes_for_all(&described));
+        common.nodes = common.nodes.or_else(|| nodes_for_all(&described));
         // Base the fault duration on the target that is slowest to detect failures.
         common.notices = described.iter().filter_map(|target| target.notices).max();
         let plans = names.iter().zip(&described);
-        let plans =
-            plans.map(|(name, target)| common.plan_to_compare(name, target, seed, excluded));
+        let plans = plans.map(|(name, target)| common.plan_to_compare(name, target, seed));
         let mut plans: Vec<Plan> = plans.collect::<Result<_, _>>()?;
         // A leaderless target's schedule never refers to a leader, so it works for all targets.
         let suits_all = plans.iter().find(|plan| plan.setting.leaderless);
@@ -51,15 +44,14 @@ impl PlanOptions {
         name: &str,
         target: &Description,
         seed: u64,
-        excluded: &[&str],
-    ) -> Result<Plan, Failure> {
+    ) -> Result<Plan, PlanError> {
         let workload = self.workload.as_deref().unwrap_or("register");
         let model =
             workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
-        let options = PlanOptions {
+        let options = RunSpec {
             // No `run` command reproduces this plan.
-            asked: GivenArgs::default(),
-            target: name.to_owned(),
+            asked: Vec::new(),
+            target: Some(name.to_owned()),
             workload: Some(workload.to_owned()),
             consistency: if self.consistency.is_empty() {
                 judged(model)
@@ -68,7 +60,7 @@ impl PlanOptions {
             },
             ..self.clone()
         };
-        let mut plan = options.plan(seed, excluded)?;
+        let mut plan = options.plan(seed)?;
         if self.consistency.is_empty() {
             plan.setting.promised = Some(promised(target, workload, model));
         }

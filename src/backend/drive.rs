@@ -1,0 +1,192 @@
+//! Takes a backend's nodes through a plan: starts them, runs the runner, and releases them.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use faultbench_workloads::Workload;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tokio::runtime::{Runtime, RuntimeFlavor};
+use tokio::task::JoinSet;
+
+use super::Options;
+use super::outcome::FinishedRun;
+use crate::faults::testbed::Testbed;
+use crate::plan::Plan;
+use crate::runner::client::System;
+use crate::runner::recorder::Recorder;
+use crate::runner::stop::Stop;
+use crate::runner::{self, Progress, RunContext, RunFacts, RunInputs};
+use crate::verdict::results::Times;
+use crate::verdict::run_dir::cannot_write;
+
+/// The nodes of one run.
+pub trait Deployment: System + Testbed {
+    /// Waits until the nodes serve clients, starting them if necessary. Returns the time taken.
+    fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>>;
+
+    /// Fails if clients see data from an earlier run.
+    fn check_unused(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Replaces the workload that the plan names.
+    fn workload(&self) -> Option<Box<dyn Workload>> {
+        None
+    }
+
+    /// Work that lasts from start-up to the last read. If it ends, the run is abandoned.
+    fn supervise(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
+    }
+
+    /// How often to call [`Self::poll`] once the nodes are ready.
+    fn poll_interval(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Looks for crashed nodes.
+    fn poll(&self) {}
+
+    /// Releases the nodes at the end of a run.
+    fn finish(&self) -> Ending;
+}
+
+/// The state in which a run left its nodes.
+pub struct Ending {
+    pub crashes: Vec<String>,
+    /// What the harness has left in a bad state, such as hosts that need repairs.
+    pub damage: Option<String>,
+}
+
+/// Runs the plan and writes its history to `file`. Without a file, returns the history.
+pub fn drive(
+    runtime: &Runtime,
+    nodes: Arc<dyn Deployment>,
+    plan: Plan,
+    file: Option<&Path>,
+    options: &Options,
+    stop: &Stop,
+) -> Result<(FinishedRun, Vec<u8>), String> {
+    let create = |path| {
+        let _clock = runtime.enter();
+        Recorder::create(path).map_err(|error| cannot_write(path, &error))
+    };
+    let recorder = file.map(create).transpose()?;
+    let progress = (options.progress)();
+    let run = supervised(Arc::clone(&nodes), plan, recorder, progress, stop.clone()).boxed();
+    let (facts, reached) = match runtime.handle().runtime_flavor() {
+        RuntimeFlavor::CurrentThread => runtime.block_on(run),
+        // Only the runtime's own threads are in the clients' network namespace.
+        _ => runtime
+            .block_on(runtime.spawn(run))
+            .map_err(|error| format!("the run ended abnormally: {error}"))?,
+    }?;
+    let Ending { crashes, damage } = nodes.finish();
+    let mut harness = Vec::from_iter(facts.heal_failure.clone());
+    harness.extend(damage);
+    let recorder = reached.context.as_ref().map(|context| &context.recorder);
+    if let Some(Err(error)) = recorder.map(Recorder::close) {
+        harness.push(format!("the history is incomplete: {error}"));
+    }
+    let run = FinishedRun {
+        times: Times::of(&facts, reached.ready, options.started),
+        facts,
+        crashes,
+        harness,
+        network: "simulated".to_owned(),
+        target_version: None,
+    };
+    Ok((run, recorder.map(Recorder::take).unwrap_or_default()))
+}
+
+/// How far a run got.
+#[derive(Default)]
+struct Reached {
+    /// The time that the nodes took to start.
+    ready: Option<Duration>,
+    context: Option<Arc<RunContext>>,
+}
+
+async fn supervised(
+    nodes: Arc<dyn Deployment>,
+    plan: Plan,
+    recorder: Option<Recorder>,
+    progress: Box<dyn Progress>,
+    stop: Stop,
+) -> Result<(RunFacts, Reached), String> {
+    let mut reached = Reached::default();
+    let phases = async {
+        let ready = tokio::select! {
+            biased;
+            ready = bring_up(&*nodes, plan) => Some(ready),
+            () = stop.requested() => None,
+        };
+        let Some(Ok((took, plan))) = ready else {
+            return Ok(RunFacts {
+                interrupted: ready.is_none(),
+                setup_failed: ready.and_then(Result::err),
+                ..RunFacts::default()
+            });
+        };
+        let inputs = RunInputs {
+            system: Arc::clone(&nodes) as _,
+            testbed: Some(Arc::clone(&nodes) as _),
+            progress,
+        };
+        let recorder = recorder.unwrap_or_else(Recorder::in_memory);
+        let context = RunContext::new(plan, inputs, recorder, stop);
+        let mut context = context.map_err(|error| error.to_string())?;
+        if let Some(workload) = nodes.workload() {
+            context.workload = workload;
+        }
+        reached.ready = Some(took);
+        let context = reached.context.insert(Arc::new(context));
+        Ok::<_, String>(run_and_poll(context, &nodes).await)
+    };
+    let facts = tokio::select! {
+        biased;
+        () = nodes.supervise() => RunFacts::default(),
+        facts = phases => facts?,
+    };
+    Ok((facts, reached))
+}
+
+/// Waits until the nodes serve requests. A derived plan is then aimed at the actual leader.
+async fn bring_up(nodes: &dyn Deployment, mut plan: Plan) -> Result<(Duration, Plan), String> {
+    let took = nodes.until_ready(plan.setting.recovery_deadline()).await?;
+    if plan.setting.origin.is_some()
+        && let Some(leader) = (nodes as &dyn Testbed).leader().await
+    {
+        plan = plan.led_by(leader);
+    }
+    Ok((took, plan))
+}
+
+async fn run_and_poll(context: &Arc<RunContext>, nodes: &Arc<dyn Deployment>) -> RunFacts {
+    if let Err(problem) = nodes.check_unused().await {
+        return RunFacts {
+            client_broken: Some(problem),
+            ..RunFacts::default()
+        };
+    }
+    // A `JoinSet` aborts the task when dropped.
+    let mut polling = JoinSet::new();
+    if let Some(interval) = nodes.poll_interval() {
+        let nodes = Arc::clone(nodes);
+        polling.spawn(async move {
+            loop {
+                tokio::time::sleep(interval).await;
+                nodes.poll();
+            }
+        });
+    }
+    let facts = runner::run(context).await;
+    nodes.poll();
+    facts
+}
+
+pub(super) fn no_runtime(error: std::io::Error) -> String {
+    format!("cannot start the clients' runtime: {error}")
+}

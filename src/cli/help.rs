@@ -1,0 +1,108 @@
+//! Groups the commands and the options in `--help` by task.
+
+use std::fmt::Write;
+
+use clap::{Arg, Command};
+
+const COMMANDS: [(&str, &str); 6] = [
+    ("Test a system", "run probe campaign compare sim maelstrom"),
+    (
+        "Follow up on a run",
+        "replay shrink fixture serve index explain",
+    ),
+    ("Gate a change in CI", "gate"),
+    ("Check recorded histories", "check convert"),
+    ("Set up", "list new plan doctor completions"),
+    ("Test faultbench itself", "selftest findings"),
+];
+
+/// The headings for the options of the commands that run plans.
+const OPTIONS: [(&str, &str); 7] = [
+    (
+        "Workload",
+        "workload concurrency rate op-timeout plan key-count max-txn-length max-writes-per-key",
+    ),
+    (
+        "System under test",
+        "target with reads binary upgrade-to bug nodes node-count bin topology recovery-deadline",
+    ),
+    (
+        "Verdict",
+        "model consistency consistency-models budget availability max-msgs-per-op max-median-latency-ms max-latency-ms",
+    ),
+    (
+        "Faults",
+        "nemesis nemesis-interval schedule network overlap fault-duration fault-gap latency latency-dist",
+    ),
+    (
+        "Runs",
+        "time-limit seed runs seeds until-fails shrink no-shrink twice jobs shard resume list unjudged",
+    ),
+    (
+        "Where to run",
+        "virtual kernel-seed real-time fabric on print workers cpus memory image",
+    ),
+    (
+        "Output",
+        "store keep keep-data pcap json junit markdown html quiet verbose log-stderr log-net-send log-net-recv",
+    ),
+];
+
+/// A command with fewer options lists them without headings.
+const GROUPED_OPTIONS_MIN: usize = 16;
+
+pub fn grouped(command: Command) -> Command {
+    let header = *command.get_styles().get_header();
+    let literal = *command.get_styles().get_literal();
+    let mut groups = String::new();
+    for (heading, names) in COMMANDS {
+        let mut built = names
+            .split(' ')
+            .filter_map(|name| command.find_subcommand(name))
+            .peekable();
+        if built.peek().is_some() {
+            let _ = writeln!(groups, "\n{header}{heading}:{header:#}");
+        }
+        for one in built {
+            let (name, about) = (one.get_name(), one.get_about().unwrap_or_default());
+            let _ = writeln!(groups, "  {literal}{name:12}{literal:#} {about}");
+        }
+    }
+    let template = format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n{groups}\n{header}Options:{header:#}\n\
+         {{options}}{{after-help}}"
+    );
+    command.help_template(template).mut_subcommands(|one| {
+        let runs_plans = one
+            .get_arguments()
+            .any(|arg| arg.get_long() == Some("jobs"));
+        let is_long = one.get_arguments().count() >= GROUPED_OPTIONS_MIN;
+        if runs_plans && is_long { one.mut_args(with_heading) } else { one }
+    })
+}
+
+fn with_heading(arg: Arg) -> Arg {
+    let lists = |(_, names): &&(_, &str)| names.split(' ').any(|name| Some(name) == arg.get_long());
+    let heading = OPTIONS.iter().find(lists).map(|(heading, _)| *heading);
+    arg.help_heading(heading)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_command_and_every_option_of_run_has_a_group() {
+        let mut command = crate::cli::command();
+        let help = command.render_help().to_string();
+        for one in command.get_subcommands().filter(|one| !one.is_hide_set()) {
+            let name = one.get_name();
+            assert!(
+                help.contains(&format!("\n  {name} ")) || name == "help",
+                "{name}"
+            );
+            let is_grouped = ["run", "sim", "maelstrom", "gate", "campaign"].contains(&name);
+            for arg in one.get_opts().filter(|_| is_grouped) {
+                assert!(arg.get_help_heading().is_some(), "{name} {arg}");
+            }
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The options of every command that runs plans.
+
+use std::time::Duration;
+
+use clap::builder::RangedU64ValueParser;
+use clap::{Args, ValueEnum};
+
+use super::Failure;
+use super::store_dir::StoreDir;
+use crate::backend::{Options, ProgressOf, Twice};
+use crate::host::fabric::{Backend, FabricChoice};
+use crate::plan::Plan;
+use crate::report::html;
+use crate::series::{JOBS_MAX, Series};
+use crate::verdict::analysis::Limits;
+
+/// The options that apply to every backend.
+#[derive(Args)]
+pub struct SeriesOptions {
+    #[command(flatten)]
+    pub store: StoreDir,
+
+    /// Time limit for checking each history; if it is exceeded, the verdict is unknown
+    #[arg(long, default_value = "60s", value_name = "TIME",
+          value_parser = crate::text::duration::parse)]
+    budget: Duration,
+
+    /// Number of runs at once [default: 1; one per core for simulations; two per core while
+    /// shrinking]
+    #[arg(long, short, value_name = "N", value_parser = jobs())]
+    pub jobs: Option<usize>,
+
+    /// Print the results as JSON
+    #[arg(long)]
+    pub json: bool,
+
+    /// Do not print progress
+    #[arg(long, short)]
+    pub quiet: bool,
+
+    /// Print more findings, all statistics, and more log messages (-v, -vv)
+    #[arg(long, short, action = clap::ArgAction::Count)]
+    pub verbose: u8,
+}
+
+/// The options of commands that can start real clusters.
+#[derive(Args)]
+pub struct OutputOptions {
+    #[command(flatten)]
+    pub series: SeriesOptions,
+
+    /// Keep the nodes' data even if the run passes
+    #[arg(long)]
+    keep_data: bool,
+
+    /// Capture all packets of nodes and clients to packets.pcapng in the run directory
+    #[arg(long)]
+    pcap: bool,
+
+    /// How packets travel between nodes [default: user, or loopback if the host does not allow
+    /// namespaces]
+    #[arg(long, value_enum, value_name = "KIND")]
+    fabric: Option<FabricArg>,
+
+    /// In virtual or simulated time: run twice, and report whether the histories are identical
+    #[arg(long)]
+    twice: bool,
+}
+
+/// A value of `--fabric`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum FabricArg {
+    /// A user-space switch between network namespaces; supports all faults
+    User,
+    /// Kernel networking between namespaces; lower latency and higher throughput
+    Kernel,
+    /// Proxies between loopback addresses, for hosts that do not allow namespaces
+    Loopback,
+}
+
+impl FabricArg {
+    pub fn choice(self) -> FabricChoice {
+        FabricChoice::wanted(match self {
+            FabricArg::User => Backend::Tun,
+            FabricArg::Kernel => Backend::Kernel,
+            FabricArg::Loopback => Backend::Loopback,
+        })
+    }
+}
+
+pub fn jobs() -> RangedU64ValueParser<usize> {
+    (1..=JOBS_MAX as u64).into()
+}
+
+impl SeriesOptions {
+    pub fn options(&self, twice: bool, progress: ProgressOf) -> Options {
+        let quiet = Options::default();
+        Options {
+            store: self.store.to_path_buf(),
+            limits: Limits::within(self.budget),
+            twice: if twice { Twice::Always } else { Twice::IfFailing },
+            verbose: self.verbose,
+            progress: if self.quiet { quiet.progress } else { progress },
+            ..quiet
+        }
+    }
+
+    /// Starts a series in which each run that is kept gets its page; see [`Series::start`].
+    pub fn start(&self, like: &[Plan], options: Options) -> Result<Series, Failure> {
+        let mut series = Series::start(like, options, self.jobs)?;
+        series.publish =
+            |dir, results| html::write_run_page(dir, results).map_err(|error| error.to_string());
+        Ok(series)
+    }
+}
+
+impl OutputOptions {
+    pub fn options(&self, progress: ProgressOf) -> Options {
+        Options {
+            keep_data: self.keep_data,
+            capture: self.pcap,
+            fabric: self.fabric.map(FabricArg::choice),
+            ..self.series.options(self.twice, progress)
+        }
+    }
+
+    /// Formats these options as arguments for a shard. `--store` is not included.
+    pub fn args(&self) -> Vec<String> {
+        let switches = [
+            (self.keep_data, "--keep-data"),
+            (self.pcap, "--pcap"),
+            (self.twice, "--twice"),
+            (self.series.quiet, "--quiet"),
+        ];
+        let switches = switches.into_iter().filter(|(is_on, _)| *is_on);
+        let budget = format!(
+            "--budget={}",
+            humantime::format_duration(self.series.budget)
+        );
+        let fabric = self
+            .fabric
+            .map(|fabric| fabric.choice().backend.asked_for());
+        let fabric = fabric.map(|name| format!("--fabric={name}"));
+        let jobs = self.series.jobs.map(|jobs| format!("--jobs={jobs}"));
+        let args = switches.map(|(_, switch)| switch.to_owned());
+        args.chain([budget]).chain(fabric).chain(jobs).collect()
+    }
+}

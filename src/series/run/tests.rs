@@ -1,0 +1,104 @@
+//! Runs short simulations through a series.
+
+use std::fs::{self, File};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use super::*;
+use crate::plan::edit;
+use crate::series::spec::RunSpec;
+use crate::verdict::Exit;
+
+/// A simulation of a fraction of a second, which is valid unless it has a bug.
+pub fn plan(seed: u64, has_bug: bool) -> Plan {
+    let spec = RunSpec {
+        bug: has_bug.then(|| "split-transfer".to_owned()),
+        nodes: Some(3),
+        time_limit: Some(Duration::from_millis(300)),
+        simulated: true,
+        ..RunSpec::default()
+    };
+    spec.plan(seed).unwrap()
+}
+
+pub fn series(store: &Path, workers: usize) -> (Series, Stopper) {
+    let options = Options {
+        store: store.to_owned(),
+        ..Options::default()
+    };
+    let (stopper, stop) = stop_pair();
+    (Series::stopped_by(stop, options, Some(workers)), stopper)
+}
+
+/// The seeds of the runs in the store.
+pub fn kept(store: &Path) -> Vec<u64> {
+    let dirs = fs::read_dir(store.join("raft-bank")).into_iter().flatten();
+    let plans = dirs.map(|dir| Plan::load(&RunDir::open(&dir.unwrap().path()).plan()).unwrap());
+    let mut seeds: Vec<u64> = plans.map(|plan| plan.setting.seed).collect();
+    seeds.sort_unstable();
+    seeds
+}
+
+#[test]
+fn the_number_of_workers_changes_neither_results_nor_kept_runs() {
+    for workers in [1, 3] {
+        let store = tempfile::tempdir().unwrap();
+        let jobs = (1..20).map(|seed| plan(seed, seed % 2 == 0).into());
+        let mut seen = Vec::new();
+        let take = |judged: Judged| {
+            seen.push((judged.plan.setting.seed, judged.results.verdict.exit_code));
+            Ok(if seen.len() < 6 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        };
+        let ending = series(store.path(), workers)
+            .0
+            .each(jobs, Keep::Failures(2), take);
+        assert_eq!(ending.unwrap(), Ending::Finished);
+        assert_eq!(seen, [(1, 0), (2, 1), (3, 0), (4, 1), (5, 0), (6, 1)]);
+        assert_eq!(kept(store.path()), [2, 4]);
+    }
+}
+
+#[test]
+fn an_interrupted_series_never_passes() {
+    let store = tempfile::tempdir().unwrap();
+    let (mut series, user) = series(store.path(), 1);
+    let mut seen = 0;
+    let take = |_| {
+        seen += 1;
+        user.request();
+        Ok(ControlFlow::Continue(()))
+    };
+    let ending = series.each((1..5).map(|seed| plan(seed, false).into()), Keep::All, take);
+    assert_eq!(
+        (ending.unwrap().exit(Exit::Valid), seen),
+        (Exit::Coverage, 1)
+    );
+}
+
+#[test]
+fn edited_plans_of_one_seed_are_journalled_and_resumed() {
+    let store = tempfile::tempdir().unwrap();
+    let file = store.path().join("journal.jsonl");
+    let whole = plan(1, false);
+    let run = |lengths: &[usize]| {
+        let mut earlier = Records::default();
+        for line in fs::read_to_string(&file).unwrap_or_default().lines() {
+            earlier.add(serde_json::from_str(line).unwrap());
+        }
+        let (mut series, _user) = series(store.path(), 2);
+        let journal = File::options().append(true).create(true).open(&file);
+        series.journal(Journal(journal.unwrap()), earlier);
+        let jobs = lengths
+            .iter()
+            .map(|calls| edit::beginning(&whole, *calls).into());
+        let mut ran = Vec::new();
+        let take = |judged: Judged| {
+            ran.push(judged.plan.ops.len());
+            Ok(ControlFlow::Continue(()))
+        };
+        series.each(jobs, Keep::Failures(0), take).unwrap();
+        ran
+    };
+    assert_eq!(run(&[10, 20]), [10, 20]);
+    assert_eq!(run(&[10, 15, 20, 25]), [15, 25]);
+}

@@ -1,0 +1,139 @@
+//! What a [`Series`](super::Series) needs from its caller: plans, and decisions about results.
+
+use std::ops::ControlFlow;
+use std::time::Instant;
+
+use super::journal::RunId;
+use super::record::Record;
+use crate::backend::RunError;
+use crate::backend::lifecycle::Judged;
+use crate::plan::Plan;
+use crate::verdict::Exit;
+
+/// Supplies the plans of a series. A later plan may depend on earlier results.
+pub trait Source {
+    /// The next run. `None` ends the series, unless the result of a run in progress leads to more.
+    fn next(&mut self) -> Option<Job>;
+
+    /// Whether to keep the files of the run that [`Source::take`] gets next.
+    fn keeps(&mut self, _record: &Record) -> bool {
+        true
+    }
+
+    /// Receives each result, in the order of [`Source::next`]. After `Break` or an error, the later
+    /// runs are abandoned, so the number of workers does not change what a source sees.
+    fn take(&mut self, ran: Ran) -> Next;
+
+    fn deadline(&self) -> Deadline {
+        Deadline::None
+    }
+}
+
+/// Whether a series goes on.
+pub type Next = Result<ControlFlow<()>, RunError>;
+
+#[derive(Debug, Clone, Copy)]
+pub enum Deadline {
+    None,
+    /// No run starts after this time.
+    ToStart(Instant),
+    /// The runs in progress are abandoned at this time, or at an interrupt.
+    ToEnd(Instant),
+}
+
+/// Why a series ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    /// The source has no more plans, or asked to stop.
+    Finished,
+    TimeIsUp,
+    Interrupted,
+}
+
+impl Ending {
+    /// The exit code of a series whose worst run had this one. Runs are missing after an interrupt.
+    pub fn exit(self, worst: Exit) -> Exit {
+        if self == Ending::Interrupted { worst.worse(Exit::Coverage) } else { worst }
+    }
+}
+
+/// One run of a series.
+pub struct Job {
+    /// Identifies the run in a journal.
+    pub id: RunId,
+    /// Called on the run's own thread, because generating a plan can take as long as simulating it.
+    pub(super) plan: Box<dyn FnOnce() -> Result<Plan, RunError> + Send>,
+}
+
+impl Job {
+    /// A run whose plan is generated from the seed in `id`.
+    pub fn drawn(
+        id: RunId,
+        draw: impl FnOnce(u64) -> Result<Plan, RunError> + Send + 'static,
+    ) -> Job {
+        let seed = id.seed;
+        let plan = Box::new(move || draw(seed));
+        Job { id, plan }
+    }
+}
+
+/// A plan that no seed made is known to a journal by its hash.
+impl From<Plan> for Job {
+    fn from(plan: Plan) -> Job {
+        let id = RunId {
+            plan: Some(plan.hash()),
+            ..RunId::of_seed(plan.setting.seed)
+        };
+        Job::drawn(id, |_| Ok(plan))
+    }
+}
+
+pub struct Ran {
+    pub record: Record,
+    /// `None` if the record is an earlier one, from the journal.
+    pub judged: Option<Result<Judged, RunError>>,
+}
+
+impl Ran {
+    /// Whether the user stopped the run. Such a run is always kept, and never journalled.
+    pub fn is_interrupted(&self) -> bool {
+        matches!(&self.judged, Some(Ok(judged)) if judged.results.interrupted)
+    }
+}
+
+/// Which runs of a fixed list to keep.
+#[derive(Debug, Clone, Copy)]
+pub enum Keep {
+    All,
+    /// The first runs with a safety violation or a liveness failure, up to this many.
+    Failures(usize),
+}
+
+/// The source for a fixed list of runs.
+pub(super) struct Listed<'a> {
+    pub jobs: &'a mut dyn Iterator<Item = Job>,
+    pub keep: Keep,
+    pub take: &'a mut dyn FnMut(Judged) -> Next,
+}
+
+impl Source for Listed<'_> {
+    fn next(&mut self) -> Option<Job> {
+        self.jobs.next()
+    }
+
+    fn keeps(&mut self, record: &Record) -> bool {
+        let Keep::Failures(left) = &mut self.keep else {
+            return true;
+        };
+        let keeps = *left > 0 && matches!(record.exit(), Exit::Safety | Exit::Liveness);
+        *left -= usize::from(keeps);
+        keeps
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        match ran.judged {
+            Some(judged) => (self.take)(judged?),
+            None => Ok(ControlFlow::Continue(())),
+        }
+    }
+}

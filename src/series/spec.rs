@@ -1,0 +1,279 @@
+//! What to run, as typed options. A [`RunSpec`] and a seed make a plan.
+
+mod timing;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use faultbench_workloads::workload_named;
+
+use crate::faults::link::conditions::Conditions;
+use crate::faults::request::Request;
+use crate::plan::schedule::FaultTiming;
+use crate::plan::script::Script;
+use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, VirtualTime};
+use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing, swarm};
+use crate::seed::Seed;
+use crate::targets::{self, description::Description};
+use crate::text::names::{self, same};
+
+/// The nemesis that requests a random mix of faults.
+const ALL: &str = "all";
+const OP_TIMEOUT: Duration = Duration::from_secs(1);
+const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
+
+/// The options of `faultbench run`, whose help describes them. Each defaults to what it does there.
+#[derive(Debug, Clone, Default)]
+pub struct RunSpec {
+    pub target: Option<String>,
+    pub workload: Option<String>,
+    pub options: BTreeMap<String, String>,
+    pub binaries: BTreeMap<String, PathBuf>,
+    pub upgrades: BTreeMap<String, PathBuf>,
+    pub bug: Option<String>,
+    pub nodes: Option<usize>,
+    pub op_timeout: Option<Duration>,
+    pub recovery_deadline: Option<Duration>,
+    pub model: Option<String>,
+    pub consistency: Vec<String>,
+    pub nemesis: Vec<String>,
+    pub schedule: Option<String>,
+    pub network: Conditions,
+    pub overlap: bool,
+    pub fault_duration: Option<Duration>,
+    pub fault_gap: Option<Duration>,
+    pub time_limit: Option<Duration>,
+    pub concurrency: Option<Concurrency>,
+    pub rate: Option<u32>,
+    pub virtual_time: Option<VirtualTime>,
+    pub simulated: bool,
+    /// A plan to load instead of generating one. Only the backend's two fields above apply to it.
+    pub file: Option<PathBuf>,
+    /// Overrides the target's failure detection time.
+    pub notices: Option<Duration>,
+    /// The fault families to leave out of a random mix.
+    pub excluded: Vec<&'static str>,
+    /// The arguments that reports show as the way to repeat the run.
+    pub asked: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Concurrency {
+    Clients(usize),
+    PerNode(usize),
+}
+
+impl Concurrency {
+    pub fn clients(self, nodes: usize) -> usize {
+        match self {
+            Concurrency::Clients(clients) => clients,
+            Concurrency::PerNode(clients) => clients.saturating_mul(nodes),
+        }
+    }
+}
+
+/// Either `Plan::draw` (a full plan) or `Plan::outline` (a plan without operations).
+type Draw = fn(Setting, &Timing) -> Result<Plan, PlanError>;
+
+impl RunSpec {
+    pub fn plan(&self, seed: u64) -> Result<Plan, PlanError> {
+        self.drawn(seed, Plan::draw)
+    }
+
+    /// Like [`RunSpec::plan`], but skips generating the operations.
+    pub fn outline(&self, seed: u64) -> Result<Plan, PlanError> {
+        self.drawn(seed, Plan::outline)
+    }
+
+    /// Leaves the faults that the backend cannot inject on this host out of a random mix. The
+    /// process must still have a single thread.
+    #[cfg(can_run)]
+    pub fn fitted(mut self, fabric: Option<&crate::host::fabric::FabricChoice>) -> RunSpec {
+        if self.is_swarm() {
+            let setting = self.setting(0);
+            let backend = setting.as_ref().map(crate::backend::of);
+            self.excluded = backend.map_or(Vec::new(), |backend| backend.left_out_of_mixes(fabric));
+        }
+        self
+    }
+
+    /// The base setting for this target: one client, no faults, a time limit of `TIME_MS_MAX`.
+    pub fn setting(&self, seed: u64) -> Result<Setting, PlanError> {
+        let target = self.target.as_deref().unwrap_or("raft");
+        let description = targets::describe(target).map_err(PlanError::Options)?;
+        let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
+        let known = || description.workloads.iter().map(String::as_str);
+        let workload = self.workload.as_deref().unwrap_or("bank");
+        let workload = names::find(workload, known()).ok_or_else(|| {
+            let missing = names::missing("workload", workload, known());
+            PlanError::Workload(format!("target {}: {missing}", description.name))
+        })?;
+        let custom = description.workload.get(workload);
+        Ok(Setting {
+            version: PLAN_VERSION,
+            seed,
+            target: absolute(target)?,
+            bug: self.bug.clone(),
+            options: self.options.clone(),
+            binaries: self.binaries.clone(),
+            upgrades: self.upgrades.clone(),
+            nodes: self.nodes.unwrap_or(description.nodes.default),
+            leaderless: description.is_leaderless(),
+            workload: workload.to_owned(),
+            consistency: description
+                .promised(workload)
+                .map_or_else(|| claimed(workload), <[String]>::to_vec),
+            promised: None,
+            custom_workload: custom.cloned(),
+            model: custom.and_then(|custom| custom.model.clone()),
+            network: Conditions::default(),
+            nemesis: Vec::new(),
+            mixed: false,
+            simulated: self.simulated,
+            virtual_time: self.virtual_time.clone(),
+            concurrency: 1,
+            rate_per_s: 1,
+            time_limit_ms: TIME_MS_MAX,
+            op_timeout_ms: millis(self.op_timeout.unwrap_or(OP_TIMEOUT)),
+            recovery_deadline_ms: millis(recovery_deadline.unwrap_or(RECOVERY_DEADLINE)),
+            asked: Vec::new(),
+            origin: None,
+        })
+    }
+
+    /// Whether `nemesis` includes `all`. With `all`, faults overlap so that more fit in a run.
+    fn is_swarm(&self) -> bool {
+        self.nemesis.iter().any(|entry| same(entry, ALL))
+    }
+
+    /// Parses `nemesis` or `schedule`, which may name the target's own faults.
+    fn faults(
+        &self,
+        target: &Description,
+        seed: Seed,
+    ) -> Result<(Vec<Request>, Option<Script>), String> {
+        let mut custom = target.custom_faults()?;
+        if let Some(schedule) = &self.schedule {
+            let script = Script::parse(schedule, &custom)
+                .map_err(|problem| format!("--schedule: {problem}"))?;
+            return Ok((script.requests(), Some(script)));
+        }
+        if self.fault_duration.is_some() {
+            custom
+                .iter_mut()
+                .for_each(|request| request.duration = None);
+        }
+        let excluded = if target.has_hosts() { &target.forbidden() } else { &self.excluded };
+        let mut in_all = custom.clone();
+        in_all.retain(|request| target.fault[request.family()].in_all);
+        let mut requests = Vec::new();
+        for entry in &self.nemesis {
+            if same(entry, ALL) {
+                requests.extend(swarm::draw(&in_all, excluded, seed));
+            } else {
+                let request = Request::parse(entry, &custom);
+                requests.push(request.map_err(|problem| format!("--nemesis: {problem}"))?);
+            }
+        }
+        Ok((requests, None))
+    }
+
+    /// The models to check. Rejects a run without any, because such a run would always pass.
+    fn models(&self, base: &Setting, target: &Description) -> Result<Vec<String>, PlanError> {
+        if !self.consistency.is_empty() || self.model.is_some() {
+            return Ok(self.consistency.clone());
+        }
+        if target.promised(&base.workload) == Some(&[]) {
+            return Err(PlanError::Consistency(format!(
+                "target {} promises no consistency model for workload {}; choose a model to \
+                 check, such as `--consistency read-your-writes`",
+                target.name, base.workload
+            )));
+        }
+        Ok(base.consistency.clone())
+    }
+
+    /// Moves a stored plan to the backend that this spec asks for, if any.
+    pub fn moved(&self, mut plan: Plan) -> Plan {
+        let setting = &mut plan.setting;
+        if let Some(asked) = &self.virtual_time {
+            let virtual_time = setting.virtual_time.get_or_insert_default();
+            virtual_time.kernel_seed = asked.kernel_seed.or(virtual_time.kernel_seed);
+            setting.simulated = false;
+            // The original options would not reproduce this plan.
+            setting.asked.clear();
+        }
+        setting.simulated |= self.simulated;
+        plan
+    }
+
+    fn drawn(&self, seed: u64, draw: Draw) -> Result<Plan, PlanError> {
+        if let Some(file) = &self.file {
+            let mut plan = Plan::load(file).map_err(PlanError::Options)?;
+            plan.setting.seed = seed;
+            plan.setting.asked.clear();
+            return Ok(self.moved(plan));
+        }
+        let base = self.setting(seed)?;
+        let target = targets::describe(&base.target).map_err(PlanError::Options)?;
+        let mut suitable = base.workload()?.rate_per_s();
+        if self.virtual_time.is_some() {
+            suitable = suitable.min(DEFAULT_RATE_PER_S);
+        }
+        let (nemesis, script) = self
+            .faults(&target, Seed(seed))
+            .map_err(PlanError::Nemesis)?;
+        let overlap = self.overlap || self.is_swarm();
+        let mixed = self.is_swarm() && self.nemesis.len() == 1;
+        let in_turn = if overlap { 1 } else { nemesis.len() };
+        let times = self.times(self.notices.or(target.notices), in_turn);
+        let concurrency = self.concurrency.unwrap_or(Concurrency::PerNode(2));
+        let setting = Setting {
+            consistency: self.models(&base, &target)?,
+            model: self.model.clone().or(base.model.clone()),
+            network: self.network,
+            nemesis,
+            mixed,
+            concurrency: concurrency.clients(base.nodes),
+            rate_per_s: self.rate.unwrap_or(suitable),
+            time_limit_ms: millis(times.load),
+            asked: self.asked.clone(),
+            ..base
+        };
+        let rhythm = FaultTiming {
+            fault: times.fault,
+            calm: times.calm,
+            overlap,
+            mixed,
+        };
+        let plan = draw(
+            setting,
+            &script.map_or(Timing::Drawn(rhythm), Timing::Written),
+        )?;
+        targets::build(&plan.setting).map_err(PlanError::Options)?;
+        Ok(plan)
+    }
+}
+
+/// A workload's default consistency models.
+pub(super) fn claimed(workload: &str) -> Vec<String> {
+    let claim = workload_named(workload).map(|kind| (kind.build)().claim());
+    let models = claim.map(|claim| claim.consistency).unwrap_or_default();
+    models.iter().map(ToString::to_string).collect()
+}
+
+/// Makes a target file's path absolute, so that the plan can be run from any directory.
+fn absolute(target: &str) -> Result<String, PlanError> {
+    if targets::is_built_in(target) {
+        return Ok(target.to_owned());
+    }
+    let path =
+        std::path::absolute(target).map_err(|error| PlanError::Options(error.to_string()))?;
+    Ok(path.display().to_string())
+}
+
+/// Returns `u64::MAX` on overflow. Plan validation rejects that value later.
+fn millis(time: Duration) -> u64 {
+    time.as_millis().try_into().unwrap_or(u64::MAX)
+}
