@@ -112,7 +112,8 @@ mod tests {
         let store = tempfile::tempdir().unwrap();
         let smallest = |bug| {
             let case = selftest::bug("raft", bug).unwrap();
-            let dir = simulated(&case, 1).save(store.path()).unwrap();
+            let run = simulated(&case, 1).keep(store.path()).unwrap();
+            let dir = crate::verdict::run_dir::RunDir::open(run.dir.as_ref());
             let how = Shrinking {
                 options: Options::default(),
                 jobs: None,

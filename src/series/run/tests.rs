@@ -14,7 +14,7 @@ pub fn plan(seed: u64, has_bug: bool) -> Plan {
     let spec = RunSpec {
         bug: has_bug.then(|| "split-transfer".to_owned()),
         nodes: Some(3),
-        time_limit: Some(Duration::from_millis(300)),
+        time_limit: Some(Duration::from_millis(900)),
         simulated: true,
         ..RunSpec::default()
     };
