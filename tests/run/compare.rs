@@ -15,6 +15,7 @@ fn reports_consistency_and_availability_per_store() -> Outcome {
         "--fault-duration=3s",
         "--fault-gap=1s",
         "--time-limit=8s",
+        "--rate=100",
         "--seed=1",
         "--json",
     ]);

@@ -60,7 +60,11 @@ fn link_faults_are_observed() -> Outcome {
     let entry = |(at, fault)| format!("{fault} on all at {at}s for 1s");
     let schedule: Vec<String> = (1..).zip(LINK_FAULTS).map(entry).collect();
     let limit = format!("{}s", LINK_FAULTS.len() + 2);
-    let run = scheduled(&lab, &schedule.join("; "), &["--time-limit", &limit]);
+    let run = scheduled(
+        &lab,
+        &schedule.join("; "),
+        &["--time-limit", &limit, "--rate=400"],
+    );
     assert_eq!(run.code, Some(0), "{run}");
     assert_eq!(observed(&run).len(), LINK_FAULTS.len());
     Ok(())
@@ -227,7 +231,7 @@ const KERNEL_FAULTS: &str = "partition:leader at 1s for 3s; loss=20%x2 on all at
                              rate=2mbit on all at 5s for 1s; mtu=200 on all at 6s for 1s";
 
 fn survives_in_the_kernel(lab: &Lab) {
-    let kernel = ["--fabric", "kernel", "--time-limit", "8s"];
+    let kernel = ["--fabric", "kernel", "--time-limit", "8s", "--rate=400"];
     let run = scheduled(lab, KERNEL_FAULTS, &kernel);
     assert_eq!(run.code, Some(0), "{run}");
     assert_eq!(run.results()["network"], "kernel");

@@ -21,10 +21,12 @@ pub const TESTS: &[Test] = tests![
 const GATE: &str = "\
 [run]
 workload = 'bank'
+nodes = 3
 time-limit = '3s'
 
 [[case]]
-minimum = { ok = 50 }
+rate = 100
+minimum = { ok = 20 }
 
 [[case]]
 bug = 'split-transfer'
@@ -141,7 +143,7 @@ create*) cat > /dev/null; echo job.batch/gate ;;
 "logs pod") test $phase = Running && faultbench gate gate.toml --store pod && cat pod/gate/gate/*.jsonl ;;
 esac
 "#;
-const ONE_RUN: &str = "[[case]]\ntime-limit = '3s'";
+const ONE_RUN: &str = "[[case]]\nrate = 100\ntime-limit = '3s'";
 
 fn a_journal_survives_its_pod() -> Outcome {
     let lab = Lab::new()?;

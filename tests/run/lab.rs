@@ -5,13 +5,13 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::mpsc;
+use std::sync::{OnceLock, mpsc};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, Uid};
 
-use crate::trials::{Skipped, skip};
+use crate::trials::{Outcome, Skipped, skip};
 
 /// The uid of `nobody` on Linux.
 const NOBODY: u32 = 65534;
@@ -35,7 +35,10 @@ pub struct Ended {
 impl Lab {
     /// Skips the test if the host cannot run a cluster.
     pub fn new() -> Result<Lab, Skipped> {
-        Lab::anywhere().able()
+        static ABLE: OnceLock<Outcome> = OnceLock::new();
+        let lab = Lab::anywhere();
+        ABLE.get_or_init(|| lab.able()).clone()?;
+        Ok(lab)
     }
 
     /// For tests that need no cluster.
@@ -58,15 +61,16 @@ impl Lab {
         std::os::unix::fs::chown(self.dir.path(), Some(NOBODY), None).unwrap();
         self.program = program;
         self.uid = Some(NOBODY);
-        self.able()
+        self.able()?;
+        Ok(self)
     }
 
-    fn able(self) -> Result<Lab, Skipped> {
+    fn able(&self) -> Outcome {
         let doctor = self.faultbench(&["doctor", "--json"]);
         let found = doctor.json();
         // The tests use faults that require namespaces.
         if found["can_run"] == true && found["fabric"]["backend"] != "loopback" {
-            return Ok(self);
+            return Ok(());
         }
         skip("this host cannot run a cluster, see `faultbench doctor`")
     }
@@ -114,16 +118,16 @@ impl Lab {
         }
     }
 
-    /// `faultbench run`, with seed 1 unless `args` gives a seed.
+    /// `faultbench run`, with the defaults of [`run_args`].
     pub fn run(&self, args: &[&str]) -> Ended {
-        self.faultbench(&seeded_run(args))
+        self.faultbench(&run_args(args))
     }
 
     /// Like `run`, but in the background.
     pub fn start(&self, args: &[&str]) -> Child {
         // Remove the link, so that the previous run is not mistaken for the new one.
         let _ = fs::remove_file(Path::new(&self.store()).join("latest"));
-        let mut command = self.command(&seeded_run(args));
+        let mut command = self.command(&run_args(args));
         command
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -182,10 +186,14 @@ impl fmt::Display for Ended {
     }
 }
 
-fn seeded_run<'a>(args: &[&'a str]) -> Vec<&'a str> {
-    let has_seed = args.iter().any(|arg| arg.starts_with("--seed"));
-    let run: &[&str] = if has_seed { &["run"] } else { &["run", "--seed=1"] };
-    [run, args].concat()
+/// Adds seed 1 and a light load, unless the test chooses its own. A planted bug needs the full load,
+/// and a plan file brings its own.
+fn run_args<'a>(args: &[&'a str]) -> Vec<&'a str> {
+    let has = |option: &str| args.iter().any(|arg| arg.starts_with(option));
+    let seed = (!has("--seed")).then_some("--seed=1");
+    let rate = (!["--rate", "--bug", "--plan"].into_iter().any(has)).then_some("--rate=100");
+    let defaults = [Some("run"), seed, rate].into_iter().flatten();
+    defaults.chain(args.iter().copied()).collect()
 }
 
 /// Waits for a run that was started in the background.

@@ -21,7 +21,7 @@ pub const TESTS: &[Test] = tests![
     a_plain_user_needs_no_root,
 ];
 
-/// A short bank run under partitions.
+/// A short bank run under partitions. The gaps let even a busy machine serve enough calls.
 const BANK: &[&str] = &[
     "--workload",
     "bank",
@@ -30,9 +30,9 @@ const BANK: &[&str] = &[
     "--fault-duration",
     "1s",
     "--fault-gap",
-    "500ms",
+    "2s",
     "--time-limit",
-    "5s",
+    "10s",
     "--seed",
     "11",
 ];

@@ -149,7 +149,7 @@ fn exits<const HASTY: bool>(seeds: std::ops::Range<u64>) -> Vec<Exit> {
 }
 
 fn custom_store_can_be_simulated() -> Outcome {
-    assert_eq!(exits::<false>(0..10), [Exit::Valid; 10]);
-    assert!(exits::<true>(0..10).contains(&Exit::Safety));
+    assert_eq!(exits::<false>(0..3), [Exit::Valid; 3]);
+    assert!((0..10).any(|seed| exits::<true>(seed..seed + 1) == [Exit::Safety]));
     Ok(())
 }

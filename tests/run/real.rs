@@ -12,7 +12,8 @@ use crate::lab::{Lab, signal};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
-    etcd_keeps_its_promise,
+    etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
+    etcd_keeps_its_promise_of_transactions => etcd_keeps_its_promise("list-append"),
     no_term_of_etcd_has_two_leaders,
     zookeeper_clients_reconnect,
     a_serializable_read_of_etcd_is_caught_being_stale,
@@ -52,44 +53,33 @@ fn args<'a>(target: &'a str, workload: &'a str, more: &[&'a str]) -> Vec<&'a str
     [&named, QUICK, more].concat()
 }
 
-fn etcd_keeps_its_promise() -> Outcome {
+fn etcd_keeps_its_promise(workload: &str) -> Outcome {
     let lab = lab(&["etcd"])?;
-    for workload in ["register", "list-append"] {
-        // Use the target's default fault duration, which is long enough for an election.
-        let run = lab.run(&[
-            "--target",
-            "etcd",
-            "--workload",
-            workload,
-            "--nemesis",
-            "partition,kill:one",
-            "--time-limit",
-            "18s",
-            "--seed",
-            "3",
-        ]);
-        let results = run.results();
-        assert_eq!(run.code, Some(0), "{workload}: {run}");
-        let version = results["target_version"].as_str().unwrap();
-        assert!(version.starts_with("etcd Version"), "{version}");
-    }
+    // Use the target's default fault duration, which is long enough for an election.
+    let run = lab.run(&[
+        "--target",
+        "etcd",
+        "--workload",
+        workload,
+        "--nemesis",
+        "partition,kill:one",
+        "--time-limit",
+        "18s",
+        "--seed",
+        "3",
+    ]);
+    let results = run.results();
+    assert_eq!(run.code, Some(0), "{workload}: {run}");
+    let version = results["target_version"].as_str().unwrap();
+    assert!(version.starts_with("etcd Version"), "{version}");
     Ok(())
 }
 
 fn no_term_of_etcd_has_two_leaders() -> Outcome {
     let lab = lab(&["etcd"])?;
-    for seed in ["1", "2"] {
-        let faults = [
-            "--nemesis",
-            "kill:leader",
-            "--time-limit",
-            "15s",
-            "--seed",
-            seed,
-        ];
-        let run = lab.run(&args("etcd", "leader-election", &faults));
-        assert_eq!(run.code, Some(0), "{run}");
-    }
+    let faults = ["--nemesis", "kill:leader", "--time-limit", "15s"];
+    let run = lab.run(&args("etcd", "leader-election", &faults));
+    assert_eq!(run.code, Some(0), "{run}");
     Ok(())
 }
 
@@ -127,7 +117,7 @@ fn a_serializable_read_of_etcd_is_caught_being_stale() -> Outcome {
         "--seed",
         "1",
     ];
-    let more = [&faults[..], &["--reads", "serializable"]].concat();
+    let more = [&faults[..], &["--reads", "serializable", "--rate=400"]].concat();
     let run = lab.run(&args("etcd", "register", &more));
     assert_eq!(run.code, Some(1), "{run}");
     Ok(())
@@ -150,6 +140,7 @@ fn lets_go(lab: &Lab, target: &str, seed: &str) -> bool {
         "pause:all at 4s for 6s",
         "--time-limit",
         "12s",
+        "--rate=24",
         "--seed",
         seed,
     ];

@@ -46,6 +46,7 @@ fn run(lab: &Lab, file: &str) -> Ended {
         "kill",
         "--time-limit",
         "10s",
+        "--rate=400",
         "--seed",
         "1",
     ])

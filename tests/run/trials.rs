@@ -11,7 +11,7 @@ pub type Test = (&'static str, fn() -> Outcome);
 pub type Outcome = Result<(), Skipped>;
 
 /// The reason for skipping a test.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Skipped(pub String);
 
 pub fn skip<T>(reason: impl Into<String>) -> Result<T, Skipped> {
