@@ -112,8 +112,8 @@ mod tests {
         let store = tempfile::tempdir().unwrap();
         let smallest = |bug| {
             let case = selftest::bug("raft", bug).unwrap();
-            let run = simulated(&case, 1).keep(store.path()).unwrap();
-            let dir = crate::verdict::run_dir::RunDir::open(run.dir.as_ref());
+            let kept = simulated(&case, 1).keep(store.path()).unwrap();
+            let dir = crate::verdict::run_dir::RunDir::open(kept.dir.as_ref());
             let how = Shrinking {
                 options: Options::default(),
                 jobs: None,

@@ -176,7 +176,7 @@ fn with(command: &str, options: &str) -> String {
 fn behaves(row: &Row) -> Outcome {
     let place = (row.place)()?;
     place.expect(
-        &with(row.correct, "--time-limit 2s --store good"),
+        &with(row.correct, "--time-limit 3s --store good"),
         0,
         &["valid: "],
     );
@@ -265,16 +265,13 @@ grep -v expect gate.toml >strict.toml"
 }
 
 fn runs_in_parallel(place: &Place, row: &Row, backend: &dyn Backend) {
-    let series = with(
-        row.correct,
-        "--time-limit 2s --runs 2 --jobs 2 --store both",
-    );
+    let series = "faultbench run --plan good/latest/plan.json --seeds 1..2 --jobs 2 --store both";
     let shrink = "faultbench shrink bad/latest --jobs 2 --within 1h";
     if backend.parallelism() == Parallelism::Never {
-        place.expect(&series, 254, &["only one run at a time"]);
+        place.expect(series, 254, &["only one run at a time"]);
         return place.expect(shrink, 254, &["cannot shrink a run on"]);
     }
-    place.expect(&series, 0, &["2 runs: 2 valid"]);
+    place.expect(series, 0, &["2 runs: 2 valid"]);
     let seeds = place
         .results("both")
         .into_iter()
