@@ -142,7 +142,10 @@ fn results_match_their_schema() -> Outcome {
     let simulated = serde_json::from_str(&simulated.stdout).unwrap();
     schema::compare("simulated", &simulated, &schema, &schema).unwrap();
     for written in [run.results(), simulated] {
-        let read = Results::parse(written.to_string().as_bytes(), "results".as_ref()).unwrap();
+        // Parse the same text twice, because serde_json may round a number's last digit.
+        let text = written.to_string();
+        let written: serde_json::Value = serde_json::from_str(&text).unwrap();
+        let read = Results::parse(text.as_bytes(), "results".as_ref()).unwrap();
         assert_eq!(serde_json::to_value(read).unwrap(), written);
     }
     Ok(())

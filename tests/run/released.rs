@@ -33,6 +33,8 @@ pub const TESTS: &[Test] = tests![
 ];
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/released");
+/// How every version begins its verdict on the run that is [`kept`].
+const SENTENCE: &str = "split-transfer broke its promise of a";
 /// The directory in which all samples were made.
 const HOME: &str = "/srv/faultbench";
 
@@ -198,7 +200,7 @@ fn runs_of_released_versions_are_read() -> Outcome {
         let args = ["index", "--store", text(&store), "--html", text(&page)];
         assert_code(&lab.faultbench(&args), 0);
         let page = fs::read_to_string(page).unwrap();
-        assert!(page.contains("broke its promise of a bank"), "{page}");
+        assert!(page.contains(SENTENCE), "{page}");
 
         let gate = version.join("plan.toml");
         let plan = version.join("with-faults.json");
@@ -235,14 +237,13 @@ fn stores_of_released_versions_are_served() -> Outcome {
         output.read_line(&mut told).unwrap();
         let address = told.trim_start_matches("http://");
         let (address, _) = address.split_once('/').unwrap();
-        for route in ROUTES {
-            let answer = get(address, &route.replace("RUN", run));
-            assert!(answer.starts_with("HTTP/1.1 200"), "{route}: {answer}");
-        }
-        let list = get(address, "/");
-        assert!(list.contains("broke its promise of a bank"), "{list}");
+        let answers = ROUTES.map(|route| get(address, &route.replace("RUN", run)));
         server.kill().unwrap();
         server.wait().unwrap();
+        for (route, answer) in ROUTES.iter().zip(&answers) {
+            assert!(answer.starts_with("HTTP/1.1 200"), "{route}: {answer}");
+        }
+        assert!(answers[0].contains(SENTENCE), "{}", answers[0]);
     });
     Ok(())
 }
