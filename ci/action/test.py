@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
 TARBALL = next(ROOT.glob("dist/*-linux.tar.gz"))
 TAG = "v" + re.fullmatch(r"faultbench-(.+)-\w+-linux.tar.gz", TARBALL.name)[1]
-GATE = '[[case]]\nworkload = "bank"\nnodes = 3\ntime-limit = "1s"\nseeds = "1-2"\n'
+GATE = '[[case]]\nworkload = "bank"\nnodes = 3\ntime-limit = "4s"\nseeds = "1-2"\n'
 
 
 class Job:
