@@ -281,7 +281,7 @@ fn bad_options_are_usage_errors() -> Outcome {
     for (option, problem) in [
         ("--nemesis=power", "choose from partition"),
         ("--node-count=0", "--node-count is 0"),
-        ("--concurrency=n2", "two clients per node"),
+        ("--concurrency=n2", "a number per node"),
         ("--network=mtu=576", "does not apply to messages"),
         (
             "--consistency-models=serializable",

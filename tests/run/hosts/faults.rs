@@ -148,11 +148,11 @@ fn a_gate_runs_in_network_namespaces_of_containers() -> Outcome {
     let before = site.sh("state");
     let case = "[[case]]\ntarget = 'site.toml'\nworkload = 'register'\nrate = 40\ntime-limit = '6s'\n\
                 schedule = 'partition on n3 4s at 500ms; pause on n2 4s at 500ms'\nseeds = '1-2'\nminimum = { faults = 2 }\n";
-    site.write("gate.toml", case);
-    site.sh("faultbench gate gate.toml");
+    // The local cluster needs a sandbox, which must not keep `nsenter` from the hosts.
+    let local = "[[case]]\nnodes = 1\nrate = 100\ntime-limit = '3s'";
+    site.write("gate.toml", &format!("{case}{local}"));
+    site.refuses(0, "faultbench gate gate.toml", "3 runs, all as expected");
     assert_eq!(site.sh("state"), before);
-    site.write("gate.toml", &format!("{case}[[case]]\ntarget = 'raft'"));
-    site.refuses(254, "faultbench gate gate.toml", "run them separately");
     Ok(())
 }
 
