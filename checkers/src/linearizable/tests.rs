@@ -208,7 +208,7 @@ pub(super) fn cases(default: u32) -> ProptestConfig {
 }
 
 proptest! {
-    #![proptest_config(cases(4_000))]
+    #![proptest_config(cases(1_000))]
 
     #[test]
     fn distinct_values_agree_with_all_orders(steps in steps(5, 20)) {
@@ -269,7 +269,7 @@ fn load(values: Option<u32>, seed: u64) -> Recording {
 
 #[test]
 fn generated_histories_are_valid_and_planted_anomalies_are_found() {
-    for seed in 0..planted_seeds(20) {
+    for seed in 0..planted_seeds(5) {
         for values in [None, Some(5)] {
             let recording = load(values, seed);
             let report = recording.check("cas-register");

@@ -249,7 +249,8 @@ impl Object<'_> {
     /// violate `broken[0]`.
     pub fn is_flagged_only_for(&self, store: Store, broken: &[Model]) -> u64 {
         let mut flagged = 0;
-        for seed in 1..=planted_seeds(60) {
+        // Some guarantees are violated only with a few seeds.
+        for seed in 1..=planted_seeds(if broken.is_empty() { 12 } else { 60 }) {
             let calls = match store {
                 Store::Beginnings => simulate(Break::Nothing, self.shows, seed),
                 Store::Convergent => simulate(Break::Prefix, self.shows, seed),

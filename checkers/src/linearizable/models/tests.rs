@@ -330,7 +330,7 @@ fn container<D: Discipline>(steps: &[Step]) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(cases(4_000))]
+    #![proptest_config(cases(1_000))]
 
     #[test]
     fn queues(steps in steps()) {

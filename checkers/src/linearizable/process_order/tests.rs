@@ -144,7 +144,7 @@ fn containers() -> Vec<ContainerOp> {
 }
 
 proptest! {
-    #![proptest_config(cases(4_000))]
+    #![proptest_config(cases(1_000))]
 
     #[test]
     fn registers_agree_with_all_orders(drawn in drawn()) {

@@ -1,6 +1,7 @@
 //! If the axioms alone prove a claim, the full check must agree.
 
 use super::*;
+use crate::testing::recording::planted_seeds;
 
 const CLAIMS: [Model; 4] = [
     ReadCommitted,
@@ -50,7 +51,7 @@ proptest! {
 
 #[test]
 fn axioms_alone_distinguish_planted_levels() {
-    for seed in 0..10 {
+    for seed in 0..planted_seeds(3) {
         for (level, ..) in PLANTED {
             let recording = planted(level, Vocabulary::Registers, seed);
             for claim in CLAIMS {

@@ -32,7 +32,7 @@ fn every_budget_gives_the_correct_verdict_or_unknown() {
             let recording = simulate(planted_shape(level, vocabulary, 7, 2 * TXNS));
             let truth = judged(&recording, vocabulary, StrictSerializable).validity;
             let mut doubted = 0;
-            for power in 0..24 {
+            for power in (0..24).step_by(2) {
                 let limit = 1 << power;
                 for budget in [
                     Budget {

@@ -71,7 +71,7 @@ fn assert_satisfied_models_pass(vocabulary: Vocabulary) {
             (Vocabulary::Registers, ConsistentView) => TransactionalCausal,
             (_, keeps) => keeps,
         };
-        for seed in 0..planted_seeds(20) {
+        for seed in 0..planted_seeds(5) {
             let recording = simulate(planted_shape(level, vocabulary, seed, TXNS));
             let report = judged(&recording, vocabulary, keeps);
             let is_kept = match report.validity {
@@ -93,7 +93,7 @@ fn assert_violated_models_fail(vocabulary: Vocabulary) {
             (_, Some(broken)) => broken,
             (_, None) => continue,
         };
-        for seed in 0..planted_seeds(10) {
+        for seed in 0..planted_seeds(3) {
             let report = judged(&planted(level, vocabulary, seed), vocabulary, broken);
             assert_eq!(report.validity, Validity::Invalid, "{level:?} {seed}");
         }

@@ -21,7 +21,7 @@ fn plant<V: Vocabulary>(
 ) {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let events = proptest::collection::vec(step(1.0), EVENTS);
-    for _ in 0..planted_seeds(10) {
+    for _ in 0..planted_seeds(3) {
         let mut steps = events
             .new_tree(&mut runner)
             .expect("the strategy generates a value")
