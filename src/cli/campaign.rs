@@ -136,6 +136,8 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     let ending = exploration.carry_out(&mut series, &args.seeds.0, &earlier)?;
     if ending == Ending::Interrupted {
         campaign.is_interrupted = true;
+        let note = "Stopped: interrupted. Continue with --resume.";
+        campaign.notes.insert(note.to_owned());
     } else if !args.no_shrink {
         args.shrink(&mut campaign, &series);
     }

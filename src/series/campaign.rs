@@ -287,3 +287,28 @@ impl Source for Exploring<'_> {
         Deadline::ToStart(self.of.started + Duration::from_secs_f64(seconds.max(0.0)))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::record::tests::record;
+
+    #[test]
+    fn an_interrupt_spoils_a_pass_but_not_a_violation() {
+        let target = crate::targets::describe("raft").unwrap();
+        let exit = |first: Exit, is_interrupted| {
+            let mut combinations = Matrix::of(&target, &[]).combinations(&[], &[1]);
+            combinations[0].runs.push(record(first, &[]));
+            let campaign = Campaign {
+                target: target.name.clone(),
+                combinations,
+                notes: BTreeSet::new(),
+                is_interrupted,
+            };
+            campaign.exit()
+        };
+        assert_eq!(exit(Exit::Valid, false), Exit::Valid);
+        assert_eq!(exit(Exit::Valid, true), Exit::Coverage);
+        assert_eq!(exit(Exit::Safety, true), Exit::Safety);
+    }
+}

@@ -36,6 +36,8 @@ pub struct Series {
     workers: Option<usize>,
     interrupts: Stop,
     journal: Option<(Journal, Records)>,
+    /// The last run that was kept.
+    latest: Option<RunDir>,
 }
 
 /// The result of a run, or the panic of its thread.
@@ -111,6 +113,7 @@ impl Series {
             workers,
             interrupts,
             journal: None,
+            latest: None,
         }
     }
 
@@ -153,6 +156,11 @@ impl Series {
             .filter_map(|run| run.done?.ok()?.judged?.ok());
         let mut abandoned = abandoned.filter_map(|judged| judged.dir());
         abandoned.try_for_each(|dir| self.discard(&dir))?;
+        // Runs take the link as they begin, so it may have ended with a run that was removed.
+        if let Some(dir) = self.latest.take() {
+            let linked = dir.make_latest(&self.options.store);
+            linked.map_err(|error| format!("cannot update the link `latest`: {error}"))?;
+        }
         ending
     }
 
@@ -236,11 +244,10 @@ impl Series {
         if let Some(Ok(judged)) = &mut ran.judged {
             if is_interrupted || source.keeps(&ran.record) {
                 let dir = judged.save(&self.options.store)?;
-                dir.make_latest(&self.options.store)
-                    .map_err(|error| error.to_string())?;
                 (self.publish)(&dir, &judged.results)?;
                 ran.record.dir = Some(judged.results.dir.clone());
                 ran.record.sentence.clone_from(&judged.results.sentence);
+                self.latest = Some(dir);
             } else {
                 (spare, ran.record.dir) = (judged.dir(), None);
             }

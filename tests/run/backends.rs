@@ -278,6 +278,11 @@ fn runs_in_parallel(place: &Place, row: &Row, backend: &dyn Backend) {
         .map(|run| run.setting.seed);
     assert_eq!(seeds.sum::<u64>(), 1 + 2);
     is_interrupted(place, row, "TERM", 2);
+    // The runs beside the first failure are abandoned, and leave nothing.
+    let until = "run --plan bad/latest/plan.json --runs 9 --jobs 3 --until-fails --store first";
+    let until = format!("faultbench {until} --seed 1; cat first/latest/results.json");
+    place.expect(&until, 0, &["1 run: 1 VIOLATION", "\"seed\": 1,"]);
+    assert_eq!(place.results("first").len(), 1);
     // An interrupt keeps the smallest plan so far, and spares this test the whole search.
     let stopped = "until_true 'grep -q \"reproduced with\" log'; kill -INT $! 2>/dev/null; wait $!";
     place.expect(&format!("{shrink} >log 2>&1 & {stopped}"), 0, &[]);
