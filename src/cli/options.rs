@@ -5,9 +5,13 @@ mod asked;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, FromArgMatches};
+use clap::Args;
+#[cfg(can_run)]
+use clap::FromArgMatches;
 
-use super::{Failure, typed};
+#[cfg(can_run)]
+use super::Failure;
+use super::typed;
 use crate::faults::link::conditions::Conditions;
 use crate::plan::virtual_time::VirtualTime;
 use crate::series::spec::{Concurrency, RunSpec};
