@@ -32,6 +32,7 @@ mod new;
 mod node;
 #[cfg(feature = "run")]
 mod options;
+mod own_run;
 #[cfg(feature = "run")]
 mod plan;
 #[cfg(can_run)]

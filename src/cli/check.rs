@@ -12,7 +12,7 @@ use faultbench_checkers::registry::{Asked, TIME_UNITS, TimeUnit};
 use faultbench_checkers::{Op, Value};
 
 use super::input::{histories, open};
-use super::{CommandResult, Failure, folder, typed};
+use super::{CommandResult, Failure, folder, own_run, typed};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
 use crate::report::html::{self, PageContent};
@@ -147,7 +147,6 @@ pub struct CheckArgs {
 }
 
 pub fn main(args: &CheckArgs) -> CommandResult {
-    let mut request = args.request()?;
     let histories: Vec<PathBuf> = args.files.iter().flat_map(|file| histories(file)).collect();
     let draws = args.html.is_some() || args.pictures.is_some();
     if draws && histories.len() > 1 {
@@ -157,12 +156,14 @@ pub fn main(args: &CheckArgs) -> CommandResult {
         )));
     }
     if histories.len() > args.files.len() && !args.json {
-        return Ok(folder::judge_all(&histories, request));
+        return Ok(folder::judge_all(&histories, &|file| {
+            args.request_for(file)
+        }));
     }
     let mut exit = Exit::Valid;
     let mut failures = Vec::new();
     for file in &histories {
-        match check(args, file, &mut request, &mut failures) {
+        match check(args, file, &mut failures) {
             Ok(one) => exit = exit.worse(one),
             Err(error) => failures.push(error.to_string()),
         }
@@ -178,13 +179,9 @@ pub fn main(args: &CheckArgs) -> CommandResult {
 
 /// Checks one history and prints the result. If the report page or a diagram cannot be written, the
 /// error is added to `failures`.
-fn check(
-    args: &CheckArgs,
-    file: &Path,
-    request: &mut Request,
-    failures: &mut Vec<String>,
-) -> Result<Exit, AnalysisError> {
+fn check(args: &CheckArgs, file: &Path, failures: &mut Vec<String>) -> Result<Exit, AnalysisError> {
     let source = file.display().to_string();
+    let mut request = args.request_for(file)?;
     let mut collector = args.html.as_ref().map(|_| Collector::default());
     let mut watch = |op: &Op, paired| {
         collector.iter_mut().for_each(|into| into.push(op, paired));
@@ -192,7 +189,7 @@ fn check(
     let progress = Reading::begin(&source);
     request.on_violation = progress.on_violation();
     let analysed = open(file, Some(&progress))
-        .and_then(|input| analyse_watched(input, &source, request, &mut watch));
+        .and_then(|input| analyse_watched(input, &source, &request, &mut watch));
     drop(progress);
     let mut analysis = analysed?;
     let verdict = analysis.verdict();
@@ -238,7 +235,11 @@ fn explain(
 }
 
 impl CheckArgs {
-    fn request(&self) -> Result<Request, Failure> {
+    fn request_for(&self, file: &Path) -> Result<Request, AnalysisError> {
+        own_run::follow_plan(file, self.request())
+    }
+
+    fn request(&self) -> Request {
         let (model, model_program) = self.model.as_deref().map(Request::model).unzip();
         let mut assume = Assume::default();
         for name in &self.assume {
@@ -248,7 +249,7 @@ impl CheckArgs {
         let is_init_unknown = self.init.as_deref() == Some("unknown");
         let init = self.init.as_deref().filter(|_| !is_init_unknown);
         let init = init.map(parse_init);
-        Ok(Request {
+        Request {
             asked: Asked {
                 model,
                 independent: self.independent,
@@ -288,7 +289,7 @@ impl CheckArgs {
                 },
                 ..Limits::default()
             },
-        })
+        }
     }
 }
 

@@ -8,19 +8,21 @@ use parking_lot::Mutex;
 use super::input::open;
 use crate::report::folder::{self, Row};
 use crate::verdict::Exit;
-use crate::verdict::analysis::{Analysis, AnalysisError, Request, analyse};
+use crate::verdict::analysis::{AnalysisError, Request, analyse};
+
+/// Builds the request for one history.
+type Requests<'a> = &'a (dyn Fn(&Path) -> Result<Request, AnalysisError> + Sync);
 
 /// Checks the histories in parallel. Prints a line for each history, and then a summary table.
-pub fn judge_all(histories: &[PathBuf], mut request: Request) -> Exit {
+pub fn judge_all(histories: &[PathBuf], requests: Requests) -> Exit {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    request.threads_max = 1;
     let next = AtomicUsize::new(0);
     let rows = Mutex::new(Vec::with_capacity(histories.len()));
     std::thread::scope(|scope| {
         for _ in 0..cores.min(histories.len()) {
             scope.spawn(|| {
                 while let Some(history) = histories.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let row = row(history, &request);
+                    let row = row(history, requests);
                     outln!("{}", folder::line(&row));
                     rows.lock().push(row);
                 }
@@ -33,9 +35,11 @@ pub fn judge_all(histories: &[PathBuf], mut request: Request) -> Exit {
     exits.fold(Exit::Valid, Exit::worse)
 }
 
-fn row(history: &Path, request: &Request) -> Row {
+fn row(history: &Path, requests: Requests) -> Row {
     let source = history.display().to_string();
-    let judged: Result<Analysis, AnalysisError> =
-        open(history, None).and_then(|input| analyse(input, &source, request));
+    let judged = requests(history).and_then(|mut request| {
+        request.threads_max = 1;
+        analyse(open(history, None)?, &source, &request)
+    });
     Row::new(source, judged)
 }

@@ -66,10 +66,18 @@ fn gather(dir: &Path, depth: usize, found: &mut Vec<PathBuf>) {
         let is_other = OTHERS.iter().any(|other| entry.ends_with(other));
         if entry.is_file() && ends && !is_other || entry.is_dir() && is_run(&entry) {
             found.push(entry);
-        } else if entry.is_dir() && depth > 0 {
+        } else if entry.is_dir() && depth > 0 && !holds_journals(&entry) {
             gather(&entry, depth - 1, found);
         }
     }
+}
+
+/// Whether `dir` is where a store keeps the journals of its gates and campaigns. The oldest
+/// journals have no list of cases, and are known by the runs beside them.
+fn holds_journals(dir: &Path) -> bool {
+    let has = |dir: &Path, file| entries(dir).iter().any(|below| below.join(file).exists());
+    let has_runs = |store| entries(store).iter().any(|runs| has(runs, "plan.json"));
+    dir.ends_with("gate") && (has(dir, "cases.json") || dir.parent().is_some_and(has_runs))
 }
 
 /// The entries of a directory, sorted by name. Empty if the directory cannot be read.

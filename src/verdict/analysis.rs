@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use faultbench_checkers::Op;
 use faultbench_checkers::check::budget::{Budget, Workers};
 use faultbench_checkers::check::report::{Report, Validity};
-use faultbench_checkers::check::{Check, OpError, Params};
+use faultbench_checkers::check::{Assume, Check, OpError, Params};
 use faultbench_checkers::consistency::Model;
 use faultbench_checkers::formats::{self, Format, OpReader, ReadError, ReadOptions};
 use faultbench_checkers::history::Paired;
@@ -55,15 +55,28 @@ pub struct Request {
 impl Request {
     /// Builds the request for a run. Fails on an unknown workload, model or target.
     pub fn of_run(setting: &Setting, limits: Limits) -> Result<Request, String> {
+        Request::of_run_assuming(setting, limits, Request::assumed_of(setting)?)
+    }
+
+    /// The guarantees that the run's target declares.
+    pub(crate) fn assumed_of(setting: &Setting) -> Result<Assume, String> {
+        Ok(match setting.target.as_str() {
+            maelstrom::TARGET => maelstrom::assumed(),
+            target => targets::describe(target)?.assumed(),
+        })
+    }
+
+    /// Like [`Request::of_run`], for a target that guarantees `known`.
+    pub(crate) fn of_run_assuming(
+        setting: &Setting,
+        limits: Limits,
+        known: Assume,
+    ) -> Result<Request, String> {
         let workload = setting.workload().map_err(|error| error.to_string())?;
         let claim = workload.claim();
         let (kind, model_program) = Request::model(setting.model.as_deref().unwrap_or(claim.model));
         let model = Some(kind);
         let claims = setting.claims().map_err(|error| error.to_string())?;
-        let known = match setting.target.as_str() {
-            maelstrom::TARGET => maelstrom::assumed(),
-            target => targets::describe(target)?.assumed(),
-        };
         Ok(Request {
             asked: Asked {
                 model,

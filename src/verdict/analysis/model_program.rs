@@ -53,6 +53,7 @@ pub fn resolve(typed: &str) -> Result<String, String> {
 pub struct ModelProgram {
     name: String,
     child: Child,
+    group: Option<Group>,
     requests: Sender<String>,
     answers: Receiver<String>,
     deadline: Option<Instant>,
@@ -64,10 +65,9 @@ impl ModelProgram {
     /// Starts the program, which shares our standard error. `budget` limits its lifetime.
     pub fn start(path: &Path, budget: Duration) -> Result<ModelProgram, String> {
         let name = path.display().to_string();
-        let child = Command::new(path)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn();
+        let mut command = Command::new(path);
+        let group = Group::around(&mut command);
+        let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
         let mut child = child.map_err(|error| {
             format!(
                 "cannot start the model {name}: {error}; a script needs `chmod +x` and a #! line"
@@ -95,6 +95,7 @@ impl ModelProgram {
         Ok(ModelProgram {
             name,
             child,
+            group,
             requests,
             answers,
             deadline: Instant::now().checked_add(budget.saturating_add(OVERTIME)),
@@ -146,5 +147,40 @@ impl Drop for ModelProgram {
         // These calls fail only if the program is already gone.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        self.group.take();
+    }
+}
+
+/// A process group that ends when this value is dropped or faultbench dies, even by SIGKILL. Its
+/// leader is a shell that kills the group once its standard input is closed.
+struct Group(Child);
+
+impl Group {
+    /// Makes `command` start in a new group. Returns `None` on a system without a shell.
+    #[cfg(unix)]
+    fn around(command: &mut Command) -> Option<Group> {
+        use std::os::unix::process::CommandExt;
+        let leader = Command::new("/bin/sh")
+            .args(["-c", "read -r line; kill -s KILL 0"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .process_group(0)
+            .spawn();
+        let group = Group(leader.ok()?);
+        command.process_group(group.0.id().cast_signed());
+        Some(group)
+    }
+
+    #[cfg(not(unix))]
+    fn around(_: &mut Command) -> Option<Group> {
+        None
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        // Waiting closes the leader's standard input first.
+        let _ = self.0.wait();
     }
 }

@@ -1,0 +1,39 @@
+//! Tests of `faultbench check` that need more than a golden file.
+
+mod own_runs;
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+/// Runs `faultbench check` with `input` on its standard input. Returns its exit code and output.
+fn check(args: &[&str], input: &str) -> (i32, String) {
+    let mut child = Command::new(env!("CARGO_BIN_EXE_faultbench"))
+        .arg("check")
+        .args(args)
+        .env("NO_COLOR", "1")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    // The program may stop reading at an error.
+    let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
+    let output = child.wait_with_output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), text)
+}
+
+/// Formats calls `(process, f, argument, result)` as events, one call after the other.
+fn events(calls: &[(i64, &str, &str, &str)]) -> String {
+    let mut text = String::new();
+    for (n, (process, f, argument, result)) in calls.iter().enumerate() {
+        for (at, kind, value) in [(2 * n, "invoke", argument), (2 * n + 1, "ok", result)] {
+            let time = (at + 1) * 1_000_000;
+            text += &format!(
+                r#"{{"time":{time},"type":"{kind}","process":{process},"f":"{f}","value":{value}}}"#
+            );
+            text.push('\n');
+        }
+    }
+    text
+}
