@@ -30,6 +30,7 @@ pub mod powerset;
 mod process_order;
 mod refused;
 pub mod register;
+mod retrying;
 pub mod search;
 mod sequential;
 mod summary;

@@ -7,10 +7,10 @@ use crate::graph::rows::Rows;
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::calls::{CallLog, Calls};
 use crate::linearizable::evidence::Explainer;
-use crate::linearizable::greedy;
 use crate::linearizable::model::{Interval, Model, replays};
 use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
+use crate::linearizable::{greedy, retrying};
 
 /// A type-erased view of a history's objects, indexed by key.
 pub(crate) trait Objects: Sync {
@@ -152,7 +152,20 @@ impl<V: Vocabulary> Objects for ByKey<'_, V> {
                 outcome: Ok(order.then_some(found)),
             }));
         }
-        let direct = vocabulary.decide(&ops, order, meter)?;
+        if let Some(direct) = vocabulary.decide(&ops, order, meter)? {
+            return Ok(Ok(direct));
+        }
+        let model = vocabulary.model();
+        if V::Model::HEAP.is_some() || !retrying::suits(&model, &ops) {
+            return Ok(Err(ops.len()));
+        }
+        let mut meter = meter.fresh(retrying::STEPS_PER_OP * ops.len() as u64);
+        let found = retrying::linearization(&model, &ops, &mut meter).unwrap_or_default();
+        let found = found.filter(|found| replays(&model, &ops, found));
+        let direct = found.map(|found| Direct {
+            method: "retrying",
+            outcome: Ok(order.then_some(found)),
+        });
         Ok(direct.ok_or(ops.len()))
     }
 

@@ -21,6 +21,7 @@ use crate::linearizable::summary;
 /// Method names, as they appear in a report's figures.
 const SEARCH: &str = "search";
 const BEAM: &str = "beam";
+const BOUNDS: &str = "bounds";
 
 /// The first pass postpones a key after this many steps per operation. Most keys need at most 1.
 const STEPS_BEFORE_OTHERS: u64 = 4;
@@ -138,14 +139,23 @@ impl<'a> Judge<'a> {
         })
     }
 
-    /// Tries a longer search, then beam search, then a search with the remaining budget.
+    /// Checks the model's necessary conditions. Then tries a longer search, beam search, and a
+    /// search with the remaining budget.
     fn search_long(&self, key: u32, ops: usize) -> SearchResult {
+        let found = self.objects.operations(&[key]);
+        if let Some(contradiction) = found.object.refute(&found.ops) {
+            return SearchResult {
+                key,
+                method: BOUNDS,
+                verdict: Verdict::Invalid(Cause::Contradiction(BOUNDS, contradiction)),
+                visited: 0,
+            };
+        }
         let longer = self.meter().fresh(STEPS_BEFORE_BEAM * ops as u64);
         let outcome = self.search(key, longer);
         if !matches!(outcome.verdict, Verdict::Unknown(_)) {
             return outcome;
         }
-        let found = self.objects.operations(&[key]);
         for width in WIDTHS {
             let mut meter = self.meter().fresh((BEAM_STEPS * width * ops) as u64);
             let order = beam::linearization(&found.object, &found.ops, width, &mut meter);

@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 use crate::check::budget::{Exhausted, Meter};
 use crate::linearizable::model::{Interval, Model};
 use crate::linearizable::search::memory::{list_bytes, table_bytes};
-use crate::linearizable::vocabulary::{Direct, Vocabulary};
+use crate::linearizable::vocabulary::{Contradiction, Direct, Vocabulary};
 
 /// Equal operations share an id.
 pub(crate) type OpId = u32;
@@ -39,6 +39,8 @@ trait Object {
     fn bytes(&self) -> u64;
 
     fn prune(&self, ops: &mut Vec<Interval<OpId>>);
+
+    fn refute(&self, ops: &[Interval<OpId>]) -> Option<Contradiction>;
 
     fn decide(
         &self,
@@ -106,6 +108,11 @@ impl<'a> Numbered<'a> {
     pub fn prune(&self, ops: &mut Vec<Interval<OpId>>) {
         ops.retain(|op| !(op.is_indefinite() && self.reads_only(&op.op)));
         self.object.prune(ops);
+    }
+
+    /// See [`Vocabulary::refute`].
+    pub fn refute(&self, ops: &[Interval<OpId>]) -> Option<Contradiction> {
+        self.object.refute(ops)
     }
 
     /// See [`Vocabulary::decide`].
@@ -209,6 +216,10 @@ impl<V: Vocabulary> Object for Numbers<'_, V> {
         self.vocabulary.prune(&mut left);
         let mut left = left.iter().peekable();
         ops.retain(|op| left.next_if(|left| left.start == op.start).is_some());
+    }
+
+    fn refute(&self, ops: &[Interval<OpId>]) -> Option<Contradiction> {
+        self.vocabulary.refute(&self.named(ops))
     }
 
     fn decide(

@@ -8,6 +8,7 @@
 //! [`Params::nil_read_is_unknown`] selects that behaviour.
 
 pub(super) mod conflict;
+mod stale;
 pub mod zones;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -19,7 +20,7 @@ use crate::consistency::Model as Consistency;
 use crate::history::Value;
 use crate::history::intern::{Interner, NIL, ValueId};
 use crate::linearizable::model::{Decision, Interval, Model};
-use crate::linearizable::vocabulary::{Direct, Vocabulary};
+use crate::linearizable::vocabulary::{Contradiction, Direct, Vocabulary};
 use crate::sessions;
 use crate::statistics::availability::is_declined;
 use zones::{Conflict, Zones};
@@ -230,6 +231,10 @@ impl Vocabulary for Registers {
 
     fn prune(&self, ops: &mut Vec<Interval<RegisterOp>>) {
         drop_unobserved(ops);
+    }
+
+    fn refute(&self, ops: &[Interval<RegisterOp>]) -> Option<Contradiction> {
+        stale::contradiction(ops, self.init, &|id| self.values.value(id).to_string())
     }
 
     fn decide(

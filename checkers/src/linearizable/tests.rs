@@ -1,6 +1,7 @@
 //! Tests the search and the zone algorithm for registers against brute force and planted anomalies.
 
 mod budgets;
+mod crowds;
 
 use proptest::prelude::*;
 
@@ -174,7 +175,16 @@ fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool,
     let beam = beam::linearization(&model, &ops, 10_000, &mut Budget::unlimited().meter());
     let beam = beam.expect("no limit");
     prop_assert_eq!(beam.is_some(), expected, "beam on {:?}", &ops);
-    let tried = [greedy::linearization(&model, &ops), beam];
+    prop_assert!(
+        !expected || calls.vocabulary.refute(&ops).is_none(),
+        "{ops:?}"
+    );
+    let retried = retrying::linearization(&model, &ops, &mut Budget::unlimited().meter().fresh(99));
+    let tried = [
+        greedy::linearization(&model, &ops),
+        beam,
+        retried.unwrap_or_default(),
+    ];
     for order in tried.into_iter().flatten() {
         prop_assert!(expected && replays(&model, &ops, &order), "{ops:?}");
     }

@@ -15,6 +15,9 @@ pub(crate) fn has_order(
     if let Some(direct) = object.decide(ops, &mut meter.fresh(steps)).ok()? {
         return Some(direct.outcome.is_ok());
     }
+    if object.refute(ops).is_some() {
+        return Some(false);
+    }
     let searched = Search::new(object, ops).run(&mut meter.fresh(steps));
     Some(matches!(searched.ok()?, Decision::Linearizable))
 }

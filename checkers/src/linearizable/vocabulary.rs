@@ -65,6 +65,12 @@ pub trait Vocabulary: Send + Sync {
         Ok(None)
     }
 
+    /// Checks cheap necessary conditions of linearizability, before a long search. Finding no
+    /// contradiction proves nothing.
+    fn refute(&self, _ops: &[Interval<Self::Op>]) -> Option<Contradiction> {
+        None
+    }
+
     /// Returns the position by which each operation must have taken effect.
     fn taken(&self, ops: &[Interval<Self::Op>]) -> Vec<u32> {
         ops.iter().map(|op| op.finish).collect()

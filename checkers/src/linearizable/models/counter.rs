@@ -1,11 +1,13 @@
 //! Counters with `add n`, `increment`, `decrement`, `read` and `add-and-get n`. The amount for
 //! `increment` and `decrement` defaults to 1. `add-and-get` returns the new value.
 
+mod bounds;
+
 use crate::Op;
 use crate::check::{OpError, Params};
-use crate::linearizable::model::Model;
+use crate::linearizable::model::{Interval, Model};
 use crate::linearizable::models::{number, number_or};
-use crate::linearizable::vocabulary::Vocabulary;
+use crate::linearizable::vocabulary::{Contradiction, Vocabulary};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CounterOp {
@@ -97,6 +99,11 @@ impl Vocabulary for Counters {
 
     fn unanswered(&self, call: &CounterOp) -> Option<CounterOp> {
         matches!(call, CounterOp::Add(_)).then_some(*call)
+    }
+
+    fn refute(&self, ops: &[Interval<CounterOp>]) -> Option<Contradiction> {
+        self.model()
+            .out_of_bounds(ops, &|state| self.describe_state(&state))
     }
 
     fn describe(&self, op: &CounterOp) -> String {

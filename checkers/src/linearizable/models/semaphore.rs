@@ -5,9 +5,10 @@
 
 use crate::check::{OpError, Params};
 use crate::history::plural::counted;
+use crate::linearizable::model::Interval;
 use crate::linearizable::models::counter::{Counter, CounterOp};
 use crate::linearizable::models::number_or;
-use crate::linearizable::vocabulary::Vocabulary;
+use crate::linearizable::vocabulary::{Contradiction, Vocabulary};
 use crate::{Op, Value};
 
 pub(crate) struct Semaphores {
@@ -46,6 +47,11 @@ impl Vocabulary for Semaphores {
             "acquire" => -permits,
             _ => permits,
         }))
+    }
+
+    fn refute(&self, ops: &[Interval<CounterOp>]) -> Option<Contradiction> {
+        self.model()
+            .out_of_bounds(ops, &|state| self.describe_state(&state))
     }
 
     fn describe(&self, op: &CounterOp) -> String {

@@ -134,6 +134,7 @@ fn agree<V: Vocabulary>(
             shrinks(vocabulary, &ops, before, None)?;
         }
     }
+    prop_assert!(!expected || vocabulary.refute(&ops).is_none(), "{ops:?}");
     if let Some(order) = greedy::linearization(&model, &ops) {
         prop_assert!(
             expected && replays(&model, &ops, &order),
@@ -202,8 +203,17 @@ fn params() -> Params {
 }
 
 fn counter_ops() -> Vec<CounterOp> {
-    use CounterOp::{Add, Read};
-    vec![Add(1), Read(0), Read(1), Add(-1), Read(2), Add(2), Read(3)]
+    use CounterOp::{Add, AddAndGet, Read};
+    vec![
+        Add(1),
+        Read(0),
+        Read(1),
+        Add(-1),
+        Read(2),
+        Add(2),
+        Read(3),
+        AddAndGet(1, 2),
+    ]
 }
 
 /// Returns set operations, including whole-set reads if `whole` is true.

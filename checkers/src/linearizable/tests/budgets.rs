@@ -4,8 +4,7 @@ use super::*;
 
 #[test]
 fn a_search_without_budget_answers_unknown_with_its_prefix() {
-    let mut recording = load(Some(3), 5);
-    stale_read(&mut recording);
+    let recording = load(Some(3), 5);
     let kind = model_named("cas-register").expect("a model");
     let mut checker = kind.checker(&Params::default());
     for op in &recording.ops {
