@@ -11,6 +11,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 mod understand;
+mod versions;
 mod words;
 
 pub use claims::Judged;

@@ -6,7 +6,8 @@
 //! some consistency models. For registers, the checker first looks for a serial order, and skips
 //! the graph if it finds one.
 //!
-//! Each datatype implements `Datatype` in its own module.
+//! Each datatype implements `Datatype` in its own module. `range` adds deletes and scans to
+//! registers.
 
 mod axioms;
 mod branches;
@@ -22,6 +23,7 @@ mod minimal;
 mod order;
 mod part;
 mod phenomena;
+mod range;
 mod refuted;
 mod register;
 mod serialization;
@@ -33,7 +35,7 @@ use crate::Op;
 use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Report, Validity};
 use crate::check::{Checker, InitialValue, OpError, Params};
-use crate::consistency::{AnomalySet, Model};
+use crate::consistency::AnomalySet;
 use crate::graph::rows::Rows;
 use crate::graph::{Graph, Kinds};
 use crate::history::value::MicroF;
@@ -48,6 +50,7 @@ use part::ValueRef;
 
 pub(crate) use counter::Counter;
 pub(crate) use list::List;
+pub(crate) use range::Ranges;
 pub(crate) use register::Register;
 pub(crate) use set::Set;
 
@@ -165,17 +168,11 @@ pub(crate) struct Transactions<D: Datatype> {
 
 impl<D: Datatype> Transactions<D> {
     pub fn new(params: &Params) -> Transactions<D> {
-        let mut params = Params {
+        let params = Params {
             init: D::initial(params),
+            consistency: serialization::claims_of(params),
             ..params.clone()
         };
-        if params.consistency.is_empty() {
-            params.consistency.push(if params.sessions_only {
-                Model::Serializable
-            } else {
-                Model::StrictSerializable
-            });
-        }
         Transactions {
             history: History::new(params.sessions_only),
             params,
@@ -221,7 +218,7 @@ impl<D: Datatype> Transactions<D> {
             let inference = infer(&self.history, self.params.assume, &mut meter);
             Evidence::gather(inference, claims, &mut meter)
         });
-        (evidence.report(), evidence.shown())
+        (evidence.report_as(D::MODEL, D::OBJECTS), evidence.shown())
     }
 
     /// Checks another history with the same parameters and returns its anomalies.

@@ -35,7 +35,10 @@ pub(crate) fn are_keyed<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<boo
         let is_swap = is_swap(&op.f);
         let brings = match op.value.as_items() {
             _ if op.key.is_some() => return Some(false),
+            // Nil is no key, but the place of a version that the answer reveals.
+            Some([Value::Nil, _]) => return Some(false),
             Some([_, Value::Nil]) => false,
+            Some([_, Value::List(pair)]) if *pair == [Value::Nil, Value::Nil] && !is_swap => false,
             Some([_, arguments]) if is_swap => {
                 if arguments.as_items().is_none_or(|a| a.len() != 2) {
                     return Some(false);

@@ -2,7 +2,7 @@
 //!
 //! - G0 to G2, lost update and cursor stability: Adya, *Weak Consistency* (1999), and Adya, Liskov
 //!   & O'Neil (2000).
-//! - Fractured reads: Bailis et al. (2014).
+//! - Fractured reads and predicate-many-preceders (PMP): Bailis et al. (2014).
 //! - Internal, future and garbage reads, duplicate elements, dirty updates, incompatible orders and
 //!   cyclic versions: Kingsbury & Alvaro, *Elle* (VLDB 2020).
 //! - `G-nonadjacent`: Cerone & Gotsman, *Analysing Snapshot Isolation* (2016).
@@ -89,6 +89,8 @@ pub enum Anomaly {
     MonotonicReadsViolation,
     MonotonicWritesViolation,
     WritesFollowReadsViolation,
+    Pmp,
+    NonserializablePredicate,
 }
 
 #[derive(Debug)]
@@ -249,6 +251,14 @@ pub const ANOMALIES: &[AnomalyKind] = &[
         WritesFollowReadsViolation,
         "writes-follow-reads-violation",
         &[],
+    ),
+    // The row was inserted between the transaction's two predicate reads.
+    row(Pmp, "PMP", &[Internal, GSingle]),
+    // Unlike `nonserializable`, this may involve a predicate, so repeatable read allows it.
+    row(
+        NonserializablePredicate,
+        "nonserializable-predicate",
+        &[NonserializableProcess],
     ),
 ];
 

@@ -129,7 +129,13 @@ pub const MODELS: &[ModelKind] = &[
             ViewSerializable,
             UpdateSerializable,
         ],
-        &[Internal, G1, G2, PredicateReadMiss],
+        &[
+            Internal,
+            G1,
+            G2,
+            PredicateReadMiss,
+            NonserializablePredicate,
+        ],
     ),
     row(
         StrongSnapshotIsolation,

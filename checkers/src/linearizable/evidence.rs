@@ -78,7 +78,7 @@ impl Explainer<'_> {
     }
 
     /// Describes the operation briefly, as in `read of 3`.
-    fn name(&self, op: u32) -> String {
+    pub fn name(&self, op: u32) -> String {
         self.history.describe(self.calls[op as usize])
     }
 

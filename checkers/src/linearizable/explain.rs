@@ -62,12 +62,14 @@ pub(crate) fn explain(
     };
     let is_read = |op: u32| object.reads_only(&ops[op as usize].op);
     let here = stuck.filter(|stuck| stuck.op == cause.about());
-    found.explainer().finding(&Evidence {
+    let explainer = found.explainer();
+    explainer.finding(&Evidence {
         cause,
         stuck,
         core,
         refused,
-        is_read: is_read(cause.about()),
+        // A read of a versioned register may change what the model knows, but is still a read.
+        is_read: is_read(cause.about()) || explainer.name(cause.about()).starts_with("read of"),
         was_once_correct: here.is_some_and(|stuck| was_once_correct(object, ops, stuck)),
         last_write: here.and_then(|stuck| stuck.prefix.iter().copied().rfind(|op| !is_read(*op))),
     })

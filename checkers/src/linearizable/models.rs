@@ -13,6 +13,7 @@ mod semaphore;
 mod set;
 pub(crate) mod stack;
 mod unordered_queue;
+pub(crate) mod versioned;
 
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,7 @@
 use super::counter_transactions;
 use super::locks;
 use super::models::{MODELS, model_named};
+use super::versions;
 use super::words::{self, MappedFunction, Words};
 use crate::{Op, OpType, Value};
 
@@ -76,7 +77,14 @@ impl<'o> Sample<'o> {
 
 /// Picks the model. The error lists the functions found and suggests `--model`.
 pub(super) fn detect(seen: &Sample<'_>) -> Result<Detected, String> {
-    let choices = [transactions, counters, by_function, by_values, by_aliases];
+    let choices = [
+        transactions,
+        counters,
+        versioned,
+        by_function,
+        by_values,
+        by_aliases,
+    ];
     let found = choices.iter().find_map(|choose| choose(seen));
     found.ok_or_else(|| no_model_error(seen))
 }
@@ -132,6 +140,7 @@ fn transactions(seen: &Sample<'_>) -> Option<Detected> {
     let has = |name: &str| names.iter().any(|known| known == name);
     let model = match () {
         () if has("send") || has("poll") => return Some(Detected::of("kafka")),
+        () if has("scan") || has("delete") => "rw-range",
         () if has("append") => "list-append",
         () if has("add") => "set-add",
         () if has("inc") => "counter-inc",
@@ -206,6 +215,16 @@ fn counters(seen: &Sample<'_>) -> Option<Detected> {
     fits.then(|| {
         let note = "transactions on counters, because some reads return several counters";
         Detected::noted("counter-inc", note)
+    })
+}
+
+/// Detects registers whose answers carry versions.
+fn versioned(seen: &Sample<'_>) -> Option<Detected> {
+    let functions = words::in_words_of(model_named("cas-register")?, &seen.functions)?;
+    let (model, note) = versions::model(&with_renamed_functions(seen, &functions))?;
+    Some(Detected {
+        functions,
+        ..Detected::noted(model, note)
     })
 }
 

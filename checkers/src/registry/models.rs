@@ -12,13 +12,14 @@ use crate::invariants::{
     unique_ids, watch,
 };
 use crate::linearizable::Linearizable;
+use crate::linearizable::models::versioned::{Numbering, VersionedRegisters};
 use crate::linearizable::models::{
     Containers, Counters, FencedLocks, KeyValues, Logs, MultiRegisters, Mutexes, PriorityQueue,
     Queue, Semaphores, Sets, Stack, UnorderedQueue,
 };
 use crate::linearizable::register::Registers;
 use crate::linearizable::vocabulary::Vocabulary;
-use crate::transactions::{self, Counter, List, Register, Set, Transactions};
+use crate::transactions::{self, Counter, List, Ranges, Register, Set, Transactions};
 
 /// A data model and its checker.
 #[derive(Debug)]
@@ -140,6 +141,22 @@ pub static MODELS: &[ModelKind] = &[
         functions: &["read", "write", "cas"],
         judged: Judged::Registers,
         build: |params| linearizable(Registers::new(params), params),
+    },
+    ModelKind {
+        name: "versioned-register",
+        aliases: &[],
+        about: "registers of [version value] with increasing versions; linearizable",
+        functions: &["read", "write", "cas"],
+        judged: Judged::Objects,
+        build: |params| versioned(Numbering::Increasing, params),
+    },
+    ModelKind {
+        name: "counting-register",
+        aliases: &[],
+        about: "registers of [version value] whose versions count the writes; linearizable",
+        functions: &["read", "write", "cas"],
+        judged: Judged::Objects,
+        build: |params| versioned(Numbering::Counting, params),
     },
     ModelKind {
         name: "multi-register",
@@ -276,6 +293,14 @@ pub static MODELS: &[ModelKind] = &[
         functions: transactions::FUNCTIONS,
         judged: Judged::RegisterTransactions,
         build: |params| Box::new(Transactions::<Register>::new(params)),
+    },
+    ModelKind {
+        name: "rw-range",
+        aliases: &[],
+        about: "transactions that write, read, delete and scan rows; --consistency sets isolation",
+        functions: transactions::FUNCTIONS,
+        judged: Judged::Transactions,
+        build: |params| Box::new(Ranges::new(params)),
     },
     ModelKind {
         name: "set-add",
@@ -433,6 +458,10 @@ pub static MODELS: &[ModelKind] = &[
 
 fn linearizable<V: Vocabulary + 'static>(vocabulary: V, params: &Params) -> Box<dyn Checker> {
     Box::new(Linearizable::new(vocabulary, params))
+}
+
+fn versioned(numbering: Numbering, params: &Params) -> Box<dyn Checker> {
+    linearizable(VersionedRegisters::new(numbering, params), params)
 }
 
 /// Looks a model up by name or alias.

@@ -83,11 +83,13 @@ impl Setting {
                 "cas-register",
                 "counter",
                 "counter-inc",
+                "counting-register",
                 "kv",
                 "multi-register",
                 "register",
                 "rw-register",
                 "semaphore",
+                "versioned-register",
             ]),
             (Setting::NilReadIsUnknown, _) => {
                 is_searched && (kind.judged == Judged::Registers || is_of(&["multi-register"]))

@@ -106,7 +106,7 @@ fn of_transaction(value: &Value) -> Option<(u64, u64)> {
             (reads.count(), ops.len())
         }
         Value::List(ops) => {
-            let is_read = |name: &str| matches!(name, "r" | "read" | "poll");
+            let is_read = |name: &str| matches!(name, "r" | "read" | "scan" | "poll");
             let f = |op: &Value| op.as_items()?.first()?.as_name().map(is_read);
             let are_reads = ops.iter().map(f).collect::<Option<Vec<bool>>>()?;
             if are_reads.is_empty() {

@@ -16,6 +16,9 @@ const SMALL: u32 = 1 << 31;
 /// Nil has the first interned code.
 pub(crate) const NIL: Code = SMALL;
 
+/// The tag of the values that stand for deletes.
+const DELETED: &str = "faultbench/deleted";
+
 #[derive(Debug, Default)]
 pub(crate) struct Codes {
     others: Interner,
@@ -85,7 +88,29 @@ impl Codes {
         }
     }
 
+    /// A value that stands for a delete. It is shown as nil, but differs for each `number`.
+    pub fn deletion(&mut self, number: usize) -> Code {
+        self.code(&Value::Tagged(
+            DELETED.into(),
+            Box::new(Value::Int(number as i64)),
+        ))
+    }
+
+    fn is_deletion(&self, code: Code) -> bool {
+        let value = code.checked_sub(SMALL).map(|id| self.others.value(id));
+        matches!(value, Some(Value::Tagged(tag, _)) if **tag == *DELETED)
+    }
+
+    /// Names the write of a value, as in `write of 3`.
+    pub fn write_text(&self, code: Code) -> String {
+        match self.is_deletion(code) {
+            true => "delete".to_owned(),
+            false => format!("write of {}", self.text(code)),
+        }
+    }
+
     pub fn text(&self, code: Code) -> String {
+        let code = if self.is_deletion(code) { NIL } else { code };
         if code < SMALL {
             return code.to_string();
         }

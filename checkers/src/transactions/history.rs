@@ -321,6 +321,28 @@ impl<D: Datatype> History<D> {
         Ok(())
     }
 
+    /// Numbers a key that no recorded micro-operation has named.
+    pub fn key_number(&mut self, key: &Value) -> u32 {
+        let number = self.keys.number(self.codes.code(key));
+        self.results
+            .resize_with(self.keys.codes.len(), D::Results::default);
+        number
+    }
+
+    /// Replaces the micro-operations of all transactions. `mops` must be sorted by transaction.
+    pub fn replace_mops(&mut self, mops: Vec<Mop>) {
+        let mut first = 0;
+        for (txn, row) in (0..).zip(&mut self.txns) {
+            let count = mops[first..]
+                .iter()
+                .take_while(|mop| mop.txn == txn)
+                .count();
+            (row.first_mop, row.mops) = (first as u32, count as u32);
+            first += count;
+        }
+        self.mops = mops;
+    }
+
     pub fn txn(&self, txn: TxnId) -> &Txn {
         &self.txns[txn as usize]
     }

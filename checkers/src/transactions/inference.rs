@@ -41,6 +41,7 @@ impl Case {
             Anomaly::Internal => "Inconsistent transaction",
             Anomaly::UnseenOwnWrite => "Own write not read",
             Anomaly::NonRepeatableRead => "Non-repeatable read",
+            Anomaly::Pmp => "Phantom",
             Anomaly::FutureRead => "Read from the future",
             Anomaly::DuplicateElements => "Duplicate element",
             Anomaly::CyclicVersions => "Writes seen out of order",

@@ -11,6 +11,7 @@ use super::evidence::{Evidence, Searched};
 use super::history::{History, NEVER};
 use super::order::turns;
 use super::{Datatype, ReadsReveal};
+use crate::check::Params;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::Finding;
 use crate::consistency::{Anomaly, MODELS, Model, ModelSet, ruled_out, weaker_or_equal};
@@ -87,7 +88,16 @@ impl ModelCheck {
     }
 }
 
-fn method(model: Model, sessions_only: bool) -> Option<Method> {
+/// The models to check: those asked for, or else the strongest that the history can show.
+pub(crate) fn claims_of(params: &Params) -> Vec<Model> {
+    match params.consistency[..] {
+        [] if params.sessions_only => vec![Model::Serializable],
+        [] => vec![Model::StrictSerializable],
+        _ => params.consistency.clone(),
+    }
+}
+
+pub(crate) fn method(model: Model, sessions_only: bool) -> Option<Method> {
     let (form, order, anomaly) = match model {
         Model::StrictSerializable => (Form::Serial, REALTIME, Anomaly::NonserializableRealtime),
         Model::StrongSessionSerializable => {

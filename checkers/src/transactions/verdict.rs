@@ -68,11 +68,12 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         findings
     }
 
-    pub fn report(&self) -> Report {
+    /// The report of the checker named `model`, whose objects are called `objects`.
+    pub fn report_as(&self, model: &'static str, objects: &str) -> Report {
         let claims = self.claims.iter().map(|model| self.defined(*model));
         let claims = claims.collect::<Vec<String>>().join(", ");
-        let promise = format!("{claims} transactions on {}", D::OBJECTS);
-        let mut report = Report::new(D::MODEL, promise);
+        let promise = format!("{claims} transactions on {objects}");
+        let mut report = Report::new(model, promise);
         let findings = self.findings();
         let shown = self.shown();
         self.figures(&mut report, shown);

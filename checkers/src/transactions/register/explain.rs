@@ -34,13 +34,14 @@ pub(super) fn reason(
         })
         .min_by_key(|(sure, ..)| *sure)?;
     let (key, before) = (history.key_text(mop.key), history.codes.text(mop.value));
+    let write = history.codes.write_text(next.value);
     let next = history.codes.text(next.value);
     Some(Reason {
         why: match step.kind {
             WW => {
                 format!("{to}'s write of {next} to key {key} replaced {from}'s write of {before}")
             }
-            _ => format!("{from} read key {key} = {before} and missed {to}'s write of {next}"),
+            _ => format!("{from} read key {key} = {before} and missed {to}'s {write}"),
         },
         key: Some(mop.key),
     })

@@ -14,7 +14,7 @@ fn by_dependencies(recording: &Recording) -> Validity {
     let meter = &mut Budget::unlimited().meter();
     let inference = infer(&transactions.history, transactions.params.assume, meter);
     let evidence = Evidence::gather(inference, &[StrictSerializable], meter);
-    evidence.report().validity
+    evidence.report_as("", "").validity
 }
 
 fn agree(recording: &Recording) -> Result<(), TestCaseError> {

@@ -1,0 +1,130 @@
+//! Recognizes histories of registers whose answers carry versions.
+
+use rustc_hash::FxHashMap;
+
+use crate::linearizable::models::versioned::{is_mismatch, version_and_value};
+use crate::{Op, OpType, Value};
+
+const INCREASING: (&str, &str) = (
+    "versioned-register",
+    "[version value] pairs, where each write gets a greater version; use --model \
+     counting-register if a version is the number of writes, or --model cas-register if each pair \
+     is one value",
+);
+const COUNTING: (&str, &str) = (
+    "counting-register",
+    "[version value] pairs, where a version is the number of writes, as in the MIT 6.5840 labs; \
+     use --model versioned-register to allow gaps",
+);
+
+/// The model for the operations of a register's clients and a note for the user, if the operations
+/// show versions. They do if the store added a version to a value that it was given without one.
+pub(super) fn model(ops: &[Op]) -> Option<(&'static str, &'static str)> {
+    let mut invoked: FxHashMap<Option<i64>, &Value> = FxHashMap::default();
+    let (mut is_revealed, mut is_counted) = (false, false);
+    let mut written = Vec::new();
+    let mut read = Vec::new();
+    for op in ops {
+        if op.kind == OpType::Invoke {
+            invoked.insert(op.process.client(), &op.value);
+            written.extend((op.f == "write").then_some(&op.value));
+            continue;
+        }
+        is_counted |= is_mismatch(op);
+        let answer = version_and_value(&op.value).filter(|_| op.kind == OpType::Ok);
+        let (Some((Some(_), value)), Some(asked)) = (answer, invoked.get(&op.process.client()))
+        else {
+            continue;
+        };
+        if op.f == "read" {
+            read.push((&op.value, value));
+        } else if **asked != op.value {
+            let bare = version_and_value(asked).map(|(_, bare)| bare);
+            let is_alone = value.is_nil() && matches!(op.value, Value::Map(_));
+            is_revealed |= value == *asked || Some(value) == bare || is_alone;
+        }
+    }
+    let has_versions = is_revealed || reads_reveal(&written, &read);
+    has_versions.then_some(if is_counted { COUNTING } else { INCREASING })
+}
+
+/// Whether reads return written values with a version that was not written. `read` holds each
+/// result that looks like it has a version, whole and without the version.
+fn reads_reveal(written: &[&Value], read: &[(&Value, &Value)]) -> bool {
+    if read.is_empty() {
+        return false;
+    }
+    // For each value, whether it was written with the version that it replaces.
+    let mut known: FxHashMap<String, Vec<Option<i64>>> = FxHashMap::default();
+    for value in written {
+        let (version, bare) = version_and_value(value).unwrap_or((None, value));
+        known.entry(bare.identity()).or_default().push(version);
+    }
+    let mut is_any = false;
+    for (whole, bare) in read {
+        let version = version_and_value(whole).and_then(|(version, _)| version);
+        let Some(versions) = known.get(&bare.identity()) else {
+            continue;
+        };
+        is_any |= versions
+            .iter()
+            .any(|asked| asked.is_none_or(|asked| Some(asked) < version));
+        if versions.iter().all(|asked| *asked == version) {
+            // The pair was read as it was written, so it is an ordinary value.
+            return false;
+        }
+    }
+    is_any
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::formats::{self, ReadOptions};
+    use crate::registry::{Asked, understand};
+
+    /// The model for calls that run one after another, each as `function invoked returned`.
+    fn chosen(calls: &[(&str, &str, &str)]) -> (&'static str, bool) {
+        let lines = calls.iter().map(|(f, invoked, returned)| {
+            format!(
+                "{{:process 0 :type :invoke :f :{f} :value {invoked}}}\n\
+                 {{:process 0 :type :ok :f :{f} :value {returned}}}\n"
+            )
+        });
+        let input = Box::new(std::io::Cursor::new(lines.collect::<String>()));
+        let reader = formats::open(input, "history.edn", ReadOptions::default()).unwrap();
+        let ops: Vec<_> = reader.map(Result::unwrap).collect();
+        let understood = understand(&ops, Asked::default()).unwrap();
+        (understood.model.name, understood.is_keyed)
+    }
+
+    #[test]
+    fn a_version_that_only_the_answer_has_selects_the_model() {
+        let keyed = [
+            ("write", "[5 [nil 3]]", "[5 [1 3]]"),
+            ("read", "[5 [nil nil]]", "[5 [1 3]]"),
+        ];
+        assert_eq!(chosen(&keyed), ("versioned-register", true));
+        for calls in [
+            [
+                ("write", "[nil 3]", "[1 3]"),
+                ("read", "[nil nil]", "[1 3]"),
+            ],
+            [("write", "3", "3"), ("read", "nil", "[8 3]")],
+            [("write", "[0 3]", "[0 3]"), ("read", "nil", "[1 3]")],
+            [
+                ("put", "3", "{:revision 8}"),
+                ("get", "nil", "{:value 3 :revision 8}"),
+            ],
+        ] {
+            assert_eq!(chosen(&calls), ("versioned-register", false), "{calls:?}");
+        }
+    }
+
+    #[test]
+    fn pairs_that_are_read_as_written_are_values_or_keys() {
+        let values = [("write", "[1 3]", "[1 3]"), ("read", "nil", "[1 3]")];
+        assert_eq!(chosen(&values), ("cas-register", false));
+        let keys = [("write", "[1 3]", "[1 3]"), ("read", "[2 nil]", "[2 3]")];
+        assert_eq!(chosen(&keys), ("cas-register", true));
+    }
+}
