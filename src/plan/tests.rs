@@ -107,7 +107,7 @@ fn invalid_settings_are_rejected() {
     };
     assert!(refused(|s| s.nodes = 0).contains("--nodes is 0"));
     assert!(refused(|s| s.rate_per_s = 0).contains("--rate"));
-    assert!(refused(|s| s.workload = "quux".into()).contains("queue, register, rw-register"));
+    assert!(refused(|s| s.workload = "quux".into()).contains("queue, register, rw-range"));
     let long = refused(|s| {
         s.rate_per_s = 1_000_000;
         s.time_limit_ms = 3_600_000;

@@ -15,31 +15,29 @@ pub fn contended() -> Outcome {
     declined(format!("aborted after {TRIES_MAX} conflicts"))
 }
 
-/// Maps each key in the store to its list. A register is a one-element list.
-pub type Lists = BTreeMap<String, Vec<i64>>;
+/// Maps each key to its list. A register is a one-element list, or empty if it is unset.
+pub type Lists = BTreeMap<i64, Vec<i64>>;
 
 /// Applies the steps to `lists`. Returns each step's result, along with the modified lists.
-pub fn apply(
-    steps: &[Step],
-    mut lists: Lists,
-    name: impl Fn(i64) -> String,
-) -> (Vec<Option<Vec<i64>>>, Lists) {
+pub fn apply(steps: &[Step], mut lists: Lists) -> (Vec<Option<Vec<i64>>>, Lists) {
     let mut changed = Lists::new();
     let mut all_found = Vec::new();
     for step in steps {
-        let items = lists.entry(name(step.key())).or_default();
+        let items = lists.entry(step.key()).or_default();
         match *step {
-            Step::Append { key, element } => {
-                items.push(element);
-                changed.insert(name(key), items.clone());
-                all_found.push(None);
-            }
-            Step::Write { key, value } => {
-                *items = vec![value];
-                changed.insert(name(key), items.clone());
-                all_found.push(None);
-            }
+            Step::Append { element, .. } => items.push(element),
+            Step::Write { value, .. } => *items = vec![value],
+            Step::Delete { .. } => items.clear(),
             Step::Read { .. } | Step::ReadRegister { .. } => all_found.push(Some(items.clone())),
+            Step::Scan { from, to } => {
+                let rows = lists.range(from..to.max(from));
+                let rows = rows.filter_map(|(key, items)| Some([*key, *items.first()?]));
+                all_found.push(Some(rows.flatten().collect()));
+            }
+        }
+        if !step.is_read() {
+            changed.insert(step.key(), lists[&step.key()].clone());
+            all_found.push(None);
         }
     }
     (all_found, changed)
@@ -57,9 +55,21 @@ mod tests {
             Step::Read { key: 1 },
             Step::Read { key: 2 },
         ];
-        let list = |key: i64| format!("list/{key}");
-        let (found, changed) = apply(&steps, Lists::from([(list(1), vec![7])]), list);
+        let (found, changed) = apply(&steps, Lists::from([(1, vec![7])]));
         assert_eq!(found, [Some(vec![7]), None, Some(vec![7, 9]), Some(vec![])]);
-        assert_eq!(changed, Lists::from([(list(1), vec![7, 9])]));
+        assert_eq!(changed, Lists::from([(1, vec![7, 9])]));
+    }
+
+    #[test]
+    fn a_scan_sees_the_transactions_own_writes_and_deletes() {
+        let steps = [
+            Step::Write { key: 1, value: 9 },
+            Step::Delete { key: 2 },
+            Step::Scan { from: 0, to: 4 },
+        ];
+        let lists = Lists::from([(2, vec![5]), (3, vec![6]), (4, vec![7])]);
+        let (found, changed) = apply(&steps, lists);
+        assert_eq!(found, [None, None, Some(vec![1, 9, 3, 6])]);
+        assert_eq!(changed, Lists::from([(1, vec![9]), (2, vec![])]));
     }
 }

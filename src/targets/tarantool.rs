@@ -138,12 +138,15 @@ fn expression(call: &Call) -> Option<String> {
         Call::Add { element } | Call::Broadcast { element } => format!("write({element}, 0)"),
         Call::ReadSet => "keys()".to_owned(),
         Call::Txn { ops } => {
-            let steps = ops.iter().map(|step| match step {
-                Step::Read { key } | Step::ReadRegister { key } => format!("read({key})"),
-                Step::Write { key, value } => format!("write({key}, {value})"),
-                Step::Append { key, element } => format!("append({key}, {element})"),
+            let steps = ops.iter().map(|step| {
+                Some(match step {
+                    Step::Read { key } | Step::ReadRegister { key } => format!("read({key})"),
+                    Step::Write { key, value } => format!("write({key}, {value})"),
+                    Step::Append { key, element } => format!("append({key}, {element})"),
+                    Step::Delete { .. } | Step::Scan { .. } => return None,
+                })
             });
-            format!("{{{}}}", steps.collect::<Vec<_>>().join(", "))
+            format!("{{{}}}", steps.collect::<Option<Vec<_>>>()?.join(", "))
         }
         _ => return None,
     })

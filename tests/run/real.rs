@@ -14,6 +14,7 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
     etcd_keeps_its_promise_of_transactions => etcd_keeps_its_promise("list-append"),
+    etcd_has_no_phantoms,
     no_term_of_etcd_has_two_leaders,
     zookeeper_clients_reconnect,
     a_serializable_read_of_etcd_is_caught_being_stale,
@@ -72,6 +73,13 @@ fn etcd_keeps_its_promise(workload: &str) -> Outcome {
     assert_eq!(run.code, Some(0), "{workload}: {run}");
     let version = results["target_version"].as_str().unwrap();
     assert!(version.starts_with("etcd Version"), "{version}");
+    Ok(())
+}
+
+fn etcd_has_no_phantoms() -> Outcome {
+    let lab = lab(&["etcd"])?;
+    let run = lab.run(&args("etcd", "rw-range", &["--time-limit", "3s"]));
+    assert_eq!(run.code, Some(0), "{run}");
     Ok(())
 }
 

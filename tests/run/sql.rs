@@ -1,4 +1,4 @@
-//! Tests the example target file for SQL databases in `docs/reference/target-files.md`.
+//! Tests the SQL clients on PostgreSQL, and the example in `docs/reference/target-files.md`.
 
 use std::fs;
 
@@ -6,7 +6,10 @@ use crate::lab::{Ended, Lab};
 use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
 
-pub const TESTS: &[Test] = tests![documented_postgres_target_works,];
+pub const TESTS: &[Test] = tests![
+    documented_postgres_target_works,
+    postgres_has_phantoms_unless_it_is_serializable
+];
 
 /// Debian installs this program with the PostgreSQL server, but not with the client alone.
 const INSTALLED: &[&str] = &["pg_createcluster"];
@@ -66,6 +69,34 @@ fn documented_postgres_target_works() -> Outcome {
     assert_eq!(read_committed.code, Some(1), "{read_committed}");
     let own = file.lines().find(|line| line.starts_with("client = "));
     let serializable = run(&lab, &file.replace(own.unwrap(), client.trim()));
+    assert_eq!(serializable.code, Some(0), "{serializable}");
+    Ok(())
+}
+
+fn postgres_has_phantoms_unless_it_is_serializable() -> Outcome {
+    if !cfg!(feature = "databases") {
+        return skip("its client needs --features databases");
+    }
+    let lab = lab(INSTALLED)?;
+    let run = |isolation: &str| {
+        // At this rate, clients are never idle, so their transactions overlap.
+        let load = [
+            "--target=postgres",
+            "--workload=rw-range",
+            "--rate=3000",
+            "--time-limit=2s",
+        ];
+        lab.run(&[&load[..], &["--seed=1", "--with", isolation]].concat())
+    };
+    let read_committed = run("isolation=read-committed");
+    assert_eq!(read_committed.code, Some(1), "{read_committed}");
+    let results = read_committed.results();
+    let mut findings = results["report"]["findings"].as_array().unwrap().iter();
+    assert!(
+        findings.any(|finding| finding["details"]["title"] == "Phantom"),
+        "{read_committed}"
+    );
+    let serializable = run("isolation=serializable");
     assert_eq!(serializable.code, Some(0), "{serializable}");
     Ok(())
 }

@@ -73,7 +73,8 @@ impl Returns {
             Returns::Balances => "a map from every account to its balance, such as {\"0\": 10}",
             Returns::Steps => {
                 "the transaction's steps, with the result of each \"r\" step filled in: a list \
-                 ([] or null if empty) or a register's value (null if unset)"
+                 ([] or null if empty) or a register's value (null if unset), and that of each \
+                 \"scan\" step: a list of [key, value] pairs"
             }
             Returns::Leader => "the leader and its term number, such as [\"n1\", 3]",
             Returns::States => {
@@ -152,6 +153,8 @@ impl Call {
                 (Step::Append { element, .. }, "append") if same && *value == element.into() => {
                     Some(Vec::new())
                 }
+                (Step::Delete { .. }, "delete") if same && value.is_nil() => Some(Vec::new()),
+                (Step::Scan { from, to }, "scan") if *key == ints(&[from, to]) => rows(value),
                 _ => None,
             }
         };
@@ -166,6 +169,13 @@ fn numbers(value: &Value) -> Option<Vec<i64>> {
         return Some(Vec::new());
     }
     value.as_items()?.iter().map(Value::as_int).collect()
+}
+
+/// Parses `[key value]` pairs into keys and values in turn.
+fn rows(value: &Value) -> Option<Vec<i64>> {
+    let rows = value.as_items().or(value.is_nil().then_some(&[]))?;
+    let pair = |row| numbers(row).filter(|pair| pair.len() == 2);
+    Some(rows.iter().map(pair).collect::<Option<Vec<_>>>()?.concat())
 }
 
 /// Parses balances, converting JSON's string keys to account numbers.
@@ -275,6 +285,25 @@ mod tests {
         }
         let list = Value::List(vec![wrote, step("r", 2, ints(&[7]))]);
         assert!(txn_on_registers().returned(Some(&list)).is_err());
+    }
+
+    #[test]
+    fn a_scan_returns_pairs() {
+        let ops = vec![Step::Delete { key: 1 }, Step::Scan { from: 0, to: 9 }];
+        let call = Call::Txn { ops };
+        let said = |rows| {
+            let scan = Value::List(vec![Value::str("scan"), ints(&[0, 9]), rows]);
+            call.returned(Some(&Value::List(vec![
+                step("delete", 1, Value::Nil),
+                scan,
+            ])))
+        };
+        let recorded = said(Value::List(vec![ints(&[2, 7])])).unwrap().unwrap();
+        assert_eq!(
+            recorded.to_string(),
+            "[[:delete 1 nil] [:scan [0 9] [[2 7]]]]"
+        );
+        assert!(said(ints(&[2, 7])).is_err());
     }
 
     #[test]

@@ -99,24 +99,35 @@ pub enum Step {
     Write { key: i64, value: i64 },
     /// Reads a register.
     ReadRegister { key: i64 },
+    /// Unsets a register.
+    Delete { key: i64 },
+    /// Reads the registers that are set, from key `from` up to but not including `to`.
+    Scan { from: i64, to: i64 },
 }
 
 impl Step {
+    /// The step's key, or the first key of a scan.
     pub fn key(&self) -> i64 {
         match *self {
             Step::Append { key, .. }
             | Step::Read { key }
             | Step::Write { key, .. }
-            | Step::ReadRegister { key } => key,
+            | Step::ReadRegister { key }
+            | Step::Delete { key }
+            | Step::Scan { from: key, .. } => key,
         }
     }
 
     pub fn is_read(&self) -> bool {
-        matches!(self, Step::Read { .. } | Step::ReadRegister { .. })
+        matches!(
+            self,
+            Step::Read { .. } | Step::ReadRegister { .. } | Step::Scan { .. }
+        )
     }
 
     /// The step as recorded in a history. `found` is the result of a read: a list's elements, a
-    /// register's value as `[value]`, or `[]` for an unset register.
+    /// register's value as `[value]`, `[]` for an unset register, or a scan's keys and values in
+    /// turn.
     pub fn value(&self, found: Option<&[i64]>) -> Value {
         let (f, argument) = match *self {
             Step::Append { element, .. } => ("append", Value::Int(element)),
@@ -125,6 +136,12 @@ impl Step {
             Step::ReadRegister { .. } => {
                 let value = found.and_then(|found| found.first());
                 ("r", value.map_or(Value::Nil, |value| Value::Int(*value)))
+            }
+            Step::Delete { .. } => ("delete", Value::Nil),
+            Step::Scan { from, to } => {
+                let rows = |found: &[i64]| Value::List(found.chunks(2).map(ints).collect());
+                let rows = found.map_or(Value::Nil, rows);
+                return Value::List(vec![Value::keyword("scan"), ints(&[from, to]), rows]);
             }
         };
         Value::List(vec![Value::keyword(f), Value::Int(self.key()), argument])

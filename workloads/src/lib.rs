@@ -18,6 +18,7 @@ pub mod maelstrom;
 pub mod monotonic;
 pub mod outcome;
 pub mod queue;
+pub mod ranges;
 pub mod register;
 pub mod sessions;
 pub mod set;

@@ -3,7 +3,7 @@
 use crate::workload::WorkloadKind;
 use crate::{
     bank, breaker, counter, kv_mixed, last_write, leader_election, lock, maelstrom, monotonic,
-    queue, register, sessions, set, transactions, unique_ids, watch,
+    queue, ranges, register, sessions, set, transactions, unique_ids, watch,
 };
 
 pub const WORKLOADS: &[WorkloadKind] = &[
@@ -66,6 +66,11 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         name: "register",
         about: "read, write and compare-and-set on many registers; each register is linearizable",
         build: || Box::new(register::Registers::default()),
+    },
+    WorkloadKind {
+        name: "rw-range",
+        about: "transactions that write, delete and scan rows; strictly serializable, no phantoms",
+        build: || Box::new(ranges::Ranges),
     },
     WorkloadKind {
         name: "rw-register",

@@ -55,6 +55,8 @@ fn micro_op(step: &Step) -> protocol::MicroOp {
         Step::Read { key } => protocol::MicroOp::ReadList { key },
         Step::Write { key, value } => protocol::MicroOp::Write { key, value },
         Step::ReadRegister { key } => protocol::MicroOp::Read { key },
+        Step::Delete { key } => protocol::MicroOp::Delete { key },
+        Step::Scan { from, to } => protocol::MicroOp::Scan { from, to },
     }
 }
 

@@ -158,6 +158,21 @@ pub fn unchanged(key: &str, mod_revision: i64) -> Json {
     })
 }
 
+/// The condition that a key is absent or was last modified at this revision or before.
+pub fn not_after(key: &str, mod_revision: i64) -> Json {
+    let mut condition = unchanged(key, mod_revision.saturating_add(1));
+    condition["result"] = "LESS".into();
+    condition
+}
+
+/// Extends a request or a condition to all keys before `end`, if there is one.
+pub fn up_to(mut request: Json, end: &Option<String>) -> Json {
+    if let Some(end) = end {
+        request["range_end"] = bytes(end).into();
+    }
+    request
+}
+
 /// The condition that a key has this value.
 pub fn holds(key: &str, value: &str) -> Json {
     json!({ "key": bytes(key), "target": "VALUE", "result": "EQUAL", "value": bytes(value) })

@@ -3,7 +3,7 @@
 //! Read-modify-write operations use optimistic transactions, as etcd's own libraries do. Only the
 //! commit can have an unknown outcome.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
@@ -12,6 +12,9 @@ use serde_json::{Value as Json, json};
 use super::gateway::{self, Found, Gateway, GatewayError};
 use crate::targets::optimistic::{Lists, TRIES_MAX, apply, contended};
 use crate::targets::outcomes::{declined, unavailable, unsupported};
+
+/// A key, or the keys from the first up to but not including the second.
+type Span = (String, Option<String>);
 
 pub struct Kv {
     pub gateway: Gateway,
@@ -49,9 +52,9 @@ impl Kv {
                 let key = |account| self.gateway.key("account", account);
                 let keys: Vec<String> = (0..accounts).map(key).collect();
                 let absent = keys.iter().map(|key| gateway::unchanged(key, 0)).collect();
-                let put = |key: &String| gateway::put(key, &balance.to_string());
+                let open = |key: &String| put(key, &balance.to_string());
                 // Ignore a failed condition: it means that an earlier attempt opened all accounts.
-                self.commit(absent, keys.iter().map(put).collect()).await?;
+                self.commit(absent, keys.iter().map(open).collect()).await?;
                 return Ok(Outcome::Ok(None));
             }
             Call::ReadAccounts { .. } => {
@@ -73,7 +76,7 @@ impl Kv {
     ) -> Result<Outcome, GatewayError> {
         let key = self.gateway.key("register", key);
         let holds = gateway::holds(&key, &old.to_string());
-        let write = gateway::put(&key, &new.to_string());
+        let write = put(&key, &new.to_string());
         if !self.commit(vec![holds], vec![write]).await? {
             return Ok(declined("the register holds another value"));
         }
@@ -82,8 +85,9 @@ impl Kv {
 
     async fn transfer(&mut self, from: i64, to: i64, amount: i64) -> Result<Outcome, GatewayError> {
         let keys = [from, to].map(|account| self.gateway.key("account", account));
+        let spans = keys.iter().map(|key| (key.clone(), None)).collect();
         for _ in 0..TRIES_MAX {
-            let read = self.snapshot(&keys, false).await?;
+            let read = self.snapshot(&spans, false).await?;
             let balance = |key: &String| read.get(key)?.value.parse::<i64>().ok();
             let (Some(source), Some(sink)) = (balance(&keys[0]), balance(&keys[1])) else {
                 return Ok(declined("an account is not open"));
@@ -92,10 +96,10 @@ impl Kv {
                 return Ok(declined("not enough money"));
             }
             let puts = vec![
-                gateway::put(&keys[0], &(source - amount).to_string()),
-                gateway::put(&keys[1], &(sink + amount).to_string()),
+                put(&keys[0], &(source - amount).to_string()),
+                put(&keys[1], &(sink + amount).to_string()),
             ];
-            if self.commit(conditions(&keys, &read), puts).await? {
+            if self.commit(conditions(&spans, &read), puts).await? {
                 return Ok(Outcome::Ok(None));
             }
         }
@@ -104,30 +108,32 @@ impl Kv {
 
     /// Runs a transaction. Lists are stored as JSON arrays. A register is a one-element list.
     async fn transact(&mut self, call: &Call, steps: &[Step]) -> Result<Outcome, GatewayError> {
-        let mut keys: Vec<String> = steps
-            .iter()
-            .map(|step| self.gateway.key("list", step.key()))
-            .collect();
-        keys.sort();
-        keys.dedup();
         let read_only = call.is_read();
+        let prefix = self.gateway.key("list", "");
+        let name = |key| format!("{prefix}{}", sortable(key));
+        let span = |step: &Step| match *step {
+            Step::Scan { from, to } => (name(from), Some(name(to.max(from)))),
+            _ => (name(step.key()), None),
+        };
+        let spans: BTreeSet<Span> = steps.iter().map(span).collect();
         for _ in 0..TRIES_MAX {
-            let read = self.snapshot(&keys, read_only && self.serializable).await?;
-            let Ok(lists) = lists(&read) else {
+            let read = self
+                .snapshot(&spans, read_only && self.serializable)
+                .await?;
+            let Some(lists) = lists(&read) else {
                 return Ok(unavailable("a list is not a JSON array of numbers"));
             };
-            let (found, changed) = apply(steps, lists, |key| self.gateway.key("list", key));
+            let (found, changed) = apply(steps, lists);
             let outcome = Outcome::Ok(call.txn_value(found.iter().map(Option::as_deref)));
             if read_only {
                 return Ok(outcome);
             }
-            let puts = changed
-                .iter()
-                .map(|(key, items)| gateway::put(key, &json!(items).to_string()));
-            if self
-                .commit(conditions(&keys, &read), puts.collect())
-                .await?
-            {
+            let change = |(key, items): (&i64, &Vec<i64>)| match items.is_empty() {
+                true => json!({ "request_delete_range": { "key": gateway::bytes(&name(*key)) } }),
+                false => put(&name(*key), &json!(items).to_string()),
+            };
+            let changes = changed.iter().map(change).collect();
+            if self.commit(conditions(&spans, &read), changes).await? {
                 return Ok(outcome);
             }
         }
@@ -149,11 +155,11 @@ impl Kv {
     /// nothing was written.
     async fn snapshot(
         &mut self,
-        keys: &[String],
+        spans: &BTreeSet<Span>,
         serializable: bool,
-    ) -> Result<HashMap<String, Found>, GatewayError> {
-        let get = |key: &String| json!({ "request_range": gateway::get(key, serializable) });
-        let gets: Vec<Json> = keys.iter().map(get).collect();
+    ) -> Result<BTreeMap<String, Found>, GatewayError> {
+        let get = |(key, end): &Span| json!({ "request_range": gateway::up_to(gateway::get(key, serializable), end) });
+        let gets: Vec<Json> = spans.iter().map(get).collect();
         let request = json!({ "success": gets });
         let answer = self.gateway.ask("/v3/kv/txn", &request).await;
         let answer = answer.map_err(|error| GatewayError::NotSent(error.reason()))?;
@@ -162,28 +168,48 @@ impl Kv {
         Ok(found.map(|found| (found.key.clone(), found)).collect())
     }
 
-    /// Applies `puts` if all conditions hold. Returns whether the puts were applied.
+    /// Applies `changes` if all conditions hold. Returns whether the changes were applied.
     async fn commit(
         &mut self,
         conditions: Vec<Json>,
-        puts: Vec<Json>,
+        changes: Vec<Json>,
     ) -> Result<bool, GatewayError> {
-        let puts: Vec<Json> = puts
-            .into_iter()
-            .map(|put| json!({ "request_put": put }))
-            .collect();
-        let request = json!({ "compare": conditions, "success": puts });
+        let request = json!({ "compare": conditions, "success": changes });
         let answer = self.gateway.ask("/v3/kv/txn", &request).await?;
         Ok(answer["succeeded"].as_bool().unwrap_or(false))
     }
 }
 
-/// Builds one condition per key, requiring that the key is unchanged since it was read.
-fn conditions(keys: &[String], read: &HashMap<String, Found>) -> Vec<Json> {
-    let revision = |key: &String| read.get(key).map_or(0, |found| found.mod_revision);
-    keys.iter()
-        .map(|key| gateway::unchanged(key, revision(key)))
+/// A put within a transaction.
+fn put(key: &str, value: &str) -> Json {
+    json!({ "request_put": gateway::put(key, value) })
+}
+
+/// The conditions that nothing in the spans has changed since it was read. A condition on a range
+/// covers only the keys that exist, so each key that was found needs its own to detect a delete.
+fn conditions(spans: &BTreeSet<Span>, read: &BTreeMap<String, Found>) -> Vec<Json> {
+    let found = read.values();
+    let newest = found
+        .clone()
+        .map(|found| found.mod_revision)
+        .max()
+        .unwrap_or(0);
+    let none_added = |(key, end): &Span| match end {
+        Some(_) => Some(gateway::up_to(gateway::not_after(key, newest), end)),
+        None => (!read.contains_key(key)).then(|| gateway::unchanged(key, 0)),
+    };
+    let unchanged = found.map(|found| gateway::unchanged(&found.key, found.mod_revision));
+    unchanged
+        .chain(spans.iter().filter_map(none_added))
         .collect()
+}
+
+/// Spells a key so that etcd's order of bytes is the order of the numbers.
+fn sortable(key: i64) -> String {
+    match key {
+        0.. => format!("{key:019}"),
+        _ => format!("-{:019}", key - i64::MIN),
+    }
 }
 
 fn balances(found: &[Found]) -> Value {
@@ -194,11 +220,15 @@ fn balances(found: &[Found]) -> Value {
     Value::Map(found.iter().filter_map(one).collect())
 }
 
-/// Parses each value as a JSON array of numbers.
-fn lists(read: &HashMap<String, Found>) -> serde_json::Result<Lists> {
-    let list = |(key, found): (&String, &Found)| {
-        let items = serde_json::from_str(&found.value)?;
-        Ok((key.clone(), items))
+/// Parses each [`sortable`] key, and each value as a JSON array of numbers.
+fn lists(read: &BTreeMap<String, Found>) -> Option<Lists> {
+    let list = |found: &Found| {
+        let name = found.key.rsplit('/').next()?;
+        let key = match name.strip_prefix('-') {
+            Some(digits) => digits.parse::<i64>().ok()?.checked_add(i64::MIN)?,
+            None => name.parse().ok()?,
+        };
+        Some((key, serde_json::from_str(&found.value).ok()?))
     };
-    read.iter().map(list).collect()
+    read.values().map(list).collect()
 }

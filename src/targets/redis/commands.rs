@@ -86,7 +86,7 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
                 .ints()?;
             Some(ints(&elements))
         }
-        Call::Txn { ops } => transact(redis, call, ops).await?,
+        Call::Txn { ops } => return transact(redis, call, ops).await,
         Call::Increment { by } => {
             redis.ask(&[&"INCRBY", &key(redis, "counter"), by]).await?;
             None
@@ -115,30 +115,31 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
 }
 
 /// Runs a transaction over lists or registers and returns the values read.
-async fn transact(
-    redis: &mut Wire,
-    call: &Call,
-    steps: &[Step],
-) -> Result<Option<Value>, WireError> {
+async fn transact(redis: &mut Wire, call: &Call, steps: &[Step]) -> Result<Outcome, WireError> {
     let of_step = |step: &Step| {
         let list = key(redis, &format!("list:{}", step.key()));
-        match step {
+        Some(match step {
             Step::Append { element, .. } => command(&[&"RPUSH", &list, element]),
             Step::Read { .. } => command(&[&"LRANGE", &list, &0, &-1]),
             Step::Write { key, value } => command(&[&"SET", &register(redis, *key), value]),
             Step::ReadRegister { key } => command(&[&"GET", &register(redis, *key)]),
-        }
+            Step::Delete { .. } | Step::Scan { .. } => return None,
+        })
     };
-    let commands: Vec<String> = steps.iter().map(of_step).collect();
+    let Some(commands) = steps.iter().map(of_step).collect::<Option<Vec<String>>>() else {
+        return Ok(unsupported(call));
+    };
     let mut found = Vec::new();
     for (step, reply) in steps.iter().zip(redis.transact(&commands).await?) {
         found.push(match step {
-            Step::Append { .. } | Step::Write { .. } => None,
             Step::Read { .. } => Some(reply.ints()?),
             Step::ReadRegister { .. } => Some(reply.int()?.into_iter().collect()),
+            _ => None,
         });
     }
-    Ok(call.txn_value(found.iter().map(Option::as_deref)))
+    Ok(Outcome::Ok(
+        call.txn_value(found.iter().map(Option::as_deref)),
+    ))
 }
 
 /// The key of one of this run's objects.

@@ -133,6 +133,18 @@ impl Calls<'_> {
                 Step::ReadRegister { key } => {
                     Some(self.locking(&select(registers, key)).await?.numbers(0)?)
                 }
+                Step::Delete { key } => {
+                    self.run(&format!("DELETE FROM {registers} WHERE k = {key}"))
+                        .await?;
+                    None
+                }
+                Step::Scan { from, to } => {
+                    let scan =
+                        format!("SELECT k, v FROM {registers} WHERE k >= {from} AND k < {to}");
+                    let read = self.locking(&scan).await?;
+                    let rows = read.numbers(0)?.into_iter().zip(read.numbers(1)?);
+                    Some(rows.flat_map(<[i64; 2]>::from).collect())
+                }
             });
         }
         Ok(all)

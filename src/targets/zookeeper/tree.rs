@@ -113,13 +113,13 @@ impl Tree {
                 // Nothing was written yet.
                 Err(problem) => return Ok(unavailable(problem.reason())),
             };
-            let lists = read
-                .iter()
-                .map(|(path, (items, _))| (path.clone(), items.clone()));
-            let (found, changed) = apply(steps, lists.collect(), |key| self.path("list", key));
+            let lists = read.iter().map(|(key, (items, _))| (*key, items.clone()));
+            let (found, changed) = apply(steps, lists.collect());
+            let paths: Vec<String> = read.keys().map(|key| self.path("list", *key)).collect();
             let parts: Vec<Request> = read
                 .iter()
-                .map(|(path, (_, version))| part(path, *version, changed.get(path)))
+                .zip(&paths)
+                .map(|((key, (_, version)), path)| part(path, *version, changed.get(key)))
                 .collect();
             match self.session.multi(&parts).await {
                 Err(Problem::Code(BAD_VERSION)) => {}
@@ -136,7 +136,7 @@ impl Tree {
     async fn snapshot(
         &mut self,
         steps: &[Step],
-    ) -> Result<BTreeMap<String, (Vec<i64>, i32)>, Problem> {
+    ) -> Result<BTreeMap<i64, (Vec<i64>, i32)>, Problem> {
         let mut read = BTreeMap::new();
         for step in steps {
             let path = self.path("list", step.key());
@@ -145,7 +145,7 @@ impl Tree {
                 None => self.make_empty(&path).await?,
             };
             let items = serde_json::from_str(&held.data).map_err(|_| unreadable(&held.data))?;
-            read.insert(path, (items, held.version));
+            read.insert(step.key(), (items, held.version));
         }
         Ok(read)
     }

@@ -106,14 +106,17 @@ fn transaction(first: &Op, last: &Op) -> Option<Vec<(String, String)>> {
     let all = last.value.as_items().or(first.value.as_items());
     let all = all.filter(|all| first.f == "txn" && !all.is_empty())?;
     let step = |step: &Value| {
-        let [f, key, value] = step.as_items()? else {
-            return None;
+        let (f, key, value) = match step.as_items()? {
+            [f, key] if f.as_name() == Some("delete") => (f, key, &Value::Nil),
+            [f, key, value] => (f, key, value),
+            _ => return None,
         };
         Some(match f.as_name()? {
             "r" | "read" => (
                 call("read", Some(key), &Value::Nil),
                 answer(last, Some(value)),
             ),
+            "scan" => (call("scan", None, key), answer(last, Some(value))),
             "w" => (call("write", Some(key), value), answer(last, None)),
             f => (call(f, Some(key), value), answer(last, None)),
         })

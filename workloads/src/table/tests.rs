@@ -99,7 +99,7 @@ fn written(call: &Call) -> Vec<(i64, i64)> {
             let append = |step: &Step| match *step {
                 Step::Append { key, element } => Some((key, element)),
                 Step::Write { key, value } => Some((key, value)),
-                Step::Read { .. } | Step::ReadRegister { .. } => None,
+                _ => None,
             };
             ops.iter().filter_map(append).collect()
         }

@@ -1,0 +1,92 @@
+//! Transactions that write, read and delete rows, and scan ranges of keys.
+//!
+//! A scan also observes which keys are absent, so it can show phantoms: rows that a concurrent
+//! transaction inserts into the scanned range. An absence proves most while nobody has deleted the
+//! key, so the workload moves on to fresh keys often.
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::strategy::BoxedStrategy;
+
+use crate::call::{Call, Step};
+use crate::workload::{Claim, Workload};
+
+/// The number of keys in use at a time.
+const ACTIVE_KEYS: i64 = 12;
+
+/// The active keys are replaced after this many transactions.
+const TXNS_PER_GENERATION: u64 = 24;
+
+/// The maximum number of steps per transaction.
+const STEPS_MAX: i64 = 4;
+
+/// The maximum number of scans that read the whole table at the end.
+const FINAL_SCANS_MAX: u64 = 64;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Ranges;
+
+fn first_key(n: u64) -> i64 {
+    (n / TXNS_PER_GENERATION) as i64 * ACTIVE_KEYS
+}
+
+fn scan(from: i64, keys: i64) -> Call {
+    let to = from + keys;
+    Call::Txn {
+        ops: vec![Step::Scan { from, to }],
+    }
+}
+
+impl Workload for Ranges {
+    fn call(&self, n: u64) -> BoxedStrategy<Call> {
+        let first = first_key(n);
+        let step = move |(value, (kind, one, other)): (i64, (u8, i64, i64))| {
+            let key = first + one;
+            match kind {
+                0..4 => Step::Scan {
+                    from: first + one.min(other) / 2,
+                    to: first + (one.max(other) + ACTIVE_KEYS) / 2 + 1,
+                },
+                4..8 => Step::Write { key, value },
+                8 => Step::ReadRegister { key },
+                _ => Step::Delete { key },
+            }
+        };
+        let unique = n as i64 * STEPS_MAX + 1;
+        vec(
+            (0..10u8, 0..ACTIVE_KEYS, 0..ACTIVE_KEYS),
+            1..=STEPS_MAX as usize,
+        )
+        .prop_map(move |steps| Call::Txn {
+            ops: (unique..).zip(steps).map(step).collect(),
+        })
+        .boxed()
+    }
+
+    fn examples(&self) -> Vec<Call> {
+        let ops = vec![
+            Step::Write { key: 0, value: 1 },
+            Step::Write { key: 1, value: 2 },
+            Step::Delete { key: 1 },
+            Step::ReadRegister { key: 0 },
+            Step::Scan { from: 0, to: 2 },
+        ];
+        vec![Call::Txn { ops }]
+    }
+
+    /// Scans every generation, because the last writes to each were seldom read.
+    fn final_reads(&self, issued: u64) -> Vec<Call> {
+        let generations = issued.div_ceil(TXNS_PER_GENERATION).max(1);
+        let keys = generations.div_ceil(FINAL_SCANS_MAX) as i64 * ACTIVE_KEYS;
+        let firsts = (0..generations as i64 * ACTIVE_KEYS).step_by(keys as usize);
+        firsts.map(|first| scan(first, keys)).collect()
+    }
+
+    fn probe(&self) -> Call {
+        scan(0, ACTIVE_KEYS)
+    }
+
+    fn claim(&self) -> Claim {
+        Claim::of("rw-range")
+    }
+}
