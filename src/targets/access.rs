@@ -7,19 +7,19 @@ mod tls;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Target;
-use super::description::LoginSettings;
+use super::description::{LoginSettings, TlsSettings};
 use crate::topology::node::NodeId;
 #[cfg(not(feature = "databases"))]
 pub use no_tls::Tls;
 #[cfg(feature = "databases")]
-pub use tls::Tls;
+pub use tls::{Tls, Verify};
 
 /// The parts of a client's URL that request TLS.
 const TLS_IN_URLS: [&str; 5] = [
@@ -37,6 +37,9 @@ pub struct Access {
     /// The prefix of the run's keys, tables and queues: `faultbench_{run}`.
     pub prefix: String,
     pub tls: Option<Tls>,
+    /// The target file's `tls` table and directory, for clients whose URLs have TLS settings too.
+    pub tls_table: Option<TlsSettings>,
+    pub dir: PathBuf,
     pub login: Option<Login>,
 }
 
@@ -97,6 +100,8 @@ impl Target {
             port: description.port,
             prefix: format!("faultbench_{}", self.run),
             tls: tls.transpose()?,
+            tls_table: description.tls.clone(),
+            dir: description.dir.clone(),
             login: description
                 .login
                 .as_ref()

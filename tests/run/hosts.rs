@@ -5,5 +5,6 @@
 pub mod clients;
 pub mod faults;
 pub mod healing;
+pub mod libpq;
 pub mod refusals;
 pub mod site;

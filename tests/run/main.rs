@@ -81,6 +81,7 @@ fn main() -> std::process::ExitCode {
         own_store::TESTS,
         sql::TESTS,
         hosts::clients::TESTS,
+        hosts::libpq::TESTS,
         hosts::refusals::TESTS,
         gate::TESTS,
         main_job::TESTS,

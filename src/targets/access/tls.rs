@@ -1,4 +1,7 @@
-//! TLS for the built-in clients. The server's certificate and name are always verified.
+//! TLS for the built-in clients.
+
+mod certificate;
+mod verifier;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,23 +13,37 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{ClientConfig, Error, RootCertStore};
 
 use super::Stream;
 use crate::targets::description::TlsSettings;
+use certificate::Certificate;
+use verifier::Verifier;
+pub use verifier::Verify;
 
 pub struct Tls {
     pub ca: Option<PathBuf>,
     /// The files with the client's certificate chain and private key.
     pub identity: Option<(PathBuf, PathBuf)>,
-    names: BTreeMap<IpAddr, String>,
+    /// The name expected in each server's certificate.
+    pub names: BTreeMap<IpAddr, String>,
     connector: TlsConnector,
 }
 
 impl Tls {
-    /// Reads the files in `settings`, relative to `dir`. `names` holds the name expected in each
-    /// server's certificate.
+    /// Reads the files in `settings`, relative to `dir`. The server's certificate and name will be
+    /// verified.
     pub fn new(
+        settings: &TlsSettings,
+        dir: &Path,
+        names: BTreeMap<IpAddr, String>,
+    ) -> Result<Tls, String> {
+        Tls::verifying(Verify::IssuerAndName, settings, dir, names)
+    }
+
+    /// Like [`Tls::new`], but verifies only as much as `verify` says.
+    pub fn verifying(
+        verify: Verify,
         settings: &TlsSettings,
         dir: &Path,
         names: BTreeMap<IpAddr, String>,
@@ -41,25 +58,23 @@ impl Tls {
         }
         let [ca, cert, key] = [&settings.ca, &settings.cert, &settings.key]
             .map(|file| file.as_ref().map(|file| dir.join(file)));
-        let mut roots = RootCertStore::empty();
-        match &ca {
-            Some(file) => {
-                for certificate in certificates(file)? {
-                    roots
-                        .add(certificate)
-                        .map_err(|error| unusable(file, error))?;
-                }
-            }
-            None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
-        }
         #[expect(
             deprecated,
             reason = "ring lacks post-quantum algorithms, but is quick to build"
         )]
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let provider = ring::default_provider();
+        let (roots, own_roots) = roots(ca.as_deref())?;
+        let verifier = Verifier {
+            verify,
+            roots,
+            own_roots,
+            algorithms: provider.signature_verification_algorithms,
+        };
+        let config = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
-            .with_root_certificates(roots);
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
         let identity = cert.zip(key);
         let config = match &identity {
             Some((cert, key)) => {
@@ -87,15 +102,61 @@ impl Tls {
     }
 
     pub async fn secure(&self, stream: Stream, server: IpAddr, host: &str) -> io::Result<Stream> {
-        let name = ServerName::try_from(self.name(server, host)).map_err(io::Error::other)?;
-        match self.connector.connect(name, stream).await {
-            Ok(stream) => Ok(Box::new(stream)),
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(io::Error::other(
-                format!("TLS failed: {error}; check `tls` in the target file"),
-            )),
-            Err(error) => Err(error),
-        }
+        Ok(self.handshake(stream, server, host).await?.0)
     }
+
+    /// Starts TLS, and also returns the channel binding `tls-server-end-point` if there is one.
+    /// Errors that a retry cannot fix have the kind `InvalidData`.
+    pub async fn handshake(
+        &self,
+        stream: Stream,
+        server: IpAddr,
+        host: &str,
+    ) -> io::Result<(Stream, Option<Vec<u8>>)> {
+        let name = ServerName::try_from(self.name(server, host)).map_err(io::Error::other)?;
+        let stream = self
+            .connector
+            .connect(name, stream)
+            .await
+            .map_err(with_advice)?;
+        let own = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .and_then(<[_]>::first);
+        let end_point = own.and_then(|own| Certificate::parse(own)?.end_point());
+        Ok((Box::new(stream), end_point))
+    }
+}
+
+fn with_advice(error: io::Error) -> io::Error {
+    match error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<Error>())
+    {
+        Some(inner) => {
+            let reason = format!("TLS failed: {inner}; {}", verifier::advice(inner));
+            io::Error::new(io::ErrorKind::InvalidData, reason)
+        }
+        None => error,
+    }
+}
+
+/// The CAs in `file` with their certificates, or else the public CAs.
+fn roots(file: Option<&Path>) -> Result<(RootCertStore, Vec<CertificateDer<'static>>), String> {
+    let Some(file) = file else {
+        return Ok((
+            webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect(),
+            Vec::new(),
+        ));
+    };
+    let (mut roots, own) = (RootCertStore::empty(), certificates(file)?);
+    for certificate in &own {
+        roots
+            .add(certificate.clone())
+            .map_err(|error| unusable(file, error))?;
+    }
+    Ok((roots, own))
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {

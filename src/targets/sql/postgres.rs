@@ -1,21 +1,20 @@
 //! The client for PostgreSQL and compatible servers: CockroachDB, YugabyteDB, connection poolers.
 
-use std::net::SocketAddr;
+mod channel;
+mod url;
 
 use futures_util::future::{BoxFuture, FutureExt};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
-use tokio_postgres::config::{Host, SslMode};
-use tokio_postgres::error::{DbError, Severity};
-use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
+use tokio_postgres::config::{SslMode, SslNegotiation};
+use tokio_postgres::error::{DbError, Severity, SqlState};
+use tokio_postgres::{Client, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect, open_in_time};
-use crate::targets::access::Stream;
 use crate::targets::location::ClientLocation;
 use crate::topology::node::NodeId;
-
-const PORT: u16 = 5432;
+use channel::{Channel, Negotiated};
+use url::{Encrypt, Url};
 
 /// SQLSTATE classes that mean a rollback (appendix A of the PostgreSQL manual). An error in any
 /// other class leaves the outcome of a commit unknown. Examples are connection errors (08),
@@ -80,29 +79,39 @@ impl Drop for Open {
 
 impl Open {
     async fn new(location: &ClientLocation, url: &str) -> Result<Open, SqlError> {
-        let (mut config, host, port) = server(url).map_err(SqlError::Misconfigured)?;
-        let server = location
-            .resolve(&host, port)
-            .await
-            .map_err(SqlError::Refused)?;
+        let url = Url::parse(url, location.access.tls_table.as_ref());
+        let mut url = url.map_err(SqlError::Misconfigured)?;
+        let server = location.resolve(&url.host, url.port).await;
+        let server = server.map_err(SqlError::Refused)?;
         if let Some(login) = &location.access.login {
-            config.password(&login.password);
+            url.config.password(&login.password);
             if let Some(user) = &login.user {
-                config.user(user);
+                url.config.user(user);
             }
         }
-        if location.access.tls.is_some() {
-            // Turn off the library's TLS, because we pass it an already encrypted connection.
-            config.ssl_mode(SslMode::Disable);
-        }
-        let refused = |error: std::io::Error| {
-            SqlError::Refused(format!("cannot connect to {server}: {error}"))
+        // With these settings, the library sends no request for TLS of its own.
+        url.config
+            .ssl_mode(SslMode::Require)
+            .ssl_negotiation(SslNegotiation::Direct);
+        let mut encrypt = url.encrypt;
+        let (client, connection) = loop {
+            let channel = Channel::open(location, server, &url, encrypt).await?;
+            let is_optional = channel.is_encrypted && url.encrypt == Encrypt::IfOffered;
+            match url.config.connect_raw(channel, Negotiated).await {
+                Ok(opened) => break opened,
+                Err(error) if is_not_admitted(&error) && encrypt == Encrypt::IfNeeded => {
+                    encrypt = Encrypt::IfOffered;
+                }
+                Err(error) if is_not_admitted(&error) && is_optional => {
+                    return Err(SqlError::Misconfigured(format!(
+                        "{}; if the server takes this login only without TLS, add \
+                         sslmode=disable to the URL",
+                        whole(&error)
+                    )));
+                }
+                Err(error) => return Err(connect_error(error)),
+            }
         };
-        let stream = dial(location, server, &host).await.map_err(refused)?;
-        let (client, connection) = config
-            .connect_raw(stream, NoTls)
-            .await
-            .map_err(connect_error)?;
         // Ignore connection errors here, because the pending query also reports them.
         let driver = tokio::spawn(connection.map(drop).boxed());
         Ok(Open {
@@ -137,39 +146,9 @@ impl Connection for Open {
     }
 }
 
-/// Connects, and negotiates TLS if the target uses it.
-async fn dial(
-    location: &ClientLocation,
-    server: SocketAddr,
-    host: &str,
-) -> std::io::Result<Stream> {
-    const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
-    let mut stream = location.dial_tcp(server).await?;
-    let Some(tls) = &location.access.tls else {
-        return Ok(stream);
-    };
-    stream.write_all(&SSL_REQUEST).await?;
-    if stream.read_u8().await? != b'S' {
-        return Err(std::io::Error::other("the server does not offer TLS"));
-    }
-    tls.secure(stream, server.ip(), host).await
-}
-
-/// Parses a URL into the settings, the host and the port.
-fn server(url: &str) -> Result<(Config, String, u16), String> {
-    // The library rejects the `verify-*` modes. Replacing them is safe, because our TLS layer
-    // always verifies certificates.
-    let url = url
-        .replace("sslmode=verify-full", "sslmode=require")
-        .replace("sslmode=verify-ca", "sslmode=require");
-    let parsed = url.parse::<Config>();
-    // Do not print the URL, which may contain a password.
-    let config = parsed.map_err(|error| format!("invalid database URL: {}", whole(&error)))?;
-    let port = config.get_ports().first().copied().unwrap_or(PORT);
-    match config.get_hosts() {
-        [Host::Tcp(host)] => Ok((config.clone(), host.clone(), port)),
-        _ => Err("the database URL needs a host name or an address, such as {ip}".to_owned()),
-    }
+/// Whether the server's rules do not admit this kind of connection, whatever the password.
+fn is_not_admitted(error: &tokio_postgres::Error) -> bool {
+    error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION)
 }
 
 /// Classifies a connection error. Errors that a retry cannot fix are `Misconfigured`.
@@ -234,20 +213,5 @@ mod tests {
         ] {
             assert_eq!(classified(code, severity), expected, "{code}");
         }
-    }
-
-    #[test]
-    fn a_url_names_one_host() {
-        let (_, host, port) = server("postgresql://me:secret@db1:6432/db").unwrap();
-        assert_eq!((&*host, port), ("db1", 6432));
-        assert_eq!(server("host=10.77.0.1 user=me").unwrap().2, PORT);
-        for wrong in ["postgresql:///db", "what?"] {
-            assert!(server(wrong).is_err(), "{wrong}");
-        }
-        assert!(
-            !server("postgresql://me:secret@:x/")
-                .unwrap_err()
-                .contains("secret")
-        );
     }
 }
