@@ -44,7 +44,11 @@ pub(super) fn model(ops: &[Op]) -> Option<(&'static str, &'static str)> {
             is_revealed |= value == *asked || Some(value) == bare || is_alone;
         }
     }
-    let has_versions = is_revealed || reads_reveal(&written, &read);
+    let is_declined = is_counted
+        && written
+            .iter()
+            .all(|value| version_and_value(value).is_some());
+    let has_versions = is_revealed || is_declined || reads_reveal(&written, &read);
     has_versions.then_some(if is_counted { COUNTING } else { INCREASING })
 }
 
