@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use faultbench::report::html::{self, PageContent, lookup};
 use faultbench::verdict::analysis::{Analysis, Limits, Request, analyse};
 use faultbench_checkers::check::Params;
-use faultbench_checkers::formats::{Format, ReadOptions, json_lines};
+use faultbench_checkers::formats::{Format, Map, ReadOptions, json_lines};
 use faultbench_checkers::registry::{Asked, model_named};
 use faultbench_checkers::{Op, OpType, Process, Value};
 
@@ -65,6 +65,8 @@ fn request() -> Request {
             model: model_named("register"),
             ..Asked::default()
         },
+        map: Map::default(),
+        is_recorded: true,
         model_program: None,
         is_init_unknown: false,
         params: Params::default(),

@@ -30,6 +30,7 @@ check_properties() {
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM} PROPTEST_CASES=${PROPTEST_CASES:-4000}
     echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED PROPTEST_CASES=$PROPTEST_CASES"
     FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast
+    FAULTBENCH_LAYOUTS=20000 cargo test --workspace --locked --features databases --test check layouts
 }
 
 # The end-to-end tests, including those of TLS, SQL and ZooKeeper, which .ci/run skips.

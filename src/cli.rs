@@ -25,6 +25,7 @@ mod list;
 #[cfg(can_run)]
 mod maelstrom;
 mod man;
+mod map_args;
 #[cfg(can_run)]
 mod matrix;
 mod new;
@@ -35,6 +36,7 @@ mod options;
 mod own_run;
 #[cfg(feature = "run")]
 mod plan;
+mod preview;
 #[cfg(can_run)]
 mod probe;
 #[cfg(can_run)]

@@ -6,12 +6,14 @@ pub(crate) mod attempts;
 pub mod budget;
 mod checker;
 pub mod commands;
+mod foresight;
 mod initial;
 pub(crate) mod kept;
 pub(crate) mod keys;
 pub mod name;
 pub(crate) mod per_key;
 pub mod report;
+mod requests;
 pub mod shrink;
 pub(crate) mod sums;
 pub(crate) mod words;
@@ -28,8 +30,10 @@ use crate::statistics::observations::Observer;
 use crate::{Op, OpType, Value};
 use budget::Budget;
 use commands::CommandChecks;
-use keys::Separator;
+use foresight::Foresight;
+pub use keys::Separator;
 use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
+use requests::Requests;
 
 /// A check of one history. It receives the events one at a time, in recorded order.
 pub struct Check {
@@ -48,6 +52,9 @@ pub struct Check {
     /// The number of rejected events and unreadable lines.
     left_out: u64,
     commands: CommandChecks,
+    /// Present if the operations are transactions.
+    requests: Option<Requests>,
+    foresight: Option<Foresight>,
     checker: Box<dyn Checker>,
 }
 
@@ -68,8 +75,16 @@ impl Check {
             has_observation: false,
             left_out: 0,
             commands: CommandChecks::default(),
+            requests: (functions == ["txn"]).then(Requests::default),
+            foresight: None,
             checker,
         }
+    }
+
+    /// Also reports a read that ended before any client began to write its value, whatever the
+    /// model. If `are_collections`, each element of a read is such a value. `init` needs no write.
+    pub fn forbid_foresight(&mut self, are_collections: bool, init: Option<Value>) {
+        self.foresight = Some(Foresight::new(are_collections, init));
     }
 
     /// Adds the next event and returns the operation it belongs to.
@@ -113,7 +128,7 @@ impl Check {
         let separated = self.separator.as_mut().map(|keys| keys.separated(op));
         let separated = separated.transpose()?;
         let op = separated.as_ref().unwrap_or(op);
-        let declined = declined(op);
+        let declined = declined(op, self.functions.is_empty());
         let op = declined.as_ref().unwrap_or(op);
         let paired = self.pairing.place(op)?;
         let Some(call) = paired.call() else {
@@ -132,7 +147,13 @@ impl Check {
         if matches!(paired, Paired::Alone(_)) {
             self.allow_alone(op)?;
         }
+        let requests = self.requests.as_mut();
+        let filled = requests.map_or(Ok(None), |requests| requests.pass(call.process, op))?;
+        let op = filled.as_ref().unwrap_or(op);
         self.checker.take(call, op)?;
+        if let Some(foresight) = &mut self.foresight {
+            foresight.take(op);
+        }
         self.pairing.take(op, paired);
         self.succeeded += u64::from(op.kind == OpType::Ok);
         self.is_asked = self.is_asked || self.observer.asks(op);
@@ -166,6 +187,9 @@ impl Check {
     /// is `unknown`, because a skipped operation could explain an apparent anomaly.
     pub fn finish(self, budget: &Budget) -> Report {
         let mut report = self.checker.finish(budget);
+        if let Some(foresight) = self.foresight {
+            foresight.conclude(&mut report);
+        }
         report.warn(self.pairing.warnings());
         let is_unasked = self.succeeded > 0 && !self.is_asked;
         report.shows_nothing = !self.has_observation && report.validity != Validity::Invalid;
@@ -192,9 +216,13 @@ impl Check {
     }
 }
 
-/// Converts a compare-and-set that returned `false` into a failed operation.
-fn declined(op: &Op) -> Option<Op> {
-    let is_declined = op.kind == OpType::Ok && op.f == "cas" && op.value == Value::Bool(false);
+/// Converts a conditional call that returned `false` into a failed operation. A user-defined model
+/// judges the results of its locks itself.
+fn declined(op: &Op, is_custom: bool) -> Option<Op> {
+    let is_declined = matches!(op.value, Value::Bool(false))
+        && op.kind == OpType::Ok
+        && (op.f == "cas"
+            || !is_custom && matches!(&*op.f, "acquire" | "release" | "txn" | "transfer"));
     is_declined.then(|| Op {
         kind: OpType::Fail,
         value: Value::Nil,

@@ -5,34 +5,38 @@
 //! [`window`], decompression, error reporting, and the handling of bad or truncated lines.
 //!
 //! A reader yields one operation at a time and buffers only its window, so memory use does not
-//! depend on the length of the history. Input is untrusted: [`DEPTH_MAX`], [`OP_BYTES_MAX`] and
+//! depend on the length of the history. Only records in another [`layout`], and events that must be
+//! sorted, are held in memory. Input is untrusted: [`DEPTH_MAX`], [`OP_BYTES_MAX`] and
 //! [`OP_VALUES_MAX`] limit the cost of one operation.
 
 pub mod cobra;
 pub mod edn;
 pub mod json_lines;
 
-pub(crate) mod aliases;
 mod awdit;
 mod beginning;
-mod calls;
+mod by_time;
 mod carriage_returns;
 mod chronos;
-mod completions;
 mod compression;
+mod csv;
 mod dbcop;
 mod dbcop_yaml;
 mod error;
 mod etcd_report;
+mod extras;
 mod fields;
 mod in_order;
 mod jepsen_log;
 mod json;
 mod json_array;
+mod layout;
+pub(crate) mod lexicon;
+pub(crate) mod map;
 mod names;
 mod not_a_history;
 mod objects;
-mod outcome;
+mod options;
 mod packing;
 mod pieces;
 mod plume;
@@ -41,6 +45,7 @@ mod predicted_keys;
 mod prefix;
 mod quoted;
 mod reader;
+mod records;
 mod scan;
 mod scratch;
 mod times;
@@ -56,11 +61,14 @@ mod tests;
 
 use std::fmt;
 
-pub(crate) use aliases::plain as plain_name;
 pub use compression::{UNPACKED_FREE_BYTES, UNPACKED_RATIO_MAX};
 pub use error::ReadError;
 pub use fields::MISSING_PROCESS;
-pub use reader::{OpReader, ReadOptions, Skipped, open};
+pub use layout::FIELDS_MAX;
+pub(crate) use lexicon::plain as plain_name;
+pub use map::{Map, Rival};
+pub use options::ReadOptions;
+pub use reader::{OpReader, Skipped, open, open_mapped};
 pub use scan::{DEPTH_MAX, OP_VALUES_MAX};
 pub use window::OP_BYTES_MAX;
 pub use write::{OpWriter, Unwritable};
@@ -85,7 +93,7 @@ pub struct Format {
 }
 
 /// All formats, in detection order.
-pub static FORMATS: [&Format; 14] = [
+pub static FORMATS: [&Format; 15] = [
     &jepsen_log::JEPSEN_LOG,
     &jepsen_log::HISTORY_TXT,
     &porcupine_kv::PORCUPINE_KV,
@@ -96,10 +104,11 @@ pub static FORMATS: [&Format; 14] = [
     &cobra::COBRA,
     &chronos::CHRONOS,
     &etcd_report::ETCD_REPORT,
-    &calls::CALLS,
+    &records::CALLS,
     &json_lines::JSON_LINES,
     &json_array::JSON_ARRAY,
     &edn::EDN,
+    &csv::CSV,
 ];
 
 impl Format {
@@ -141,6 +150,11 @@ trait Grammar {
     /// returns an error marked as incomplete, the reader retries with more text. `text` is empty
     /// only at the end of the input.
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step>;
+
+    /// The fields beyond the standard ones, in formats that can have any.
+    fn extras(&self) -> Option<&extras::Extras> {
+        None
+    }
 
     /// Called when the reader skips an unreadable line.
     fn skipped_line(&mut self) {}

@@ -15,7 +15,8 @@
 //! [`own`] defines "older" for the first two guarantees. Writes-follow-reads uses causal order. A
 //! read reveals only one write, so the checker assumes that a session still sees the writes that it
 //! made or read earlier. This holds only in sessions that satisfy the first two guarantees, so
-//! monotonic writes and writes-follow-reads are checked only in those sessions.
+//! monotonic writes and writes-follow-reads are checked only in those sessions. Any other session
+//! makes these two claims `unknown`.
 //!
 //! If several guarantees are claimed, a single write order must satisfy them all. Suppose a session
 //! writes 1, reads 2 and then reads 1. Monotonic reads requires 2 to be the older value, while
@@ -66,6 +67,8 @@ pub struct Checker {
     claims: Vec<Model>,
     agreement: Agreement,
     calls: Calls<Lowering>,
+    /// Whether the history says which nodes its clients talked to.
+    has_nodes: bool,
 }
 
 impl Checker {
@@ -74,6 +77,7 @@ impl Checker {
             claims,
             agreement: Agreement::new(params),
             calls: Calls::new(Lowering::new(params)),
+            has_nodes: false,
         }
     }
 }
@@ -84,12 +88,14 @@ impl check::Checker for Checker {
     }
 
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        self.has_nodes |= op.node.is_some();
         self.calls.take(call, op)
     }
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let succeeded = self.calls.succeeded;
-        let history = self.calls.finish().finish();
+        let mut history = self.calls.finish().finish();
+        history.data.is_one_store = !self.has_nodes;
         judge(&history, &self.claims, self.agreement, succeeded, budget)
     }
 }
@@ -110,6 +116,10 @@ pub fn judge(
         };
         let mut found = violations(history, *claim, meter)?;
         found.extend(agreement.violations(history, *claim, &found, meter)?);
+        if *claim == MonotonicWrites && history.data.is_one_store && found.is_empty() {
+            let reversed = own::broken(history, meter)?.own_writes_reversed(history);
+            found.extend(reversed.into_iter().map(Violation::Overwritten));
+        }
         Ok(found)
     };
     judge::judge(history, claims, "registers", succeeded, budget, &violations)

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use faultbench_checkers::Value;
 use faultbench_checkers::check::{Assume, Params};
 use faultbench_checkers::consistency::Model as Consistency;
-use faultbench_checkers::formats::{self, FORMATS, Format, ReadOptions};
+use faultbench_checkers::formats::{FORMATS, Format, ReadOptions};
 use faultbench_checkers::registry::{Asked, TIME_UNITS, TimeUnit};
-use faultbench_checkers::{Op, Value};
 
-use super::input::{histories, open};
+use super::input::{self, histories};
+use super::map_args::MapArgs;
+use super::preview::preview;
 use super::{CommandResult, Failure, folder, own_run, typed};
 use crate::report::diagram;
 use crate::report::html::collect::Collector;
@@ -20,7 +22,7 @@ use crate::report::layout::fitted;
 use crate::report::reading::Reading;
 use crate::report::text;
 use crate::verdict::analysis::{
-    Analysis, AnalysisError, Examples, Limits, Request, analyse_watched,
+    Analysis, AnalysisError, Examples, Limits, Request, Source, analyse_source,
 };
 use crate::verdict::explanation::{Context, Explanation};
 use crate::verdict::sentence;
@@ -28,13 +30,15 @@ use crate::verdict::{Exit, Verdict};
 
 /// Check histories recorded by faultbench, Jepsen or other tools
 ///
-/// By default, the format and the model are detected from the first operations. With several files,
-/// the worst verdict determines the exit code.
+/// By default, the layout and the model are inferred from the whole history. With several
+/// files, the worst verdict determines the exit code.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   faultbench check history.edn
   faultbench check --model bank history.jsonl --json
+  faultbench check calls.csv --preview    # how the file is understood
+  faultbench check calls.csv --map 'value=sent,result=got,status:busy=fail'
   faultbench check store/latest
   faultbench check store                  # every run below it, with a table
   faultbench check store/latest --html picture.html
@@ -67,6 +71,13 @@ pub struct CheckArgs {
     /// The format of the files
     #[arg(long, value_parser = PossibleValuesParser::new(FORMATS.iter().map(|f| f.name)))]
     format: Option<String>,
+
+    #[command(flatten)]
+    map: MapArgs,
+
+    /// Show the first operations of each kind as they were understood, and do not check them
+    #[arg(long, conflicts_with_all = ["json", "html", "pictures"])]
+    preview: bool,
 
     /// The initial value of each register, or `unknown` to use the first value read. For the bank
     /// model, the total balance of all accounts
@@ -155,7 +166,7 @@ pub fn main(args: &CheckArgs) -> CommandResult {
             "--html and --pictures need a single history, but got {count}; check each separately"
         )));
     }
-    if histories.len() > args.files.len() && !args.json {
+    if histories.len() > args.files.len() && !args.json && !args.preview {
         return Ok(folder::judge_all(&histories, &|file| {
             args.request_for(file)
         }));
@@ -180,20 +191,30 @@ pub fn main(args: &CheckArgs) -> CommandResult {
 /// Checks one history and prints the result. If the report page or a diagram cannot be written, the
 /// error is added to `failures`.
 fn check(args: &CheckArgs, file: &Path, failures: &mut Vec<String>) -> Result<Exit, AnalysisError> {
-    let source = file.display().to_string();
+    let name = file.display().to_string();
     let mut request = args.request_for(file)?;
-    let mut collector = args.html.as_ref().map(|_| Collector::default());
-    let mut watch = |op: &Op, paired| {
-        collector.iter_mut().for_each(|into| into.push(op, paired));
-    };
-    let progress = Reading::begin(&source);
+    if args.preview {
+        out!(
+            "{}",
+            fitted(&preview(&input::source(file, &name, None)?, request)?)
+        );
+        return Ok(Exit::Valid);
+    }
+    let progress = Reading::begin(&name);
     request.on_violation = progress.on_violation();
-    let analysed = open(file, Some(&progress))
-        .and_then(|input| analyse_watched(input, &source, &request, &mut watch));
-    drop(progress);
-    let mut analysis = analysed?;
+    let history = input::source(file, &name, Some(&progress))?;
+    let mut analysis = analyse_source(&history, &request)?;
+    let mut collector = args.html.as_ref().map(|_| Collector::default());
+    if let Some(collector) = &mut collector {
+        analysis.replay(&history, &request, &mut |op, paired| {
+            collector.push(op, paired)
+        })?;
+    }
     let verdict = analysis.verdict();
-    let explanations = explain(args, file, request.read, &analysis);
+    let explanations = explain(args, &history, &request, &analysis);
+    drop(history);
+    drop(progress);
+    let source = name;
     if let Some(dir) = &args.pictures {
         failures.extend(pictures(dir, &analysis).err());
     }
@@ -211,8 +232,8 @@ fn check(args: &CheckArgs, file: &Path, failures: &mut Vec<String>) -> Result<Ex
 /// Explains the findings that will be displayed. Rereads the history to look up their operations.
 fn explain(
     args: &CheckArgs,
-    file: &Path,
-    read: ReadOptions,
+    history: &Source,
+    request: &Request,
     analysis: &Analysis,
 ) -> Vec<Explanation> {
     let findings = &analysis.report.findings;
@@ -222,16 +243,11 @@ fn explain(
         CheckArgs { verbose: true, .. } => text::FINDINGS_SHOWN,
         _ => 1,
     });
-    // A pipe cannot be read twice.
-    if shown == 0 || !(file.is_file() || file.is_dir()) {
+    if shown == 0 {
         return Vec::new();
     }
-    let source = file.display().to_string();
-    let reader = open(file, None)
-        .ok()
-        .and_then(|input| formats::open(input, &source, read).ok());
-    let history = reader.into_iter().flatten().map_while(Result::ok);
-    Context::of(analysis).explain(&findings[..shown], history)
+    let events = analysis.reading.events(history, request);
+    Context::of(analysis).explain(&findings[..shown], events)
 }
 
 impl CheckArgs {
@@ -249,6 +265,10 @@ impl CheckArgs {
         let is_init_unknown = self.init.as_deref() == Some("unknown");
         let init = self.init.as_deref().filter(|_| !is_init_unknown);
         let init = init.map(parse_init);
+        let unit = self.time_unit.iter().map(|unit| format!("unit={unit}"));
+        let mut map = self.map.joined();
+        unit.flat_map(|entry| entry.parse())
+            .for_each(|unit| map.add(&unit));
         Request {
             asked: Asked {
                 model,
@@ -256,6 +276,8 @@ impl CheckArgs {
                 numbers_in_text: self.numbers_in_text,
                 time_unit: self.time_unit.as_deref().and_then(TimeUnit::from_name),
             },
+            map,
+            is_recorded: false,
             is_init_unknown,
             model_program: model_program.flatten(),
             params: Params {
@@ -350,6 +372,7 @@ fn print_analysis(
             "verdict": verdict,
             "report": analysis.report,
             "notes": analysis.notes,
+            "map": analysis.reading.layout.as_ref().map(ToString::to_string),
             "statistics": analysis.statistics,
             "warnings": analysis.warnings,
         });

@@ -13,6 +13,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use super::input::open;
+use super::map_args::MapArgs;
 use super::{CommandResult, Failure};
 use crate::text::names::counted;
 use crate::verdict::Exit;
@@ -44,6 +45,9 @@ pub struct ConvertArgs {
     #[arg(long, value_parser = PossibleValuesParser::new(FORMATS.iter().map(|f| f.name)))]
     format: Option<String>,
 
+    #[command(flatten)]
+    map: MapArgs,
+
     /// Skip lines that cannot be parsed, and report how many were skipped
     #[arg(long)]
     skip_bad_lines: bool,
@@ -71,7 +75,8 @@ pub fn main(args: &ConvertArgs) -> CommandResult {
         drop_torn_tail: args.drop_torn_line,
         lenient: false,
     };
-    let mut reader = formats::open(input, &source, read).map_err(Failure::usage)?;
+    let mut reader =
+        formats::open_mapped(input, &source, read, &args.map.joined()).map_err(Failure::usage)?;
     if args.output == Path::new("-") {
         let mut out = BufWriter::with_capacity(BUFFER_BYTES, io::stdout().lock());
         match copy(&mut reader, format, &mut out) {
@@ -83,6 +88,12 @@ pub fn main(args: &ConvertArgs) -> CommandResult {
         args.copy_to_file(&mut reader, format)?;
     }
     warn_about_skipped_lines(&reader);
+    if let Some(map) = reader.layout() {
+        errln!("faultbench: read as {}", map.option());
+    }
+    if let Some(initial) = reader.initial() {
+        errln!("faultbench: the output lacks the initial value; check it with --init {initial}");
+    }
     if format.sessions_only && !reader.format().sessions_only {
         let name = format.name;
         errln!(

@@ -15,13 +15,13 @@ use faultbench_checkers::Value;
 use faultbench_checkers::check::Params;
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::Model as Consistency;
-use faultbench_checkers::formats::ReadOptions;
+use faultbench_checkers::formats::{Map, ReadOptions};
 use faultbench_checkers::registry::{Asked, model_named};
 use serde_json::json;
 
-use super::input::open;
+use super::input;
 use crate::verdict::Exit;
-use crate::verdict::analysis::{AnalysisError, Examples, Limits, Request, analyse};
+use crate::verdict::analysis::{AnalysisError, Examples, Limits, Request, analyse_source};
 
 /// Maps elle-cli's model names to faultbench's model names.
 const MODELS: [(&str, &str); 11] = [
@@ -150,7 +150,8 @@ pub fn main(args: Vec<OsString>) -> Exit {
     let mut exit = Exit::Valid;
     for file in &args.files {
         let source = file.display().to_string();
-        match open(file, None).and_then(|input| analyse(input, &source, &request)) {
+        match input::source(file, &source, None).and_then(|input| analyse_source(&input, &request))
+        {
             Ok(analysis) => {
                 if analysis.report.validity == Validity::Invalid {
                     exit = Exit::Safety;
@@ -181,6 +182,9 @@ impl ElleCli {
                 model: Some(model),
                 ..Asked::default()
             },
+            // Elle goes by the order of the file.
+            map: Map::of_order(false),
+            is_recorded: false,
             model_program: None,
             is_init_unknown: false,
             params: Params {

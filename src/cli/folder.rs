@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use super::input::open;
+use super::input;
 use crate::report::folder::{self, Row};
 use crate::verdict::Exit;
-use crate::verdict::analysis::{AnalysisError, Request, analyse};
+use crate::verdict::analysis::{AnalysisError, Request, analyse_source};
 
 /// Builds the request for one history.
 type Requests<'a> = &'a (dyn Fn(&Path) -> Result<Request, AnalysisError> + Sync);
@@ -39,7 +39,7 @@ fn row(history: &Path, requests: Requests) -> Row {
     let source = history.display().to_string();
     let judged = requests(history).and_then(|mut request| {
         request.threads_max = 1;
-        analyse(open(history, None)?, &source, &request)
+        analyse_source(&input::source(history, &source, None)?, &request)
     });
     Row::new(source, judged)
 }

@@ -1,25 +1,23 @@
 //! Finds and opens recorded histories.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use faultbench_checkers::formats::cobra;
 
 use crate::report::reading::Reading;
-use crate::verdict::analysis::AnalysisError;
 use crate::verdict::analysis::room::Guarded;
+use crate::verdict::analysis::{AnalysisError, Input, Source};
 use crate::verdict::run_dir::RunDir;
-
-type Input = Box<dyn BufRead>;
 
 /// History files in a Jepsen run directory, in order of preference.
 const JEPSEN_HISTORIES: [&str; 4] = ["history.edn", "history.edn.gz", "history.txt", "jepsen.log"];
 /// Files in a Jepsen run directory that cannot be read as histories.
 const OTHERS: [&str; 3] = ["results.edn", "test.jepsen", "test.fressian"];
 /// Extensions of files that may be histories.
-const EXTENSIONS: [&str; 9] = [
-    "edn", "json", "jsonl", "txt", "log", "bincode", "plume", "gz", "zst",
+const EXTENSIONS: [&str; 12] = [
+    "edn", "json", "jsonl", "ndjson", "csv", "tsv", "txt", "log", "bincode", "plume", "gz", "zst",
 ];
 /// Maximum directory depth to search.
 const DEPTH_MAX: usize = 8;
@@ -45,6 +43,18 @@ pub fn open(path: &Path, progress: Option<&Reading>) -> Result<Input, AnalysisEr
     }
     let logs: Result<Vec<_>, _> = logs.iter().map(|log| open_file(log, progress)).collect();
     Ok(cobra::sessions(logs?))
+}
+
+/// Like [`open`], for a history that may have to be read again.
+pub fn source<'a>(
+    path: &'a Path,
+    name: &'a str,
+    progress: Option<&'a Reading>,
+) -> Result<Source<'a>, AnalysisError> {
+    if path != Path::new("-") && (path.is_file() || path.is_dir()) {
+        return Ok(Source::new(name, move || open(path, progress)));
+    }
+    Ok(Source::of_stream(name, open(path, progress)?))
 }
 
 /// Finds all histories below a directory, sorted by name. If `path` is a file or the directory of a

@@ -16,7 +16,11 @@ pub fn write(out: &mut String, explanation: &Explanation) {
         "{BAD}{}{BAD:#}: {}\n",
         explanation.title, explanation.text
     );
-    let rows = table(&explanation.operations);
+    write_table(out, &explanation.operations);
+}
+
+pub fn write_table(out: &mut String, operations: &[Operation]) {
+    let rows = table(operations);
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
     for (n, row) in rows.iter().enumerate() {
         let mut line = String::from("  ");

@@ -142,6 +142,8 @@ pub fn checked(
     for note in &analysis.notes {
         field(&mut out, "read as", note);
     }
+    let layout = analysis.reading.layout.iter();
+    out.copyable("layout", layout.map(|map| map.option()));
     claims(&mut out, report, true);
     figures(&mut out, report, in_full);
     witness(&mut out, report);

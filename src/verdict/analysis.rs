@@ -2,9 +2,10 @@
 
 mod intake;
 pub mod model_program;
+mod reading;
 pub mod room;
+mod source;
 
-use std::collections::HashSet;
 use std::io::BufRead;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -15,26 +16,32 @@ use faultbench_checkers::check::budget::{Budget, Workers};
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::{Assume, Check, OpError, Params};
 use faultbench_checkers::consistency::Model;
-use faultbench_checkers::formats::{self, Format, OpReader, ReadError, ReadOptions};
+use faultbench_checkers::formats::{Format, Map, ReadError, ReadOptions};
 use faultbench_checkers::history::Paired;
 use faultbench_checkers::linearizable::custom;
 use faultbench_checkers::registry::{
-    self, Asked, Judged, ModelKind, Understood, Words, model_named,
+    self, Alternative, Asked, Judged, ModelKind, Understood, Words, model_named,
 };
-use faultbench_checkers::statistics::{Collector, Statistics};
+use faultbench_checkers::statistics::Statistics;
 use faultbench_workloads::maelstrom;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Setting;
 use crate::targets;
 use crate::verdict::{Verdict, VerdictInputs, judge};
-use intake::Intake;
 use model_program::ModelProgram;
+pub use reading::Reading;
+use reading::{Choices, Fed};
+pub use source::{Input, Source};
 
 /// Options for analyzing a history.
 pub struct Request {
-    /// Settings that the user chose. Other settings are inferred from the first operations.
+    /// Settings that the user chose. Other settings are inferred from the history.
     pub asked: Asked,
+    /// What the user said about the file's layout.
+    pub map: Map,
+    /// Whether faultbench recorded the history itself, so that nothing about it is guessed.
+    pub is_recorded: bool,
     /// The program that implements a custom model.
     pub model_program: Option<PathBuf>,
     pub params: Params,
@@ -84,6 +91,8 @@ impl Request {
                 time_unit: registry::TimeUnit::from_name("ns"),
                 ..Asked::default()
             },
+            map: Map::default(),
+            is_recorded: true,
             model_program,
             is_init_unknown: false,
             params: Params {
@@ -209,6 +218,7 @@ pub struct Analysis {
     pub notes: Vec<String>,
     /// Translates operations from the history's conventions to the model's conventions.
     pub words: Words,
+    pub reading: Reading,
     pub report: Report,
     pub statistics: Statistics,
     /// Client operations that succeeded.
@@ -218,6 +228,16 @@ pub struct Analysis {
 }
 
 impl Analysis {
+    /// Reads the history again, and passes each operation to `watch` as the checker received it.
+    pub fn replay(
+        &self,
+        source: &Source,
+        request: &Request,
+        watch: &mut dyn FnMut(&Op, Paired),
+    ) -> Result<(), AnalysisError> {
+        self.reading.feed(source, request, Some(watch)).map(drop)
+    }
+
     /// The verdict based on the history alone, for histories recorded by other tools.
     pub fn verdict(&self) -> Verdict {
         judge(&VerdictInputs {
@@ -254,17 +274,20 @@ pub enum AnalysisError {
 struct Cores<'a> {
     count: usize,
     request: &'a Request,
+    /// Whether anybody will see the examples.
+    is_shown: bool,
     /// When the first violation was found.
     found: OnceLock<Instant>,
 }
 
 impl Cores<'_> {
     /// Caches the number of cores, because looking it up reads system files.
-    fn new(request: &Request) -> Cores<'_> {
+    fn new(request: &Request, is_shown: bool) -> Cores<'_> {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         Cores {
             count: count.min(request.threads_max),
             request,
+            is_shown,
             found: OnceLock::new(),
         }
     }
@@ -285,6 +308,9 @@ impl Workers for Cores<'_> {
     }
 
     fn may_shrink(&self) -> bool {
+        if !self.is_shown {
+            return false;
+        }
         let found = self.found.get_or_init(|| {
             (self.request.on_violation)();
             Instant::now()
@@ -324,17 +350,17 @@ impl Limits {
     }
 }
 
-/// How many client operations to read before detecting the model. Large transactions are slow to
-/// read, so each step of a transaction counts as one operation.
-const AHEAD_OPS: usize = 1000;
-
 /// Reads and checks one history. `source` is the history's name in messages.
 pub fn analyse(
     input: Box<dyn BufRead>,
     source: &str,
     request: &Request,
 ) -> Result<Analysis, AnalysisError> {
-    analyse_watched(input, source, request, &mut |_, _| {})
+    let source = match request.is_recorded {
+        true => Source::once(source, input),
+        false => Source::of_stream(source, input),
+    };
+    analyse_source(&source, request)
 }
 
 /// Like [`analyse`], but also passes each checked operation to `watch`, in order.
@@ -344,40 +370,86 @@ pub fn analyse_watched(
     request: &Request,
     watch: &mut dyn FnMut(&Op, Paired),
 ) -> Result<Analysis, AnalysisError> {
+    let source = Source::of_stream(source, input);
+    let analysis = analyse_source(&source, request)?;
+    analysis.replay(&source, request, watch)?;
+    Ok(analysis)
+}
+
+/// Reads and checks one history. Withholds a verdict that another plausible reading reverses.
+pub fn analyse_source(source: &Source, request: &Request) -> Result<Analysis, AnalysisError> {
     let start = Instant::now();
-    let mut reader = formats::open(input, source, request.read)?;
-    let problem = |problem| AnalysisError::Model {
-        source_name: source.to_owned(),
-        problem,
+    let (reading, fed) = read(source, request)?;
+    let mut analysis = finish(reading, fed?, (source, request), (start, true))?;
+    let (is_stricter, opposite) = match analysis.report.validity {
+        Validity::Valid => (true, Validity::Invalid),
+        Validity::Invalid => (false, Validity::Valid),
+        Validity::Unknown => return Ok(analysis),
     };
-    let mut ahead = look_ahead(&mut reader)?;
-    let understood = understand(&mut ahead, request.asked).map_err(problem)?;
-    let notes = [reader.notes(), &understood.notes].concat();
-    let model = understood.model;
-    let params = request.params_for(&understood, reader.format());
-    let params = params.map_err(problem)?;
-    let statistics = if request.staleness { Collector::with_staleness() } else { Collector::new() };
-    let statistics = statistics.observing(model.functions);
-    let words = understood.words;
-    let (check, failure) = request.check(model, &params).map_err(problem)?;
-    let mut intake = Intake::new(check, words.clone(), statistics, watch);
-    intake.forgiving = request.read.skip_bad_lines;
-    intake.source = source;
-    intake.take_all(
-        reader,
-        ahead,
-        request.is_init_unknown.then_some(understood.is_keyed),
-    )?;
+    let alternatives = analysis.reading.understood.alternatives.iter();
+    let mut alternatives = alternatives.filter(|other| other.is_stricter == is_stricter);
+    let reverses = |other: &&Alternative| {
+        let choices = analysis.reading.choices.with(&other.other);
+        let tried = reading::settle(source, request, choices)
+            .and_then(|(reading, fed)| finish(reading, fed?, (source, request), (start, false)));
+        tried.is_ok_and(|tried| tried.report.validity == opposite)
+    };
+    if let Some(Alternative {
+        question,
+        this,
+        other,
+        ..
+    }) = alternatives.find(reverses)
+    {
+        let [valid, invalid] = if is_stricter { [this, other] } else { [other, this] };
+        analysis.report.withdraw(format!(
+            "the file does not say {question}. It is valid with {valid}, and a violation with \
+             {invalid}; pass the one that is right"
+        ));
+    }
+    Ok(analysis)
+}
+
+/// Settles how to read a history, without checking it. Also returns what would stop the check.
+pub fn understand(
+    source: &Source,
+    request: &Request,
+) -> Result<(Reading, Option<AnalysisError>), AnalysisError> {
+    read(source, request).map(|(reading, fed)| (reading, fed.err()))
+}
+
+fn read<'a>(
+    source: &'a Source,
+    request: &Request,
+) -> Result<(Reading, Result<Fed<'a>, AnalysisError>), AnalysisError> {
+    match request.is_recorded {
+        true => reading::as_recorded(source, request),
+        false => reading::settle(source, request, Choices::of(request)),
+    }
+}
+
+/// Computes the verdict in what is left of the budget. Shrinks examples only if `is_shown`.
+fn finish(
+    reading: Reading,
+    fed: Fed,
+    (source, request): (&Source, &Request),
+    (start, is_shown): (Instant, bool),
+) -> Result<Analysis, AnalysisError> {
+    let Fed {
+        mut intake,
+        params,
+        failure,
+    } = fed;
     let budget = Budget {
         wall: request.budget.wall,
         steps: u64::MAX,
         bytes: request.budget.bytes,
         clock: &|| start.elapsed(),
-        workers: &Cores::new(request),
+        workers: &Cores::new(request, is_shown),
     };
     let mut report = intake.checker.finish(&budget);
     if let Some(failure) = failure.get() {
-        return Err(problem(failure.clone()));
+        return Err(source.problem(failure.clone()));
     }
     report.assumed = params.assume.names();
     if intake.ok_ops == 0 && intake.left_out == 0 && report.validity == Validity::Unknown {
@@ -385,9 +457,10 @@ pub fn analyse_watched(
     }
     intake.warnings.extend(report.warnings.iter().cloned());
     Ok(Analysis {
-        model,
-        notes,
-        words,
+        model: reading.understood.model,
+        notes: reading.understood.notes.clone(),
+        words: reading.understood.words.clone(),
+        reading,
         report,
         statistics: intake.statistics.finish(),
         ok_ops: intake.ok_ops,
@@ -395,35 +468,5 @@ pub fn analyse_watched(
     })
 }
 
-/// Detects a history's conventions from `ahead`, and drops operations that cannot be checked.
-fn understand(ahead: &mut Vec<Line>, asked: Asked) -> Result<Understood, String> {
-    let ops: Vec<Op> = ahead.iter().map(|(_, op)| op.clone()).collect();
-    let understood = registry::understand(&ops, asked)?;
-    if understood.has_begins_alone {
-        // Some clients log a second invocation in place of the completion. Drop the duplicate.
-        let mut seen = HashSet::new();
-        ahead.retain(|(_, op)| op.process.client().is_none_or(|client| seen.insert(client)));
-    }
-    Ok(understood)
-}
-
 /// An operation and its line number, if known.
 type Line = (Option<u64>, Op);
-
-/// Reads the operations used to detect the model.
-fn look_ahead(reader: &mut OpReader) -> Result<Vec<Line>, ReadError> {
-    let mut ahead = Vec::new();
-    let mut clients = 0;
-    while clients < AHEAD_OPS {
-        let Some(op) = reader.next().transpose()? else {
-            break;
-        };
-        let parts = op.value.as_items().filter(|_| op.f == "txn");
-        clients += match op.process.client() {
-            Some(_) => parts.map_or(1, |parts| parts.len().max(1)),
-            None => 0,
-        };
-        ahead.push((reader.line(), op));
-    }
-    Ok(ahead)
-}

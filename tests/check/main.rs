@@ -1,6 +1,8 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
+mod layouts;
 mod own_runs;
+mod readings;
 
 use std::io::Write;
 use std::process::{Command, Stdio};

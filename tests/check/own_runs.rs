@@ -57,7 +57,7 @@ fn a_maelstrom_run_keeps_its_model_and_assumptions() {
         (1, "read", "null", "0"),
         (1, "read", "null", "2"),
     ];
-    let history = events(&lagging).replace(r#""time":6000000"#, r#""final?":true"#);
+    let history = events(&lagging).replace(r#""time":5000000"#, r#""final?":true"#);
     let run = run_in(dir.path(), counter, &history);
     let (exit, text) = check(&[&run], "");
     assert!(exit == 0 && !text.contains("read as"), "{text}");

@@ -78,7 +78,7 @@ fn is_transaction(value: &Value) -> bool {
 
 /// Splits keys from values. A completion may omit the key of its invocation.
 #[derive(Debug, Default)]
-pub(crate) struct Separator {
+pub struct Separator {
     /// The key of each process's last invocation.
     asked: HashMap<i64, Value>,
 }

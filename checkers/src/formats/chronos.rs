@@ -11,12 +11,11 @@ use std::borrow::Cow;
 
 use crate::history::{Op, OpType, Value};
 
-use super::aliases;
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::in_order::{Call, End, InOrder, Stamp};
+use super::lexicon;
 use super::objects::{self, Found, Objects};
-use super::outcome::OutcomeClues;
 use super::{Format, Grammar, Step};
 
 pub(super) static CHRONOS: Format = Format {
@@ -60,7 +59,7 @@ impl Grammar for Transactions {
 fn transaction(object: &Value) -> Option<Parsed<Call>> {
     let begin = stamp(object.get("sts")?)?;
     let end = stamp(object.get("cts")?)?;
-    let client = aliases::process(object.get("sid")?)?;
+    let client = lexicon::process(object.get("sid")?)?;
     let ops = object.get("ops")?.as_items()?;
     let value_for = |kind| -> Option<Value> {
         let ops = ops.iter().map(|op| micro_op(op, kind));
@@ -77,7 +76,7 @@ fn transaction(object: &Value) -> Option<Parsed<Call>> {
         begin,
         end: Some(End {
             at: end,
-            kind: OutcomeClues::of(object).kind(OpType::Ok, "txn"),
+            kind: lexicon::outcome(object),
             value,
             error: None,
         }),

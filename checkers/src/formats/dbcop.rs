@@ -19,7 +19,7 @@ use crate::history::{Op, OpType};
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::json::Json;
-use super::outcome::OutcomeClues;
+use super::lexicon;
 use super::scratch::Scratch;
 use super::transaction::{End, MicroOp, Transaction};
 use super::{Format, Grammar, Step};
@@ -166,7 +166,7 @@ impl Sessions {
         let value = json.value()?;
         let used = json.cursor.at;
         let kind = match value.get("committed").or(value.get("success")) {
-            Some(Value::Bool(true)) => OutcomeClues::of(&value).kind(OpType::Ok, "txn"),
+            Some(Value::Bool(true)) => lexicon::outcome(&value),
             Some(Value::Bool(false)) => OpType::Fail,
             _ => return Err(ParseError::bad(0, TRANSACTION)),
         };

@@ -18,9 +18,10 @@ pub use write::write;
 
 pub(super) use parse::Edn;
 
-use crate::history::Op;
+use crate::history::{Op, Value};
 
 use super::error::{ParseError, Parsed};
+use super::extras::Extras;
 use super::fields::Context;
 use super::predicted_keys::Outline;
 use super::scratch::Scratch;
@@ -40,6 +41,14 @@ pub(super) fn history() -> Box<dyn Grammar> {
     Box::new(History::default())
 }
 
+/// The grammar that yields each map as the value of an otherwise empty event.
+pub(super) fn records() -> Box<dyn Grammar> {
+    Box::new(History {
+        yields_records: true,
+        ..History::default()
+    })
+}
+
 fn detect(text: &str) -> bool {
     match text.as_bytes() {
         // Accept an EDN tag or a discarded form (`#_`), but not a Markdown heading.
@@ -51,6 +60,7 @@ fn detect(text: &str) -> bool {
 
 #[derive(Default)]
 struct History {
+    yields_records: bool,
     opening: Opening,
     outline: Outline,
     scratch: Scratch,
@@ -94,6 +104,9 @@ impl Grammar for History {
             (Opening::Unknown, _) => self.opening = Opening::Bare,
             _ => {}
         }
+        if self.yields_records {
+            return self.record(text, op);
+        }
         let known = self
             .outline
             .read::<Edn>(text, context, op, &mut self.scratch);
@@ -107,6 +120,10 @@ impl Grammar for History {
         Ok(Step::Op { used })
     }
 
+    fn extras(&self) -> Option<&Extras> {
+        Some(&self.scratch.extras)
+    }
+
     fn skipped_line(&mut self) {
         // Stop expecting an opening bracket, because it may have been on the skipped line.
         if self.opening == Opening::Unknown {
@@ -116,6 +133,20 @@ impl Grammar for History {
 }
 
 impl History {
+    fn record(&mut self, text: &str, op: &mut Op) -> Parsed<Step> {
+        let mut edn = Edn::new(text, &mut self.scratch);
+        op.value = match edn.value()? {
+            Value::Tagged(_, record) => *record,
+            record => record,
+        };
+        match op.value {
+            Value::Map(_) => Ok(Step::Op {
+                used: edn.cursor.at,
+            }),
+            _ => Err(ParseError::bad(0, "a map")),
+        }
+    }
+
     fn open(&mut self, close: u8) -> Parsed<Step> {
         self.opening = Opening::Inside(close);
         Ok(Step::Nothing { used: 1 })

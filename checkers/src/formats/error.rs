@@ -70,6 +70,22 @@ pub(super) struct ParseError {
     pub advice: Option<&'static str>,
     /// The text ended in the middle of an operation, so parsing may succeed with more text.
     pub incomplete: bool,
+    pub foreign: Foreign,
+}
+
+/// Whether the text is a record in another layout, rather than a damaged event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Foreign {
+    No,
+    Perhaps,
+    Surely,
+}
+
+impl Foreign {
+    /// A user who skips bad lines expects damage.
+    pub fn counts(self, skips_bad_lines: bool) -> bool {
+        self == Foreign::Surely || self == Foreign::Perhaps && !skips_bad_lines
+    }
 }
 
 /// The error is boxed to keep the result small on the success path.
@@ -83,6 +99,7 @@ impl ParseError {
             expected: expected.into(),
             advice: None,
             incomplete: false,
+            foreign: Foreign::No,
         })
     }
 
@@ -106,6 +123,11 @@ impl ParseError {
     /// Marks the error as incomplete: the last line has no newline and may be truncated.
     pub fn cut_off(mut self: Box<ParseError>) -> Box<ParseError> {
         self.incomplete = true;
+        self
+    }
+
+    pub fn foreign(mut self: Box<ParseError>, foreign: Foreign) -> Box<ParseError> {
+        self.foreign = foreign;
         self
     }
 

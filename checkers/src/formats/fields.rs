@@ -6,16 +6,12 @@ use std::mem;
 use crate::history::Value;
 use crate::history::{Op, OpType, Process};
 
-mod guess;
-
-use guess::Guessed;
-pub(super) use guess::argument;
-
-use super::error::{ParseError, Parsed};
+use super::error::{Foreign, ParseError, Parsed};
+use super::lexicon::{self, Meaning};
 use super::names::interned;
-use super::{aliases, times};
+use super::times::Written;
 
-/// The recognized keys of an operation map. Jepsen adds many others, which are ignored.
+/// The recognized keys of an operation map. Any others are [extras](super::extras).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Field {
     Index,
@@ -140,9 +136,6 @@ const TUPLE_TAG: &str = "jepsen.independent.Tuple";
 /// In lenient mode, operations without a process are assigned to this process.
 pub const MISSING_PROCESS: Process = Process::Client(-1);
 
-/// The placeholder for a completion without a function name. It cannot clash with a real name.
-pub(super) const UNNAMED: &str = "\0unnamed";
-
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
     /// The number of earlier operations in the file.
@@ -159,12 +152,9 @@ pub(super) struct Context {
 pub(super) struct Fields<'o> {
     op: &'o mut Op,
     seen: FieldSet,
-    /// Fields that were set through an alias.
-    guessed: FieldSet,
     /// The offset of the marker that identifies `value` as a key-value tuple, if there is one.
     tuple: Option<usize>,
     packs: bool,
-    others: Option<Box<Guessed>>,
 }
 
 impl<'o> Fields<'o> {
@@ -188,10 +178,8 @@ impl<'o> Fields<'o> {
         Fields {
             op,
             seen: 0,
-            guessed: 0,
             tuple: None,
             packs: context.packs,
-            others: None,
         }
     }
 
@@ -202,7 +190,7 @@ impl<'o> Fields<'o> {
 
     #[inline]
     fn has(&self, field: Field) -> bool {
-        (self.seen | self.guessed) & field.bit() != 0
+        self.seen & field.bit() != 0
     }
 
     /// Marks the field as seen. If the field is a duplicate, returns an error at offset `at`.
@@ -257,6 +245,8 @@ impl<'o> Fields<'o> {
                     before.discard();
                 }
             }
+            Field::Node => self.op.node = Some(int.to_string().into()),
+            Field::F => return Err(self.wrong(field, at).foreign(Foreign::Perhaps)),
             _ => return Err(self.wrong(field, at)),
         }
         Ok(())
@@ -268,13 +258,13 @@ impl<'o> Fields<'o> {
         match field {
             Field::Type => match OpType::from_name(name) {
                 Some(kind) => self.op.kind = kind,
-                None => return self.set_other_kind(name, at),
+                None => return Err(self.other_kind(name, at)),
             },
             // Most operations have the same function as the previous one.
             Field::F if self.op.f == name => {}
             Field::F => self.op.f = interned(name),
             Field::Process => {
-                self.op.process = match aliases::numbered(name) {
+                self.op.process = match lexicon::numbered(name) {
                     Some(id) => Process::Client(id),
                     None => Process::Named(interned(name)),
                 }
@@ -285,36 +275,38 @@ impl<'o> Fields<'o> {
         Ok(())
     }
 
-    /// Sets the event type from an alias used by other tools.
+    /// The error for a type that Jepsen does not have.
     #[cold]
-    fn set_other_kind(&mut self, name: &str, at: usize) -> Parsed<()> {
-        let kind = aliases::kind(name);
-        self.op.kind = kind.ok_or_else(|| self.wrong(Field::Type, at))?;
-        if aliases::is_event(name) {
-            self.note_end();
-        }
-        Ok(())
+    fn other_kind(&self, name: &str, at: usize) -> Box<ParseError> {
+        let foreign = Meaning::of(name).map_or(Foreign::Perhaps, |_| Foreign::Surely);
+        self.wrong(Field::Type, at).foreign(foreign)
     }
 
-    /// Sets a field from a quoted number or a date.
+    /// The error for a time that is no integer. Only all times together reveal their unit.
+    #[cold]
+    fn other_time(&self, time: &Value, at: usize) -> Box<ParseError> {
+        let foreign = Written::of(time).map_or(Foreign::No, |_| Foreign::Surely);
+        self.wrong(Field::Time, at).foreign(foreign)
+    }
+
+    /// Sets a field from a quoted number.
     #[cold]
     fn set_text(&mut self, field: Field, text: &str, at: usize) -> Parsed<()> {
-        let number = match field {
-            Field::Time => times::time(&Value::str(text), 0),
-            _ => text.parse().ok(),
-        };
-        let number = number.ok_or_else(|| self.wrong(field, at))?;
-        self.set_int(field, number, at)
+        match text.parse() {
+            Ok(number) => self.set_int(field, number, at),
+            Err(_) if field == Field::Time => Err(self.other_time(&Value::str(text), at)),
+            Err(_) => Err(self.wrong(field, at)),
+        }
     }
 
     pub fn set_scalar(&mut self, field: Field, scalar: Value, at: usize) -> Parsed<()> {
         match (field, &scalar) {
             (Field::Time | Field::Index | Field::Node, Value::Nil) => Ok(()),
             (_, Value::Int(int)) => self.set_int(field, *int, at),
-            (Field::Time, scalar) => match times::time(scalar, 0) {
-                Some(time) => self.set_int(field, time, at),
-                None => Err(self.wrong(field, at)),
-            },
+            (Field::Time, scalar) => Err(self.other_time(scalar, at)),
+            (Field::F, Value::Bool(_) | Value::Map(_)) => {
+                Err(self.wrong(field, at).foreign(Foreign::Perhaps))
+            }
             // Languages that have only floats may write the integer 0 as `0.0`.
             (_, Value::Float(number)) if number.fract() == 0.0 => {
                 self.set_int(field, *number as i64, at)
@@ -348,34 +340,11 @@ impl<'o> Fields<'o> {
         }
     }
 
-    /// Splits the tuple at offset `at` into key and value.
-    fn split_tuple(&mut self, at: usize) -> Parsed<()> {
-        if self.op.key.is_some() {
-            return Err(ParseError::found(
-                at,
-                "both an independent tuple and a `key`",
-                "only one of them",
-            ));
-        }
-        let pair = match std::mem::take(&mut self.op.value).unpacked() {
-            Value::List(items) => <[Value; 2]>::try_from(items).ok(),
-            _ => None,
-        };
-        let [key, value] = pair.ok_or_else(|| {
-            ParseError::bad(at, "an independent tuple: a vector of key and value")
-        })?;
-        (self.op.key, self.op.value) = (Some(key), value);
-        Ok(())
-    }
-
     /// Checks that all required fields are present. `at` is the offset of the operation's map.
     #[inline]
-    pub fn finish(mut self, at: usize, context: Context) -> Parsed<()> {
+    pub fn finish(self, at: usize, context: Context) -> Parsed<()> {
         if let Some(tuple_at) = self.tuple {
-            self.split_tuple(tuple_at)?;
-        }
-        if let Some(guessed) = self.others.take() {
-            self.finish_guessed(*guessed);
+            split_pair(self.op, tuple_at)?;
         }
         if !self.has(Field::Type) {
             return Err(missing(at, "type", Field::Type));
@@ -388,18 +357,52 @@ impl<'o> Fields<'o> {
         }
         if !self.has(Field::F) {
             // Elle's histories may omit `:f`. Infer `txn` from a list of micro-operations.
-            self.op.f = match is_transaction(&self.op.value) {
-                true => Cow::Borrowed("txn"),
-                false if self.op.kind.is_completion() => Cow::Borrowed(UNNAMED),
-                false => return Err(missing_function(at)),
-            };
+            if !is_transaction(&self.op.value) {
+                // Call and return logs name the function only in the invocation.
+                let is_return = self.op.kind.is_completion() && context.position > 0;
+                let foreign = if is_return { Foreign::Perhaps } else { Foreign::No };
+                return Err(missing(at, "f", Field::F).foreign(foreign));
+            }
+            self.op.f = Cow::Borrowed("txn");
         }
         Ok(())
     }
+
+    /// Whether the event has a type, a process and a function of its own.
+    pub fn is_complete(&self) -> bool {
+        [Field::Type, Field::Process, Field::F]
+            .into_iter()
+            .all(|field| self.has(field))
+    }
 }
 
-pub(super) fn missing_function(at: usize) -> Box<ParseError> {
-    missing(at, "f", Field::F)
+/// Splits the value, which is at offset `at`, into key and value.
+fn split_pair(op: &mut Op, at: usize) -> Parsed<()> {
+    if op.key.is_some() {
+        return Err(ParseError::found(
+            at,
+            "both an independent tuple and a `key`",
+            "only one of them",
+        ));
+    }
+    let pair = match std::mem::take(&mut op.value).unpacked() {
+        Value::List(items) => <[Value; 2]>::try_from(items).ok(),
+        _ => None,
+    };
+    let [key, value] =
+        pair.ok_or_else(|| ParseError::bad(at, "an independent tuple: a vector of key and value"))?;
+    (op.key, op.value) = (Some(key), value);
+    Ok(())
+}
+
+/// Splits the value into key and value if it is Jepsen's tuple, or if `is_keyed`.
+pub(super) fn split_tuple(op: &mut Op, is_keyed: bool) -> Parsed<()> {
+    match &mut op.value {
+        Value::Tagged(tag, pair) if &**tag == TUPLE_TAG => op.value = mem::take(&mut **pair),
+        _ if is_keyed => {}
+        _ => return Ok(()),
+    }
+    split_pair(op, 0)
 }
 
 fn missing(at: usize, name: &str, field: Field) -> Box<ParseError> {
@@ -431,7 +434,7 @@ fn expectation(field: Field) -> &'static str {
 }
 
 /// Whether the value is a list of micro-operations (lists that start with a function name).
-fn is_transaction(value: &Value) -> bool {
+pub(super) fn is_transaction(value: &Value) -> bool {
     let items = match value {
         Value::List(items) => items,
         Value::Packed(_) => return true,

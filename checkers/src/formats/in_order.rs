@@ -63,17 +63,56 @@ struct ClientState {
     is_busy: bool,
 }
 
+/// Gives each call a process that has no other call under way.
+#[derive(Debug, Default)]
+pub(super) struct Processes {
+    names: FxHashMap<i64, ClientState>,
+    /// The next unused process ID.
+    free: i64,
+}
+
+impl Processes {
+    pub fn above(clients: impl Iterator<Item = i64>) -> Processes {
+        Processes {
+            names: FxHashMap::default(),
+            free: clients
+                .max()
+                .map_or(0, |last| last.saturating_add(1).max(0)),
+        }
+    }
+
+    /// Returns the process ID for the client's next call.
+    pub fn begin(&mut self, client: i64) -> i64 {
+        let name = self.names.entry(client).or_insert(ClientState {
+            process: client,
+            is_busy: false,
+        });
+        if name.is_busy {
+            name.process = self.free;
+            self.free = self.free.saturating_add(1);
+        }
+        name.is_busy = true;
+        name.process
+    }
+
+    /// After an unknown outcome, the process stays busy, so its ID is never reused.
+    pub fn end(&mut self, client: i64, process: i64, kind: OpType) {
+        let name = self.names.get_mut(&client);
+        if let Some(name) = name.filter(|name| name.process == process) {
+            name.is_busy = kind == OpType::Info;
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct InOrder {
     calls: Vec<Call>,
     /// Sorted in reverse time order once the file has been read, so `pop` yields the next event.
     events: Vec<Event>,
     is_sorted: bool,
-    names: FxHashMap<i64, ClientState>,
+    clients: Processes,
     /// The process of each call.
     processes: Vec<i64>,
-    /// The next unused process ID.
-    free: i64,
 }
 
 impl InOrder {
@@ -93,7 +132,6 @@ impl InOrder {
         // Clock skew can put the end time before the start time, so clamp the end time.
         self.events
             .extend(end.map(|end| event(end.at.max(call.begin), true)));
-        self.free = self.free.max(call.client.saturating_add(1));
         self.calls.push(call);
         Ok(())
     }
@@ -105,6 +143,7 @@ impl InOrder {
             let first = |event: &Event| (event.at, event.is_end, event.call);
             self.events
                 .sort_unstable_by_key(|event| std::cmp::Reverse(first(event)));
+            self.clients = Processes::above(self.calls.iter().map(|call| call.client));
             self.processes = vec![0; self.calls.len()];
         }
         let Some(event) = self.events.pop() else {
@@ -112,7 +151,7 @@ impl InOrder {
         };
         let number = event.call as usize;
         if !event.is_end {
-            self.processes[number] = self.begin(self.calls[number].client);
+            self.processes[number] = self.clients.begin(self.calls[number].client);
         }
         let process = self.processes[number];
         let call = &mut self.calls[number];
@@ -128,27 +167,9 @@ impl InOrder {
             op.value = std::mem::take(&mut call.argument);
         } else if let Some(end) = call.end.take() {
             (op.kind, op.value, op.error) = (end.kind, end.value, end.error);
-            // After an unknown outcome, the process stays busy, so its ID is never reused.
-            let name = self.names.get_mut(&call.client);
-            if let Some(name) = name.filter(|name| name.process == process) {
-                name.is_busy = op.kind == OpType::Info;
-            }
+            self.clients.end(call.client, process, op.kind);
         }
         true
-    }
-
-    /// Returns the process ID for the client's next call.
-    fn begin(&mut self, client: i64) -> i64 {
-        let name = self.names.entry(client).or_insert(ClientState {
-            process: client,
-            is_busy: false,
-        });
-        if name.is_busy {
-            name.process = self.free;
-            self.free = self.free.saturating_add(1);
-        }
-        name.is_busy = true;
-        name.process
     }
 }
 

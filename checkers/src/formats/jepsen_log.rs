@@ -13,7 +13,7 @@ use crate::history::Value;
 use crate::history::{Op, OpType, Process};
 
 use super::edn::Edn;
-use super::error::Parsed;
+use super::error::{ParseError, Parsed};
 use super::fields::{Context, Field, Fields};
 use super::scratch::Scratch;
 use super::{Format, Grammar, Step};
@@ -40,11 +40,13 @@ pub(super) static HISTORY_TXT: Format = Format {
     sessions_only: false,
     promise: None,
     detect: |text| is_operation(text.lines().next().unwrap_or_default()),
-    // Skip the continuation lines of multi-line errors.
     grammar: || {
-        Box::new(Lines::new(|line| {
-            line.starts_with(begins_process).then_some(0)
-        }))
+        Box::new(Lines {
+            has_other_entries: false,
+            ..Lines::new(|line| {
+                (is_operation(line) || line.starts_with(begins_process)).then_some(0)
+            })
+        })
     },
     writer: None,
 };
@@ -68,7 +70,7 @@ fn begins_process(c: char) -> bool {
 /// Whether the text starts with a process and an event type.
 fn is_operation(text: &str) -> bool {
     let mut words = text.split_whitespace();
-    let is_process = |word: &str| word.starts_with(':') || word.parse::<i64>().is_ok();
+    let is_process = |word: &str| word.starts_with(':') || !word.contains([':', '{']);
     words.next().is_some_and(is_process) && words.next().is_some_and(|word| TYPES.contains(&word))
 }
 
@@ -95,6 +97,10 @@ fn logged(line: &str) -> Option<usize> {
 struct Lines {
     /// Finds the offset of the fields in a line.
     fields_at: fn(&str) -> Option<usize>,
+    /// Whether the file is a log, in which any line may be something else.
+    has_other_entries: bool,
+    /// Whether the last event may go on in the next line, as errors and the nemesis's values do.
+    may_go_on: bool,
     scratch: Scratch,
 }
 
@@ -102,6 +108,8 @@ impl Lines {
     fn new(fields_at: fn(&str) -> Option<usize>) -> Lines {
         Lines {
             fields_at,
+            has_other_entries: true,
+            may_go_on: false,
             scratch: Scratch::default(),
         }
     }
@@ -115,12 +123,21 @@ impl Grammar for Lines {
         let (line, ended) = super::line_at(text, 0, context)?;
         let used = line.len();
         let Some(at) = (self.fields_at)(line) else {
+            if !self.has_other_entries && !self.may_go_on {
+                return Err(ParseError::bad(
+                    0,
+                    "a process, a type, a function and a value",
+                ));
+            }
             return Ok(Step::Nothing { used });
         };
         let mut edn = Edn::whole(line, &mut self.scratch);
         edn.cursor.at = at;
         match read(&mut edn, context, op) {
-            Ok(()) => Ok(Step::Op { used }),
+            Ok(()) => {
+                self.may_go_on = op.error.is_some() || op.process == Process::NEMESIS;
+                Ok(Step::Op { used })
+            }
             Err(fault) if ended => Err(fault.ended_by_line()),
             Err(fault) => Err(fault.cut_off()),
         }
@@ -143,7 +160,9 @@ fn read(edn: &mut Edn<'_>, context: Context, op: &mut Op) -> Parsed<()> {
         fields.claim(field, at)?;
         match edn.value()? {
             Value::Int(int) => fields.set_int(field, int, at)?,
-            Value::Keyword(name) => fields.set_name(field, &name, at)?,
+            Value::Keyword(name) | Value::Symbol(name) | Value::Str(name) => {
+                fields.set_name(field, &name, at)?
+            }
             _ => return Err(fields.wrong(field, at)),
         }
     }

@@ -19,6 +19,8 @@ use super::scratch::Scratch;
 
 pub(super) struct Json<'t> {
     pub cursor: Cursor<'t>,
+    /// Whether a decimal with more digits than a float holds stays as it is written.
+    pub is_exact: bool,
 }
 
 const VALUE: &str = "a JSON value";
@@ -29,6 +31,7 @@ impl<'t> Json<'t> {
     pub fn new(text: &'t str, scratch: &'t mut Scratch) -> Json<'t> {
         Json {
             cursor: Cursor::new(text, scratch),
+            is_exact: false,
         }
     }
 
@@ -41,15 +44,18 @@ impl<'t> Json<'t> {
         self.cursor.at += 1;
         let mut fields = Fields::of(op, context);
         self.space();
-        if self.cursor.peek() == Some(b'}') {
-            self.cursor.at += 1;
-            return fields.finish(start, context);
-        }
-        loop {
+        self.cursor.extras().current.clear();
+        let mut is_closed = self.cursor.peek() == Some(b'}');
+        self.cursor.at += usize::from(is_closed);
+        while !is_closed {
             self.entry(&mut fields)?;
-            if self.next_member(b'}', "`,` or `}`")? {
-                return fields.finish(start, context);
-            }
+            is_closed = self.next_member(b'}', "`,` or `}`")?;
+        }
+        let is_complete = fields.is_complete();
+        let parsed = fields.finish(start, context);
+        match self.cursor.extras() {
+            extras if extras.current.is_empty() => parsed,
+            extras => extras.account(parsed, is_complete, op, start),
         }
     }
 
@@ -65,7 +71,7 @@ impl<'t> Json<'t> {
                 let key = self.key()?;
                 match Field::from_name(&key) {
                     Some(field) => field,
-                    None => return self.other_entry(&key, fields),
+                    None => return self.other_entry(&key),
                 }
             }
         };
@@ -75,10 +81,9 @@ impl<'t> Json<'t> {
 
     /// Parses the value of a non-standard key.
     #[cold]
-    fn other_entry(&mut self, key: &str, fields: &mut Fields<'_>) -> Parsed<()> {
-        let at = self.cursor.at;
+    fn other_entry(&mut self, key: &str) -> Parsed<()> {
         let value = self.value()?;
-        fields.guess(key, value, at);
+        self.cursor.extras().current.push((Value::str(key), value));
         Ok(())
     }
 
@@ -289,6 +294,9 @@ impl<'t> Json<'t> {
         let at = self.cursor.at;
         let number = self.number_as_written()?;
         Ok(match number {
+            Value::Float(float) if self.is_exact => {
+                exact(&self.cursor.text[at..self.cursor.at], float)
+            }
             Value::Float(float) => whole(&self.cursor.text[at..self.cursor.at], float),
             other => other,
         })
@@ -393,6 +401,26 @@ fn whole(token: &str, float: f64) -> Value {
         _ if float.fract() == 0.0 && float.abs() < EXACT_MAX => Value::Int(float as i64),
         _ => Value::Float(float),
     }
+}
+
+/// Like [`whole`], but keeps the text of a decimal that a float would round.
+fn exact(token: &str, float: f64) -> Value {
+    const DIGITS_MAX: usize = 15;
+    let digits = token.trim_end_matches('0');
+    let is_long = digits.len() > DIGITS_MAX + 1 && !digits.ends_with('.');
+    if is_long && !token.contains(['e', 'E']) {
+        Value::BigNumber(digits.into())
+    } else {
+        whole(token, float)
+    }
+}
+
+/// Parses a whole text as a number, without rounding it.
+pub(super) fn exact_number(text: &str) -> Option<Value> {
+    Some(match number(text).ok()? {
+        Value::Float(float) => exact(text, float),
+        other => other,
+    })
 }
 
 fn ends_number(byte: u8) -> bool {

@@ -3,6 +3,7 @@
 use crate::history::Op as Operation;
 
 use super::error::{ParseError, Parsed};
+use super::extras::Extras;
 use super::fields::Context;
 use super::json::Json;
 use super::scratch::Scratch;
@@ -65,6 +66,10 @@ impl Grammar for Array {
             }
         };
         Ok(Step::Nothing { used: 1 })
+    }
+
+    fn extras(&self) -> Option<&Extras> {
+        Some(&self.scratch.extras)
     }
 
     fn skipped_line(&mut self) {

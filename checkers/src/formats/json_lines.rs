@@ -11,6 +11,7 @@ pub use write::write;
 use crate::history::Op;
 
 use super::error::{ParseError, Parsed};
+use super::extras::Extras;
 use super::fields::Context;
 use super::json::Json;
 use super::predicted_keys::Outline;
@@ -77,6 +78,10 @@ impl Grammar for Lines {
             Err(fault) if fault.incomplete && ended => self.long(text, context, op, fault),
             Err(fault) => Err(fault),
         }
+    }
+
+    fn extras(&self) -> Option<&Extras> {
+        Some(&self.scratch.extras)
     }
 
     fn skipped_line(&mut self) {

@@ -24,9 +24,18 @@ pub(super) struct Objects {
     /// The number of open brackets.
     open: u32,
     scratch: Scratch,
+    is_exact: bool,
 }
 
 impl Objects {
+    /// Objects whose decimals keep all their digits.
+    pub fn exact() -> Objects {
+        Objects {
+            is_exact: true,
+            ..Objects::default()
+        }
+    }
+
     pub fn next(&mut self, text: &str, context: Context) -> Parsed<Found> {
         match text.bytes().next() {
             None if self.open > 0 && context.at_end => {
@@ -46,6 +55,7 @@ impl Objects {
             }
             Some(b'{') => {
                 let mut json = Json::new(text, &mut self.scratch);
+                json.is_exact = self.is_exact;
                 let value = json.value()?;
                 let used = json.cursor.at;
                 Ok(Found::Object { value, used })

@@ -40,6 +40,24 @@ pub(super) fn edited(
     })
 }
 
+/// Makes a line that exceeds the operation size limit an error, for readers that hold whole lines.
+pub(super) fn with_short_lines(input: Box<dyn BufRead>) -> Box<dyn BufRead> {
+    joined(ShortLines(input))
+}
+
+struct ShortLines(Box<dyn BufRead>);
+
+impl Pieces for ShortLines {
+    fn next_piece(&mut self, text: &mut Vec<u8>) -> io::Result<()> {
+        let mut limited = (&mut self.0).take(OP_BYTES_MAX as u64);
+        if limited.read_until(b'\n', text)? < OP_BYTES_MAX {
+            return Ok(());
+        }
+        let problem = format!("a line is longer than {} MiB", OP_BYTES_MAX >> 20);
+        Err(io::Error::new(io::ErrorKind::InvalidData, problem))
+    }
+}
+
 struct Edited<F> {
     input: Box<dyn BufRead>,
     edit: F,

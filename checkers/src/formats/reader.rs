@@ -1,33 +1,23 @@
 //! The reader that all formats share.
 
-use std::io::{self, BufRead};
+mod mapped;
+mod opening;
+
+use std::io;
 use std::iter::FusedIterator;
+
+pub use opening::{open, open_mapped};
 
 use crate::history::Op;
 
-use super::beginning::{self, Beginning};
-use super::completions::Answers;
-use super::error::{ParseError, ReadError, excerpt};
-use super::fields::{Context, UNNAMED, missing_function};
-use super::jepsen_log::JEPSEN_LOG;
+use super::error::{Foreign, ParseError, ReadError, excerpt};
+use super::fields::Context;
+use super::layout::Guesses;
+use super::map::Map;
+use super::options::ReadOptions;
 use super::window::{Ending, OP_BYTES_MAX, Window};
-use super::{
-    FORMATS, Format, Grammar, Step, carriage_returns, cobra, compression, dbcop, edn,
-    not_a_history, prefix, utf16, wrapped,
-};
-
-#[derive(Debug, Clone, Copy, Default)]
-pub struct ReadOptions {
-    /// If `None`, the format is detected from the start of the input.
-    pub format: Option<&'static Format>,
-    /// Skip unreadable lines instead of failing, and count them in [`OpReader::skipped`]. If any
-    /// line is skipped, the verdict is unknown.
-    pub skip_bad_lines: bool,
-    /// Drop the last line if it is truncated. See [`OpReader::torn_line`].
-    pub drop_torn_tail: bool,
-    /// Assign operations without a process to [`MISSING_PROCESS`](super::MISSING_PROCESS).
-    pub lenient: bool,
-}
+use super::{Format, Grammar, Step};
+use mapped::Stage;
 
 /// The lines that were skipped as unreadable.
 #[derive(Debug, Default)]
@@ -49,8 +39,17 @@ pub struct OpReader {
     grammar: Box<dyn Grammar>,
     options: ReadOptions,
     packs: bool,
-    /// Present only if the history's completions omit the function name.
-    answers: Option<Answers>,
+    /// Whether events go from the grammar straight to the caller.
+    is_direct: bool,
+    stage: Stage,
+    map: Map,
+    guesses: Guesses,
+    /// The remaining events with their lines, if they were sorted by time.
+    sorted: Option<std::vec::IntoIter<(Option<u64>, Op)>>,
+    /// The line of the last event, if it was held in memory.
+    held_line: Option<u64>,
+    has_indices: bool,
+    needs_whole_file: bool,
     position: u64,
     /// Whether the last operation came directly from the text rather than from a buffer.
     is_written: bool,
@@ -66,120 +65,8 @@ const UNPACK_ADVICE: &str =
     "if this really is a history, decompress it first: `zcat FILE | faultbench check -`";
 const MEMORY_ADVICE: &str = "check only part of the file, or use a machine with more memory";
 const FIX_ADVICE: &str = "fix this line, or pass --skip-bad-lines to skip it";
+const WHOLE_ADVICE: &str = "pass --map layout=whole to infer the layout from the whole file";
 const TORN_ADVICE: &str = "if the writer was killed mid-line, pass --drop-torn-line";
-
-/// Opens a plain, gzip or zstd history. `source` is the file name to use in error messages.
-///
-/// Fails if the input is unreadable or matches no format. Empty input is an empty history.
-pub fn open(
-    input: Box<dyn BufRead>,
-    source: &str,
-    options: ReadOptions,
-) -> Result<OpReader, ReadError> {
-    let start_error = |cause| ReadError::Io {
-        file: source.to_owned(),
-        line: 1,
-        column: 1,
-        advice: advice_on(&cause),
-        cause,
-    };
-    let unpacked = compression::unpacked(input)
-        .and_then(utf16::decoded)
-        .and_then(cobra::decoded)
-        .and_then(dbcop::decoded);
-    let mut window = open_window(unpacked.map_err(start_error)?).map_err(start_error)?;
-    let mut notes = Vec::new();
-    let mut format = options
-        .format
-        .map_or_else(|| recognised(&window, source), Ok);
-    let mut beginning = beginning_of(&format, &window);
-    if beginning == Beginning::Unreadable
-        && let Some((prefix, known)) = prefix::find(window.text(), options.format)
-    {
-        format = Ok(known);
-        if !prefix.is_empty() {
-            let shown = prefix.shown(window.text());
-            notes.push(format!("a log, ignoring line prefixes such as `{shown}`"));
-            window = open_window(prefix.strip(window.into_input())).map_err(start_error)?;
-        }
-        beginning = beginning_of(&format, &window);
-    } else if beginning == Beginning::Unreadable
-        && let Some(known) = wrapped::find(window.text(), options.format)
-    {
-        format = Ok(known);
-        notes.push("a JSON log in which each record wraps one line of the history".to_owned());
-        window = open_window(wrapped::strip(window.into_input())).map_err(start_error)?;
-        beginning = beginning_of(&format, &window);
-    }
-    let format = format?;
-    Ok(OpReader {
-        file: source.to_owned(),
-        window,
-        format,
-        grammar: (format.grammar)(),
-        options,
-        packs: false,
-        answers: (beginning == Beginning::Unnamed).then(Answers::default),
-        position: 0,
-        is_written: false,
-        skipped: Skipped::default(),
-        torn: None,
-        is_end_doubtful: false,
-        notes,
-        finished: false,
-    })
-}
-
-/// Opens a window at the first non-blank text of the input.
-fn open_window(input: Box<dyn BufRead>) -> io::Result<Window> {
-    let mut window = Window::new(input);
-    window.grow()?;
-    if carriage_returns::end_lines(window.text()) {
-        window = Window::new(carriage_returns::replaced(window.into_input()));
-        window.grow()?;
-    }
-    if window.text().starts_with('\u{feff}') {
-        window.consume('\u{feff}'.len_utf8());
-    }
-    window.skip_blanks();
-    Ok(window)
-}
-
-/// Checks that the first operations can be parsed. Jepsen logs are exempt, as they can start with
-/// any text.
-fn beginning_of(format: &Result<&Format, ReadError>, window: &Window) -> Beginning {
-    match format {
-        Ok(format) if format.name == JEPSEN_LOG.name => Beginning::Readable,
-        Ok(format) => beginning::of(format, window.text()),
-        Err(ReadError::UnknownFormat { .. }) => Beginning::Unreadable,
-        Err(_) => Beginning::Readable,
-    }
-}
-
-fn recognised(window: &Window, source: &str) -> Result<&'static Format, ReadError> {
-    let text = window.text();
-    if let Some(stranger) = not_a_history::recognised(text, window.ending()) {
-        return Err(ReadError::Stranger {
-            file: source.to_owned(),
-            what: stranger.what,
-            advice: stranger.advice,
-        });
-    }
-    if let Some(format) = FORMATS.into_iter().find(|format| (format.detect)(text)) {
-        return Ok(format);
-    }
-    let found = match window.ending() {
-        Ending::NotUtf8(byte) if text.is_empty() => not_utf8(byte),
-        _ if text.is_empty() => return Ok(&edn::EDN),
-        _ => excerpt(text),
-    };
-    Err(ReadError::UnknownFormat {
-        file: source.to_owned(),
-        found,
-        known: FORMATS.map(|format| format.name).join(", "),
-        advice: "check that this is a history, or specify its format",
-    })
-}
 
 fn advice_on(cause: &io::Error) -> &'static str {
     match cause.kind() {
@@ -211,7 +98,8 @@ impl OpReader {
 
     /// The 1-based line on which the last operation ended. `None` if the operation was buffered.
     pub fn line(&mut self) -> Option<u64> {
-        self.is_written.then(|| self.window.line())
+        self.held_line
+            .or_else(|| self.is_written.then(|| self.window.line()))
     }
 
     /// The lines that [`ReadOptions::skip_bad_lines`] has skipped so far.
@@ -248,7 +136,7 @@ impl OpReader {
         if self.finished {
             return Ok(false);
         }
-        let read = self.read(op);
+        let read = if self.is_direct { self.read(op) } else { self.read_mapped(op) };
         self.finished = !matches!(read, Ok(true));
         read
     }
@@ -275,13 +163,6 @@ impl OpReader {
                 .map_err(|fault| zeroed(text, fault))
             {
                 Ok(Step::Op { used }) => {
-                    if let Some(answers) = &mut self.answers {
-                        answers.pass(op);
-                    }
-                    if op.f == UNNAMED {
-                        self.skip_bad_line(*missing_function(0))?;
-                        continue;
-                    }
                     if used == text.len() && self.grammar.may_be_torn(text) && self.doubt_end() {
                         return Ok(false);
                     }
@@ -344,7 +225,15 @@ impl OpReader {
 
     /// Skips the first line of the bad operation, or fails if skipping is not allowed.
     fn skip_bad_line(&mut self, fault: ParseError) -> Result<(), ReadError> {
-        let error = self.malformed(fault);
+        self.needs_whole_file |= fault.foreign.counts(self.options.skip_bad_lines);
+        self.skip(self.malformed(fault))?;
+        self.grammar.skipped_line();
+        let skipped = self.window.skip_line();
+        skipped.map_err(|cause| self.io_error(cause))
+    }
+
+    /// Counts an unreadable line, or fails if skipping is not allowed.
+    fn skip(&mut self, error: ReadError) -> Result<(), ReadError> {
         if !self.options.skip_bad_lines {
             return Err(error);
         }
@@ -352,9 +241,7 @@ impl OpReader {
         if self.skipped.first.len() < Skipped::KEPT_MAX {
             self.skipped.first.push(error);
         }
-        self.grammar.skipped_line();
-        let skipped = self.window.skip_line();
-        skipped.map_err(|cause| self.io_error(cause))
+        Ok(())
     }
 
     fn malformed(&self, fault: ParseError) -> ReadError {
@@ -368,9 +255,11 @@ impl OpReader {
             None if fault.incomplete => "the file ends too early".to_owned(),
             None => excerpt(text.get(at..).unwrap_or_default()),
         };
-        let advice = fault
-            .advice
-            .unwrap_or(if torn { TORN_ADVICE } else { FIX_ADVICE });
+        let advice = fault.advice.unwrap_or(match fault.foreign {
+            _ if torn => TORN_ADVICE,
+            Foreign::Surely => WHOLE_ADVICE,
+            Foreign::No | Foreign::Perhaps => FIX_ADVICE,
+        });
         ReadError::Malformed {
             file: self.file.clone(),
             line,

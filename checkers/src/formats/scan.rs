@@ -4,6 +4,7 @@ use crate::history::Value;
 use crate::history::value::MicroOps;
 
 use super::error::{ParseError, Parsed};
+use super::extras::Extras;
 use super::scratch::Scratch;
 
 /// The maximum nesting depth of an operation. This limit prevents stack overflows when a [`Value`]
@@ -35,6 +36,12 @@ impl<'t> Cursor<'t> {
     #[inline]
     pub fn recycle(&mut self, value: Value) {
         self.scratch.recycle(value);
+    }
+
+    /// The fields of the operation beyond the standard ones.
+    #[inline]
+    pub fn extras(&mut self) -> &mut Extras {
+        &mut self.scratch.extras
     }
 
     #[inline]

@@ -5,6 +5,7 @@
 
 use std::mem;
 
+use super::extras::Extras;
 use crate::history::Value;
 use crate::history::value::MicroOps;
 
@@ -16,6 +17,7 @@ const SPARE_MEMBERS_MAX: usize = 256;
 pub(super) struct Scratch {
     spare: Vec<Vec<Value>>,
     packed: Option<Box<MicroOps>>,
+    pub extras: Extras,
 }
 
 impl Scratch {

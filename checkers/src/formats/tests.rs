@@ -2,6 +2,7 @@
 
 mod errors;
 mod hostile;
+mod layouts;
 mod meaning;
 mod outlines;
 mod packing;
@@ -105,6 +106,11 @@ const DBCOP_YAML_SAMPLE: &str = "- - events:
 const CALLS_SAMPLE: &str = r#"[{"ClientId":0,"Input":{"Op":1,"Key":"x","Value":"a"},"Call":3,"Output":{"Value":""},"Return":5},
 {"ClientId":1,"Input":{"Op":0,"Key":"x"},"Call":4,"Output":{"Value":"a"},"Return":9}]
 "#;
+
+const CSV_SAMPLE: &str = "client,op,key,value,output,start,end
+0,put,x,a,,3,5
+1,get,x,,a,4,9
+";
 
 const ETCD_SAMPLE: &str = r#"{"ClientId":1,"Input":{"Type":"txn","LeaseGrant":null,"LeaseRevoke":null,"Range":null,"Txn":{"Conditions":[{"Key":"a","ExpectedRevision":0}],"OperationsOnSuccess":[{"Type":"put-operation","Range":{"Start":"","End":"","Limit":0},"Put":{"Key":"a","Value":{"Value":"1","Hash":0},"LeaseID":0},"Delete":{"Key":""}}],"OperationsOnFailure":[]},"Defragment":null},"Call":3,"Output":{"Txn":{"Failure":false,"Results":[{"KVs":null,"Count":0,"Deleted":0}]},"Range":null,"Revision":2,"PartialResponse":false,"Error":""},"Return":5}
 {"ClientId":2,"Input":{"Type":"range","LeaseGrant":null,"LeaseRevoke":null,"Range":{"Start":"a","End":"b","Limit":0,"Revision":0},"Txn":null,"Defragment":null},"Call":6,"Output":{"Txn":null,"Range":{"KVs":[{"Key":"a","Value":{"Value":"1","Hash":0},"ModRevision":2}],"Count":1},"Revision":2,"PartialResponse":false,"Error":""},"Return":8}

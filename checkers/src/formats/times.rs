@@ -1,20 +1,25 @@
-//! Parses times as other tools write them: numbers, quoted numbers and dates.
+//! Parses times as other tools write them: numbers, quoted numbers and dates. Decimals are parsed
+//! digit by digit, because a float cannot tell nanoseconds apart in a time since 1970.
 
 use chrono::{DateTime, NaiveDateTime};
 
 use crate::history::Value;
 
-/// The number of seconds in a day. A float without a unit is normally read as seconds. But some
-/// languages also write nanoseconds as floats. A float with no fractional part is therefore read as
-/// nanoseconds if it is at least `SECONDS_MAX` and lies outside [`DATES`].
-const SECONDS_MAX: f64 = 86_400.0;
-/// The range of Unix timestamps from 2010 to 2050, in seconds.
-const DATES: std::ops::Range<f64> = 1.262_304e9..2.524_608e9;
+/// Each unit that a map can name, with its length in nanoseconds.
+pub(super) const UNITS: [(&str, i64); 4] = [
+    ("s", 1_000_000_000),
+    ("ms", 1_000_000),
+    ("us", 1000),
+    ("ns", 1),
+];
+
+/// Times are compared in attoseconds. This many make a nanosecond.
+pub(super) const PER_NANOSECOND: i128 = 1_000_000_000;
 
 /// Strips a unit suffix such as `ms` from a normalized name. Also returns the number of nanoseconds
 /// per unit, or 0 if there is no suffix.
 pub(super) fn named(name: &str) -> (&str, i64) {
-    const UNITS: [(&str, i64); 11] = [
+    const SUFFIXES: [(&str, i64); 13] = [
         ("nanoseconds", 1),
         ("nanos", 1),
         ("nano", 1),
@@ -26,39 +31,91 @@ pub(super) fn named(name: &str) -> (&str, i64) {
         ("us", 1000),
         ("ms", 1_000_000),
         ("seconds", 1_000_000_000),
+        ("secs", 1_000_000_000),
+        ("sec", 1_000_000_000),
     ];
-    UNITS
+    SUFFIXES
         .iter()
         .find_map(|(unit, nanos)| Some((name.strip_suffix(unit)?, *nanos)))
         .unwrap_or((name, 0))
 }
 
-/// Converts a value to nanoseconds. `unit` is the number of nanoseconds per unit, or 0 if unknown.
-/// An integer with an unknown unit is left unchanged.
-pub(super) fn time(value: &Value, unit: i64) -> Option<i64> {
-    match value {
-        Value::Int(time) => Some(time.saturating_mul(unit.max(1))),
-        Value::Float(time) if unit > 0 => Some((time * unit as f64) as i64),
-        Value::Float(time) => {
-            let is_whole = time.fract() == 0.0 && *time >= SECONDS_MAX && !DATES.contains(time);
-            Some((time * if is_whole { 1.0 } else { 1e9 }) as i64)
+/// A time as written, before its unit is known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Written {
+    /// `fraction` counts parts of 10^18, and has the sign of the number.
+    Number { whole: i64, fraction: i64 },
+    /// Nanoseconds since 1970.
+    Date(i64),
+}
+
+impl Written {
+    pub fn of(value: &Value) -> Option<Written> {
+        match value {
+            Value::Int(whole) => Some(Written::Number {
+                whole: *whole,
+                fraction: 0,
+            }),
+            Value::Float(number) => decimal(&number.to_string()),
+            Value::BigNumber(digits) => decimal(digits),
+            Value::Tagged(tag, date) if &**tag == "inst" => Written::of(date),
+            value => {
+                let text = value.as_name()?.trim();
+                decimal(text).or_else(|| date(text).map(Written::Date))
+            }
         }
-        Value::Tagged(tag, date) if &**tag == "inst" => time(date, unit),
-        value => text(value.as_name()?, unit),
+    }
+
+    /// The time in attoseconds, if a number counts `unit` nanoseconds.
+    pub fn exact(self, unit: i64) -> i128 {
+        match self {
+            Written::Date(nanos) => i128::from(nanos) * PER_NANOSECOND,
+            Written::Number { whole, fraction } => {
+                let unit = i128::from(unit);
+                i128::from(whole) * unit * PER_NANOSECOND
+                    + i128::from(fraction) * unit / PER_NANOSECOND
+            }
+        }
     }
 }
 
-fn text(text: &str, unit: i64) -> Option<i64> {
-    let text = text.trim();
-    match text.parse() {
-        Ok(number) => time(&Value::Int(number), unit),
-        Err(_) => date(text).or_else(|| time(&Value::Float(text.parse().ok()?), unit)),
+/// Rounds attoseconds down to nanoseconds.
+pub(super) fn nanoseconds(exact: i128) -> i64 {
+    (exact / PER_NANOSECOND).clamp(i64::MIN.into(), i64::MAX.into()) as i64
+}
+
+/// Guesses the unit of times with fractions from the earliest. Such times are seconds, unless they
+/// are a time between 2010 and 2050 in another unit, or too large for seconds.
+pub(super) fn unit_of_fractions(earliest: i64) -> i64 {
+    const YEAR_2010: i64 = 1_262_304_000;
+    let fits = |unit: &i64| earliest < 2 * YEAR_2010 * (1_000_000_000 / unit);
+    UNITS.iter().map(|unit| unit.1).find(fits).unwrap_or(1)
+}
+
+fn decimal(text: &str) -> Option<Written> {
+    const DIGITS: usize = 18;
+    if text.contains(['e', 'E']) {
+        return decimal(&text.parse::<f64>().ok()?.to_string());
     }
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let digits = fraction.bytes().chain([b'0'; DIGITS]).take(DIGITS);
+    let fraction = digits.fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
+    Some(Written::Number {
+        whole: whole.parse().ok()?,
+        fraction: if text.starts_with('-') { -fraction } else { fraction },
+    })
 }
 
 /// Converts an RFC 3339 date such as `2024-05-01T10:00:00.123+02:00` to nanoseconds since 1970. The
 /// UTC offset may be missing or lack its colon, and a comma may replace the decimal point.
 fn date(text: &str) -> Option<i64> {
+    // Go writes its zero time for a call that never returned.
+    if text.starts_with("0001-01-01") {
+        return Some(0);
+    }
     if let Ok(date) = DateTime::parse_from_rfc3339(text) {
         return date.timestamp_nanos_opt();
     }
@@ -73,11 +130,13 @@ fn date(text: &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::aliases::plain;
+
+    fn read(value: Value, unit: i64) -> Option<i64> {
+        Written::of(&value).map(|time| nanoseconds(time.exact(unit)))
+    }
 
     #[test]
     fn parses_common_date_formats() {
-        const AT: i64 = 1_714_557_600_123_000_000;
         for text in [
             "2024-05-01T10:00:00.123Z",
             "2024-05-01T12:00:00.123+02:00",
@@ -86,39 +145,23 @@ mod tests {
             "2024-05-01 10:00:00.123Z",
             "2024-05-01 10:00:00,123",
             "2024-05-01T10:00:00.123",
-            "1714557600123000000",
             "1714557600.123",
         ] {
-            let read = time(&Value::str(text), 0);
-            assert!(
-                read.is_some_and(|read| (read - AT).abs() < 1000),
-                "{text}: {read:?}"
-            );
+            let read = read(Value::str(text), 1_000_000_000);
+            assert_eq!(read, Some(1_714_557_600_123_000_000), "{text}");
         }
         for text in ["noon", "", "2024-05-01", "10:00:00", "2024-13-01T10:00:00Z"] {
-            assert_eq!(time(&Value::str(text), 0), None, "{text}");
+            assert_eq!(read(Value::str(text), 1), None, "{text}");
         }
     }
 
     #[test]
-    fn infers_the_unit_from_the_name_or_the_fraction() {
-        let named = |name, value| {
-            let name = plain(name);
-            let (stem, unit) = super::named(&name);
-            (stem.to_owned(), time(&value, unit))
-        };
-        let time = |stem: &str, time| (stem.to_owned(), Some(time));
-        assert_eq!(named("time_ms", Value::Int(5)), time("time", 5_000_000));
-        assert_eq!(named("time_ms", Value::Float(0.5)), time("time", 500_000));
-        assert_eq!(named("timestampNs", Value::Int(5)), time("timestamp", 5));
-        assert_eq!(
-            named("time", Value::Float(1.5)),
-            time("time", 1_500_000_000)
-        );
-        assert_eq!(named("time", Value::Float(3e6)), time("time", 3_000_000));
-        assert_eq!(
-            named("time", Value::Float(1.5e9)),
-            time("time", 1_500_000_000_000_000_000)
-        );
+    fn fractions_keep_every_digit() {
+        let long = Value::BigNumber("1750000000.000000001".into());
+        assert_eq!(read(long, 1_000_000_000), Some(1_750_000_000_000_000_001));
+        assert_eq!(read(Value::Float(-0.5), 1_000_000), Some(-500_000));
+        assert_eq!(named("timestampns"), ("timestamp", 1));
+        assert_eq!(unit_of_fractions(100), 1_000_000_000);
+        assert_eq!(unit_of_fractions(1_750_000_000_000), 1_000_000);
     }
 }

@@ -64,6 +64,7 @@ impl Checker for CounterBounds {
                 call.value = value()?;
             }
             call.kind = op.kind;
+            call.is_final |= op.is_final;
             call.at = Moment::of(op);
         } else {
             let value = if is_read { 0 } else { value()? };

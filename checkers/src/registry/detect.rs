@@ -18,6 +18,8 @@ pub(super) struct Detected {
     pub functions: Vec<(String, MappedFunction)>,
     /// Explains an ambiguous choice and how to override it.
     pub notes: Vec<String>,
+    /// A weaker model that other tools use for the same operations.
+    pub weaker: Option<&'static str>,
 }
 
 impl Detected {
@@ -103,13 +105,15 @@ fn no_model_error(seen: &Sample<'_>) -> String {
     match is_less.then(|| detect(&rest)) {
         Some(Ok(Detected { model, .. })) => format!(
             "no model supports the functions {}; the other operations fit {model}. To check only \
-             those operations, pass --model {model} --skip-bad-lines. To use your own model, pass \
-             its path to --model",
-            unknown.join(", ")
+             those operations, pass --model {model} --skip-bad-lines. If a function has another \
+             name here, pass --map 'f:{}=NAME'. To use your own model, pass its path to --model",
+            unknown.join(", "),
+            unknown[0]
         ),
         _ => format!(
             "no single model supports all of the functions {}: choose a model with --model (see \
-             `faultbench list`), and pass --skip-bad-lines to skip operations it does not support",
+             `faultbench list`), and pass --skip-bad-lines to skip operations it does not support. \
+             To rename a function, pass --map 'f:OLD=NEW'",
             seen.functions.join(", ")
         ),
     }
@@ -281,6 +285,13 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
         () if seen.fits("etcd") => Detected::of("etcd"),
         () if seen.functions == ["insert"] => Detected::of("g2"),
         () if seen.functions == ["get"] => Detected::of("kv"),
+        () if seen.fits("linearizable-set")
+            && seen
+                .returned("add")
+                .any(|added| *added == Value::Bool(false)) =>
+        {
+            Detected::of("linearizable-set")
+        }
         () if seen.fits("set") => match read().any(is_int) || adds_repeat(seen) {
             false => Detected::of("set"),
             true if seen.ops.iter().any(|op| op.is_final) => Detected::noted(
@@ -367,7 +378,20 @@ fn rows(seen: &Sample<'_>) -> Detected {
     if shown.iter().all(is_chain) {
         Detected::of("sequential-keys")
     } else {
-        Detected::of("comments")
+        growing_set(seen)
+    }
+}
+
+/// Rows that are inserted and read form a set. Jepsen's `causal-reverse` test calls its inserts
+/// `write`, and allows stale reads.
+fn growing_set(seen: &Sample<'_>) -> Detected {
+    let set = model_named("set").expect("a registered model");
+    let note = "a set of rows, in which every read must have every acknowledged row; use --model \
+                comments to check only the order in which rows appear";
+    Detected {
+        functions: words::in_words_of(set, &seen.functions).unwrap_or_default(),
+        weaker: seen.has("write").then_some("comments"),
+        ..Detected::noted("set", note)
     }
 }
 

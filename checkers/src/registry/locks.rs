@@ -62,7 +62,9 @@ impl Locks {
         for op in ops {
             match op.kind {
                 OpType::Invoke => drop(asked.insert(&op.process, &op.value)),
-                OpType::Ok => are_echoed &= asked.get(&op.process) == Some(&&op.value),
+                OpType::Ok => {
+                    are_echoed &= asked.get(&op.process).is_none_or(|it| **it == op.value)
+                }
                 OpType::Fail | OpType::Info => {}
             }
         }

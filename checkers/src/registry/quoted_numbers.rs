@@ -1,5 +1,6 @@
 //! Handles numbers that a history records as strings.
 
+use crate::formats::lexicon::Usage;
 use crate::{Op, OpType, Value};
 
 /// Parses a string that is an integer in canonical form.
@@ -51,15 +52,25 @@ impl QuotedNumbers {
             Some([_, value]) if is_keyed => value.clone(),
             _ => op.value.clone().unpacked(),
         };
-        let is_in_text = |is_read: &dyn Fn(&Op) -> bool| {
-            let mut counts = (0, 0);
-            for op in ops.iter().filter(|op| is_read(op)) {
-                count_numbers(&proper(op), &mut counts);
+        let (mut written, mut read) = ((0, 0), (0, 0));
+        for op in ops {
+            let mut count =
+                |f: &str, value: &Value| match (Usage::of(f) == Some(Usage::Reads), op.kind) {
+                    (false, OpType::Invoke) => count_numbers(value, &mut written),
+                    (true, OpType::Ok) => count_numbers(value, &mut read),
+                    _ => {}
+                };
+            let value = proper(op);
+            if op.f != "txn" {
+                count(&op.f, &value);
+                continue;
             }
-            counts
-        };
-        let written = is_in_text(&|op| op.f != "read" && op.kind == OpType::Invoke);
-        let read = is_in_text(&|op| op.f == "read" && op.kind == OpType::Ok);
+            for step in value.as_items().unwrap_or_default() {
+                if let Some([f, _, value]) = step.as_items() {
+                    count(f.as_name().unwrap_or_default(), value);
+                }
+            }
+        }
         match (written, read) {
             ((0, 1..), (1.., 0)) => QuotedNumbers::All,
             ((0, 1..), (1.., _)) => QuotedNumbers::Some,

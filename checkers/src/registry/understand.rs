@@ -1,8 +1,9 @@
-//! Infers a history's model, naming conventions and use of keys from its first operations.
+//! Infers a history's model, naming conventions and use of keys from a sample of its operations.
 
 use std::borrow::Cow;
 
 use super::Judged;
+use super::alternative::{Alternative, Choice};
 use super::clock::{self, TimeUnit};
 use super::counter_transactions;
 use super::detect::{self, Detected, Sample};
@@ -44,6 +45,24 @@ pub struct Understood {
     /// Notes that explain each guess and name the flag that overrides it. Each note is printed
     /// after the words "read as".
     pub notes: Vec<String>,
+    /// Other readings that the history does not rule out.
+    pub alternatives: Vec<Alternative>,
+}
+
+impl Understood {
+    /// Whether a checker receives the same in both readings.
+    pub fn reads_like(&self, other: &Understood) -> bool {
+        let flags = |it: &Understood| {
+            [
+                it.is_keyed,
+                it.has_ends_alone,
+                it.has_begins_alone,
+                it.sessions_only,
+            ]
+        };
+        self.model.name == other.model.name
+            && (&self.words, &self.init, flags(self)) == (&other.words, &other.init, flags(other))
+    }
 }
 
 const SEEM_KEYED: &str = "[key value] pairs, because the first elements often repeat; use \
@@ -53,7 +72,7 @@ const TUPLES: &str = "[key value] pairs, with each key checked separately; use -
 const ENDS_ALONE: &str =
     "completions without invocations, so violations that depend on start times cannot be detected";
 
-/// Infers how to interpret a history from its first operations. Fails if no model fits. A history
+/// Infers how to interpret a history from some of its operations. Fails if no model fits. A history
 /// without client operations is treated as a register history.
 pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let read = |ops: &[Op], asked: Asked| match asked.model {
@@ -99,21 +118,9 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         together,
         ..Words::default()
     };
-    let said = |words: &Words| -> Vec<Op> {
-        let said = seen.ops.iter().map(|op| words.said(op).into_owned());
-        said.collect()
-    };
-    if model.name == "counter" {
-        let ops = said(&words);
-        count_totals(&mut words, &ops);
-    }
-    if model.functions == lock_safety::FUNCTIONS {
-        let is_named = asked.independent.or((hint == Some(true)).then_some(false));
-        let (locks, said) = Locks::of(&said(&words), model, is_named);
-        words.locks = locks;
-        notes.extend(said);
-    }
-    let ours = said(&words);
+    let is_named = asked.independent.or((hint == Some(true)).then_some(false));
+    notes.extend(learn_results(&mut words, model, &seen, is_named));
+    let ours = said(&words, &seen);
     let hint = hint.filter(|_| !words.locks.are_named());
     let named = words.locks.are_named().then_some(true);
     let is_keyed = asked.independent.or(hint).or(named).unwrap_or_else(|| {
@@ -133,7 +140,15 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let held = infer_initial(model, &ours, &seen.ops, together);
     let (init, note) = held.unzip();
     notes.extend(note);
+    let is_keyed_open =
+        asked.independent.or(hint).or(named).is_none() && model.has_keys() && are_pairs(&ours);
+    let is_text_open = !is_asked && texts == QuotedNumbers::Some;
     Ok(Understood {
+        alternatives: alternatives(
+            is_keyed_open.then_some(is_keyed),
+            is_text_open,
+            (model, choice.weaker),
+        ),
         model,
         words,
         is_keyed,
@@ -143,6 +158,51 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         init,
         notes,
     })
+}
+
+fn said(words: &Words, seen: &Sample<'_>) -> Vec<Op> {
+    let said = seen.ops.iter().map(|op| words.said(op).into_owned());
+    said.collect()
+}
+
+/// Learns what the values of counters and locks mean. Returns notes for the user.
+fn learn_results(
+    words: &mut Words,
+    model: &ModelKind,
+    seen: &Sample<'_>,
+    are_locks_named: Option<bool>,
+) -> Vec<String> {
+    if model.name == "counter" {
+        let ops = said(words, seen);
+        count_totals(words, &ops);
+    }
+    if model.functions != lock_safety::FUNCTIONS {
+        return Vec::new();
+    }
+    let (locks, notes) = Locks::of(&said(words, seen), model, are_locks_named);
+    words.locks = locks;
+    notes
+}
+
+/// The other readings. `is_keyed` is the guess about pairs, if there was no proof.
+fn alternatives(
+    is_keyed: Option<bool>,
+    has_mixed_numbers: bool,
+    (model, weaker): (&ModelKind, Option<&'static str>),
+) -> Vec<Alternative> {
+    let pairs = is_keyed.map(|is_so| {
+        let [this, other] = [is_so, !is_so].map(Choice::Independent);
+        Alternative::milder("whether its pairs are [key value]", this, other)
+    });
+    let numbers = has_mixed_numbers.then(|| {
+        let [this, other] = [false, true].map(Choice::NumbersInText);
+        Alternative::milder("whether \"4\" equals 4", this, other)
+    });
+    let models = weaker.map(|weaker| {
+        let [this, other] = [model.name, weaker].map(Choice::Model);
+        Alternative::milder("what its store promises", this, other)
+    });
+    [pairs, numbers, models].into_iter().flatten().collect()
 }
 
 /// Infers only the time unit. Values are left for the user-defined model to interpret.
@@ -160,6 +220,7 @@ fn as_written(model: &'static ModelKind, ops: &[Op], asked: Asked) -> Understood
         has_begins_alone: false,
         sessions_only: false,
         init: None,
+        alternatives: Vec::new(),
         notes: guessed.into_iter().collect(),
     }
 }
@@ -183,7 +244,7 @@ fn in_words_of(model: &'static ModelKind, seen: &Sample<'_>) -> Detected {
     Detected {
         model: model.name,
         functions: functions.unwrap_or_default(),
-        notes: Vec::new(),
+        ..Detected::default()
     }
 }
 
@@ -227,7 +288,9 @@ fn count_totals(words: &mut Words, ops: &[Op]) {
             asked.insert(&op.process, &op.value);
             continue;
         }
-        let argument = asked.get(&op.process).and_then(|value| value.as_int());
+        let Some(argument) = asked.remove(&op.process).map(Value::as_int) else {
+            continue;
+        };
         let answer = op.value.as_int();
         let is_other = answer.is_some() && argument.map(i64::abs) != answer.map(i64::abs);
         if op.kind == OpType::Ok && is_other {

@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
+use super::answers::Answers;
 use super::counter_transactions;
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
 use super::quoted_numbers::numbers;
-use crate::formats::{aliases, plain_name};
+use crate::formats::{lexicon, plain_name};
 use crate::{Op, OpType, Process, Value};
 
 /// Rules for rewriting a history's operations into the form that a model expects.
@@ -22,6 +23,7 @@ pub struct Words {
     pub(super) together: bool,
     /// Clients have names, not numbers.
     pub(super) named_clients: bool,
+    pub(super) answers: Answers,
 }
 
 /// The model function that an alias maps to.
@@ -47,12 +49,27 @@ impl Words {
         *self == Words::default()
     }
 
+    /// Whether the translation itself turns values into keys.
+    pub fn finds_keys(&self) -> bool {
+        self.locks.are_named()
+    }
+
+    /// Changes only what a completion was taken to mean, and leaves the history's own words.
+    pub fn reinterpret(&self, op: &mut Op) {
+        self.answers.say(op);
+    }
+
     /// Translates an operation.
     pub fn said<'o>(&self, op: &'o Op) -> Cow<'o, Op> {
         let named = self.named_clients.then(|| client_named(&op.process));
         let named = named.flatten();
         let is_clients = named.is_some() || op.process.client().is_some();
-        if self.are_ours() || !is_clients && self.clock.is_none() {
+        let changes_calls = !self.functions.is_empty()
+            || self.numbers_in_text
+            || self.together
+            || self.named_clients
+            || self.locks != Locks::default();
+        if self.clock.is_none() && !(is_clients && (changes_calls || self.answers.concern(op))) {
             return Cow::Borrowed(op);
         }
         let mut op = op.clone();
@@ -64,6 +81,7 @@ impl Words {
         if !is_clients {
             return Cow::Owned(op);
         }
+        self.answers.say(&mut op);
         if let Some((_, ours)) = self.functions.iter().find(|(theirs, _)| *theirs == *op.f) {
             op.f = Cow::Borrowed(ours.name);
             if ours.is_negative && op.kind == OpType::Invoke {
@@ -87,7 +105,7 @@ fn client_named(process: &Process) -> Option<Process> {
     let Process::Named(name) = process else {
         return None;
     };
-    let number = aliases::process(&Value::str(name))?;
+    let number = lexicon::process(&Value::str(name))?;
     (*process != Process::NEMESIS).then_some(Process::Client(number))
 }
 
@@ -147,7 +165,7 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
     (
         "set",
         &[
-            ("add", &["insert"]),
+            ("add", &["insert", "write"]),
             ("broadcast", &[]),
             (
                 "read",

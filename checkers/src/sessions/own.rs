@@ -75,6 +75,15 @@ pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted>
 }
 
 impl Broken {
+    /// The reads by which a session saw two of its own writes in reverse order.
+    pub fn own_writes_reversed(mut self, history: &History) -> Vec<Overwritten> {
+        self.monotonic_reads.retain(|found| {
+            let is_own = |unit| history.session_of(unit) == history.session_of(found.unit);
+            found.source < found.newer && is_own(found.source) && is_own(found.newer)
+        });
+        self.monotonic_reads
+    }
+
     /// The sessions that violate read-your-writes or monotonic reads, in ascending order.
     pub fn sessions(&self, history: &History) -> Vec<u32> {
         let found = self.read_your_writes.iter().chain(&self.monotonic_reads);

@@ -5,16 +5,20 @@ use std::collections::BTreeMap;
 use faultbench_checkers::check::{Check, OpError, first_found};
 use faultbench_checkers::formats::OpReader;
 use faultbench_checkers::history::Paired;
-use faultbench_checkers::registry::Words;
+use faultbench_checkers::registry::{Survey, Words};
 use faultbench_checkers::statistics::Collector;
 use faultbench_checkers::{Op, OpType, Value};
 
 use super::{AnalysisError, Line};
 
+/// Is called with every operation that the checker accepts.
+pub(super) type Watch<'w> = &'w mut dyn FnMut(&Op, Paired);
+
 pub(super) struct Intake<'a> {
     pub checker: Check,
     /// Translates operations from the history's conventions to the model's conventions.
     words: Words,
+    are_words_ours: bool,
     pub statistics: Collector,
     pub ok_ops: u64,
     pub outcomes: Outcomes,
@@ -25,8 +29,6 @@ pub(super) struct Intake<'a> {
     pub forgiving: bool,
     /// The name of the history in messages.
     pub source: &'a str,
-    /// Called with every operation that the checker accepts.
-    watch: &'a mut dyn FnMut(&Op, Paired),
 }
 
 const DOUBTFUL_END: &str = "the last line has no newline, so its value may be truncated; if the \
@@ -36,14 +38,10 @@ const DOUBTFUL_END: &str = "the last line has no newline, so its value may be tr
 const SKIP_WARNINGS_MAX: u64 = 8;
 
 impl<'a> Intake<'a> {
-    pub fn new(
-        checker: Check,
-        words: Words,
-        statistics: Collector,
-        watch: &'a mut dyn FnMut(&Op, Paired),
-    ) -> Intake<'a> {
+    pub fn new(checker: Check, words: Words, statistics: Collector) -> Intake<'a> {
         Intake {
             checker,
+            are_words_ours: words.are_ours(),
             words,
             statistics,
             ok_ops: 0,
@@ -52,22 +50,23 @@ impl<'a> Intake<'a> {
             warnings: Vec::new(),
             forgiving: false,
             source: "",
-            watch,
         }
     }
 
-    /// Feeds the operations in `ahead`, then the rest of `reader`.
+    /// Feeds the operations in `ahead`, then the rest of `reader`, which `survey` also sees.
     ///
     /// If `is_first_keyed` is `Some`, the whole history is read first to infer the initial values
     /// of registers. `Some(true)` means that values are `[key value]` pairs.
     pub fn take_all(
         &mut self,
-        mut reader: OpReader,
-        mut ahead: Vec<Line>,
+        (reader, mut ahead): (&mut OpReader, Vec<Line>),
         is_first_keyed: Option<bool>,
+        mut survey: Option<&mut Survey>,
+        mut watch: Option<Watch>,
     ) -> Result<(), AnalysisError> {
         if let Some(is_keyed) = is_first_keyed {
             while let Some(op) = reader.next().transpose()? {
+                survey.iter_mut().for_each(|survey| survey.see(&op));
                 ahead.push((reader.line(), op));
             }
             self.hold_first_found(&ahead, is_keyed);
@@ -75,19 +74,27 @@ impl<'a> Intake<'a> {
             reader.pack_transactions();
         }
         for (line, op) in ahead {
-            self.take(&op, || line)?;
+            self.take(&op, || line, &mut watch)?;
         }
         let mut op = Op::default();
         while reader.next_into(&mut op)? {
-            self.take(&op, || reader.line())?;
+            if let Some(survey) = &mut survey {
+                survey.see(&op);
+            }
+            self.take(&op, || reader.line(), &mut watch)?;
         }
-        self.note_left_out(&reader);
+        self.note_left_out(reader);
         Ok(())
     }
 
-    fn take(&mut self, op: &Op, line: impl FnOnce() -> Option<u64>) -> Result<(), AnalysisError> {
+    fn take(
+        &mut self,
+        op: &Op,
+        line: impl FnOnce() -> Option<u64>,
+        watch: &mut Option<Watch>,
+    ) -> Result<(), AnalysisError> {
         let translated;
-        let op = if self.words.are_ours() {
+        let op = if self.are_words_ours {
             op
         } else {
             translated = self.words.said(op);
@@ -98,7 +105,9 @@ impl<'a> Intake<'a> {
             Err(error) => return self.leave_out(error, line()),
         };
         self.statistics.push(op, paired);
-        (self.watch)(op, paired);
+        if let Some(watch) = watch {
+            watch(op, paired);
+        }
         if op.process.client().is_some() {
             self.ok_ops += u64::from(op.kind == OpType::Ok);
             if self.ok_ops == 0 {

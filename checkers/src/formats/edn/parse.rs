@@ -55,6 +55,7 @@ impl<'t> Edn<'t> {
         }
         self.cursor.at += 1;
         let mut fields = Fields::of(op, context);
+        self.cursor.extras().current.clear();
         loop {
             if self.cursor.peek() == Some(b',') {
                 self.cursor.at += 1;
@@ -62,9 +63,15 @@ impl<'t> Edn<'t> {
             self.space()?;
             if self.cursor.peek() == Some(b'}') {
                 self.cursor.at += 1;
-                return fields.finish(start, context);
+                break;
             }
             self.entry(&mut fields)?;
+        }
+        let is_complete = fields.is_complete();
+        let parsed = fields.finish(start, context);
+        match self.cursor.extras() {
+            extras if extras.current.is_empty() => parsed,
+            extras => extras.account(parsed, is_complete, op, start),
         }
     }
 
@@ -110,14 +117,16 @@ impl<'t> Edn<'t> {
         let key_at = self.cursor.at;
         let key = self.value()?;
         self.value_of_key()?;
-        let at = self.cursor.at;
         match key.as_name() {
             Some(name) => match Field::from_name(name) {
                 Some(field) => {
                     fields.claim(field, key_at)?;
                     self.member(field, fields)?;
                 }
-                None => fields.guess(name, self.value()?, at),
+                None => {
+                    let value = self.value()?;
+                    self.cursor.extras().current.push((key, value));
+                }
             },
             None => self.value()?.discard(),
         }

@@ -24,10 +24,6 @@ fn check_edn(rest: &str, expected: &str) {
 fn wrong_fields() {
     for (text, what) in [
         (
-            "{:type :done, :process 0, :f :r}",
-            "history:1:8: `:done, :process 0, :f :r}`, expected `type` to be invoke, ok, fail or info",
-        ),
-        (
             "{:type 1, :process 0, :f :r}",
             "history:1:8: `1, :process 0, :f :r}`, expected `type` to be invoke, ok, fail or info",
         ),
@@ -271,7 +267,7 @@ fn bytes_that_are_not_text() {
 #[test]
 fn unknown_formats() {
     let known = "expected one of jepsen-log, history-txt, porcupine-kv, plume, awdit, dbcop, \
-                 dbcop-yaml, cobra, chronos, etcd-report, calls, json-lines, json-array, edn; \
+                 dbcop-yaml, cobra, chronos, etcd-report, calls, json-lines, json-array, edn, csv; \
                  check that this is a history, or specify its format";
     check(
         "x(1,0,0,0)\n",

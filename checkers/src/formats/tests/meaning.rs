@@ -276,7 +276,7 @@ fn calls_become_events_in_order_of_time() {
     let events = [
         "0 invoke put \"x\" \"a\"",
         "1 invoke get \"x\" nil",
-        "0 ok put \"x\" \"\"",
+        "0 ok put \"x\" \"a\"",
         "1 ok get \"x\" \"a\"",
     ];
     assert_eq!(summaries(CALLS_SAMPLE), events);
@@ -366,6 +366,7 @@ fn every_format_is_recognised() {
         (DBCOP_YAML_SAMPLE, "dbcop-yaml"),
         (COBRA_SAMPLE, "cobra"),
         (CALLS_SAMPLE, "calls"),
+        (CSV_SAMPLE, "csv"),
         (CHRONOS_SAMPLE, "chronos"),
         (ETCD_SAMPLE, "etcd-report"),
         ("[[{\"events\":[],\"committed\":true}]]", "dbcop"),
@@ -374,7 +375,7 @@ fn every_format_is_recognised() {
         assert_eq!(format.name, name);
         assert_eq!(Format::from_name(name).map(|f| f.about), Some(format.about));
     }
-    assert_eq!(FORMATS.len(), 14);
+    assert_eq!(FORMATS.len(), 15);
 }
 
 /// Encoding, line endings and line numbers must not affect the result.
@@ -436,7 +437,7 @@ fn operations_may_take_several_lines_or_share_one() {
         assert_eq!(read(text.as_str()).unwrap(), whole, "{text}");
     }
     // The error has the exact position, and only the bad operation is skipped.
-    let wrong = long.replacen("\"cas\"", "7", 1);
+    let wrong = long.replacen("\"cas\"", "[7]", 1);
     let error = read(wrong.as_str()).unwrap_err();
     assert_eq!(error.position(), (6, 7), "{error}");
     let forgiving = ReadOptions {
@@ -456,7 +457,7 @@ fn completions_may_omit_the_function() {
     let named = r#"{"type":"invoke","process":0,"f":"write","value":4,"key":"x"}
 {"type":"invoke","process":1,"f":"read","key":"x"}
 {"type":"ok","process":1,"f":"read","value":4,"key":"x"}
-{"type":"info","process":0,"f":"write","key":"x","error":"late"}"#;
+{"type":"info","process":0,"f":"write","value":4,"key":"x","error":"late"}"#;
     let bare = r#"{"action":"call","proc":0,"data":{"Op":true,"Value":4,"Key":"x"}}
 {"action":"call","proc":1,"data":{"Op":false,"Key":"x"}}
 {"action":"return","proc":1,"data":{"Value":4,"Error":""}}

@@ -143,7 +143,7 @@ fn lines(notation: Notation) -> impl Strategy<Value = String> {
     })
 }
 
-fn read(text: &str, format: &str, packs: bool) -> (Vec<Op>, u64) {
+fn read(text: &str, format: &str, packs: bool) -> (Vec<Result<Op, String>>, u64) {
     let options = ReadOptions {
         format: Format::from_name(format),
         skip_bad_lines: true,
@@ -156,7 +156,7 @@ fn read(text: &str, format: &str, packs: bool) -> (Vec<Op>, u64) {
     }
     let ops = reader
         .by_ref()
-        .map(|op| op.expect("malformed lines are skipped"))
+        .map(|op| op.map_err(|refusal| refusal.to_string()))
         .collect();
     (ops, reader.skipped().count)
 }

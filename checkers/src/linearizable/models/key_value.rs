@@ -1,7 +1,8 @@
 //! A key-value store of strings: `get`, `put`, `append`, `delete` and `cas [old new]`.
 //!
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
-//! for a missing key. Nil is also treated as the empty string.
+//! for a missing key. Nil is also treated as the empty string. A `delete` may answer whether
+//! the key existed.
 //!
 //! To keep the search small, a value gets its own state only if it is a prefix of an observed
 //! string. Appends cannot turn any other value into an observed string, so all other values share
@@ -25,6 +26,8 @@ pub enum KeyValueOp {
     /// A delete is a put of the empty string.
     Put(StringId),
     Append(StringId),
+    /// A delete that answered that the key existed.
+    Take,
     Cas {
         old: StringId,
         new: StringId,
@@ -86,6 +89,7 @@ impl Model for KeyValue {
                 Held::Seen(text) => self.held(&format!("{text}{}", self.string(value))),
                 Held::Unseen => Held::Unseen,
             }),
+            KeyValueOp::Take => (!self.holds(state, EMPTY)).then(|| self.held("")),
             KeyValueOp::Cas { old, new } => {
                 self.holds(state, old).then(|| self.held(self.string(new)))
             }
@@ -206,6 +210,10 @@ impl Vocabulary for KeyValues {
                 let id = self.id(&op.value);
                 KeyValueOp::Get(self.find(id))
             }
+            KeyValueOp::Put(EMPTY) if op.f == "delete" && matches!(op.value, Value::Bool(_)) => {
+                let absent = KeyValueOp::Get(self.find(EMPTY));
+                if op.value == Value::Bool(true) { KeyValueOp::Take } else { absent }
+            }
             other => *other,
         }))
     }
@@ -219,6 +227,7 @@ impl Vocabulary for KeyValues {
         match *op {
             KeyValueOp::Get(id) => format!("get of {}", text(id)),
             KeyValueOp::Put(EMPTY) => "delete".to_owned(),
+            KeyValueOp::Take => "delete that found the key".to_owned(),
             KeyValueOp::Put(id) => format!("put of {}", text(id)),
             KeyValueOp::Append(id) => format!("append of {}", text(id)),
             KeyValueOp::Cas { old, new } => format!("cas from {} to {}", text(old), text(new)),

@@ -1,4 +1,5 @@
-//! Sets: `add e`, `remove e`, `contains [e true]` and `read`, which returns all elements.
+//! Sets: `add e`, `remove e`, `contains [e true]` and `read`, which returns all elements. An
+//! `add` or `remove` may answer whether it changed the set.
 //!
 //! This model requires one order of all operations, whereas [`crate::invariants::set`] looks for
 //! lost and stale elements. If the history has no `read`, each element is searched separately as a
@@ -20,6 +21,8 @@ use crate::{Op, Value};
 pub enum SetOp {
     Add(ValueId),
     Remove(ValueId),
+    /// An add (true) or a remove (false) that answered that it changed the set.
+    Changed(ValueId, bool),
     /// The element, and whether it was present.
     Contains(ValueId, bool),
     /// The returned elements, sorted.
@@ -52,6 +55,11 @@ impl Model for SetModel {
                     after.remove(at);
                 }
             }
+            SetOp::Changed(element, is_added) => match (state.binary_search(element), is_added) {
+                (Err(at), true) => after.insert(at, *element),
+                (Ok(at), false) => drop(after.remove(at)),
+                _ => return None,
+            },
             SetOp::Contains(element, there) => {
                 return (state.binary_search(element).is_ok() == *there).then_some(after);
             }
@@ -73,6 +81,19 @@ pub(crate) struct Sets {
 /// The step limit per operation when checking one element. If the limit is reached, the whole set
 /// is searched instead.
 const STEPS_PER_OP: u64 = 64;
+
+impl Sets {
+    /// Whether an update changed the set, if it answered `true`, `false` or `[element true]`.
+    fn has_changed(&self, element: ValueId, answer: &Value) -> Option<bool> {
+        let element = self.values.value(element);
+        match (answer, answer.as_items()) {
+            _ if answer == element => None,
+            (Value::Bool(is_so), _) => Some(*is_so),
+            (_, Some([echo, Value::Bool(is_so)])) if echo == element => Some(*is_so),
+            _ => None,
+        }
+    }
+}
 
 impl Vocabulary for Sets {
     type Op = SetOp;
@@ -116,6 +137,14 @@ impl Vocabulary for Sets {
             }
             (SetOp::Read(_), None) if op.value.is_nil() => Ok(Some(SetOp::Read(Box::default()))),
             (SetOp::Read(_), None) => bad("a set or list of elements"),
+            (SetOp::Add(element) | SetOp::Remove(element), _) => {
+                let is_add = matches!(call, SetOp::Add(_));
+                Ok(Some(match self.has_changed(*element, &op.value) {
+                    Some(true) => SetOp::Changed(*element, is_add),
+                    Some(false) => SetOp::Contains(*element, is_add),
+                    None => call.clone(),
+                }))
+            }
             (other, _) => Ok(Some(other.clone())),
         }
     }
@@ -129,6 +158,8 @@ impl Vocabulary for Sets {
         match op {
             SetOp::Add(id) => format!("add of {}", value(*id)),
             SetOp::Remove(id) => format!("remove of {}", value(*id)),
+            SetOp::Changed(id, true) => format!("add of the absent element {}", value(*id)),
+            SetOp::Changed(id, false) => format!("remove that found {}", value(*id)),
             SetOp::Contains(id, true) => format!("lookup that found {}", value(*id)),
             SetOp::Contains(id, false) => format!("lookup that did not find {}", value(*id)),
             SetOp::Read(ids) => format!("read of {{{}}}", names(&self.values, ids)),
@@ -185,7 +216,8 @@ fn by_element(ops: &[Interval<SetOp>]) -> Option<Vec<(ValueId, u32)>> {
     let mut all = Vec::with_capacity(ops.len());
     for (i, op) in (0u32..).zip(ops) {
         match op.op {
-            SetOp::Add(id) | SetOp::Remove(id) | SetOp::Contains(id, _) => all.push((id, i)),
+            SetOp::Add(id) | SetOp::Remove(id) => all.push((id, i)),
+            SetOp::Changed(id, _) | SetOp::Contains(id, _) => all.push((id, i)),
             SetOp::Read(_) => return None,
         }
     }

@@ -204,6 +204,8 @@ pub struct Registers {
     writers: Rows<UnitId>,
     pub(crate) misreads: Vec<Misread>,
     timeless: bool,
+    /// Whether nothing in the history suggests that a session moved between replicas.
+    pub(crate) is_one_store: bool,
     /// Reads of values that were written more than once.
     pub(crate) ambiguous_reads: u64,
 }

@@ -415,6 +415,20 @@ impl Meant {
     }
 }
 
+/// Whether a session reads one of its own writes, and later an earlier one of the same key.
+fn reverses_own_writes(history: &History) -> bool {
+    (0..history.sessions() as u32).any(|session| {
+        let units = history.session(session);
+        let own = units.clone().flat_map(|unit| history.reads_from(unit));
+        let own: Vec<(u32, UnitId)> = own.filter(|(_, source)| units.contains(source)).collect();
+        (0..own.len()).any(|n| {
+            own[..n]
+                .iter()
+                .any(|it| it.0 == own[n].0 && it.1 > own[n].1)
+        })
+    })
+}
+
 pub(super) fn assume(agreement: Agreement) -> Assume {
     Assume {
         linearizable_writes: agreement == Agreement::RealTime,
@@ -451,9 +465,13 @@ let name = guarantee.name();
                     continue;
                 }
                 let report = given(&recording, guarantee, &params);
-                let is_kept = report.validity == Validity::Valid;
+                let skips = matches!(guarantee, MonotonicWrites | WritesFollowReads)
+                    && !(meant.is_kept(ReadYourWrites) && meant.is_kept(MonotonicReads));
+                prop_assert!(!skips || report.validity != Validity::Valid);
+                let is_kept = report.validity == if skips { Validity::Unknown } else { Validity::Valid };
                 let real_time = agreement == Agreement::RealTime;
                 let expected = meant.is_kept(guarantee)
+                    && !(guarantee == MonotonicWrites && reverses_own_writes(&meant.history))
                     && (agreement == Agreement::None || meant.has_one_order(guarantee, real_time))
                     && (!real_time || guarantee != CausalConvergence || meant.converges_in_time());
                 prop_assert_eq!(is_kept, expected, "{} {:?} {:#?}", name, agreement, report);

@@ -27,6 +27,7 @@ pub(super) fn in_order_of_ends(ops: &[Interval<SetOp>]) -> bool {
         .filter(|op| !op.is_indefinite())
         .all(|op| match op.op {
             SetOp::Contains(_, found) => found == there,
+            SetOp::Changed(_, now) => std::mem::replace(&mut there, now) != now,
             SetOp::Add(_) | SetOp::Remove(_) | SetOp::Read(_) => {
                 there = matches!(op.op, SetOp::Add(_));
                 true
@@ -42,6 +43,10 @@ pub(super) fn search(
     let lowered = ops.iter().map(|op| Interval {
         op: match op.op {
             SetOp::Contains(_, there) => RegisterOp::Read(membership(there)),
+            SetOp::Changed(_, now) => RegisterOp::Cas {
+                old: membership(!now),
+                new: membership(now),
+            },
             SetOp::Add(_) => RegisterOp::Write(PRESENT),
             SetOp::Remove(_) | SetOp::Read(_) => RegisterOp::Write(ABSENT),
         },

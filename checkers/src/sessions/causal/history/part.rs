@@ -1,7 +1,7 @@
 //! Extracts sub-histories for shrinking.
 
 use super::{Access, History, Outcome, Recorder, UnitId};
-use crate::check::budget::{Exhausted, Meter};
+use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Finding, Report};
 use crate::check::shrink::{Shrinkable, reached};
 use crate::consistency::Model;
@@ -11,6 +11,7 @@ use crate::sessions::anomaly;
 use crate::sessions::causal::convergence::Violation;
 use crate::sessions::causal::path::path;
 use crate::sessions::judge::{Judged, Mark};
+use crate::sessions::own;
 
 impl Shrinkable for History {
     fn units(&self) -> u32 {
@@ -84,6 +85,18 @@ impl Judged for History {
                  their writers are unknown; write unique values"
             ));
         }
+        if matches!(claim, Model::MonotonicWrites | Model::WritesFollowReads) {
+            // This pass has already run once within the budget.
+            let broken = own::broken(self, &mut Budget::unlimited().meter()).ok()?;
+            if let Some(session) = broken.sessions(self).first() {
+                return Some(format!(
+                    "process {} breaks read-your-writes or monotonic-reads, so {} cannot be \
+                     checked for it; add those models to --consistency",
+                    self.processes[*session as usize],
+                    claim.name()
+                ));
+            }
+        }
         let is_prefix = claim == Model::Prefix;
         is_prefix.then(|| {
             "cannot prove prefix consistency: each read covers only one register".to_owned()
@@ -131,7 +144,8 @@ impl Judged for History {
             };
             recorder.unit(session, self.span(*unit), outcome, &accesses);
         }
-        let part = recorder.finish();
+        let mut part = recorder.finish();
+        part.data.is_one_store = self.data.is_one_store;
         part.data.misreads.is_empty().then_some(part)
     }
 

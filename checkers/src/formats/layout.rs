@@ -1,0 +1,326 @@
+//! Reads histories whose records are not laid out as Jepsen's are.
+//!
+//! The reader first collects all records in a [`table`]. It then gives each field a role, finds the
+//! calls, and decides how each one ended. A [`Map`] overrides any of these steps.
+//!
+//! Reading fails closed. Every field, status and result is used or known not to matter. Anything
+//! else ends in a [`refusal`] that names it and offers the maps that settle it.
+
+mod calls;
+mod clock;
+mod damaged;
+mod data;
+mod functions;
+mod guesses;
+mod leftovers;
+mod outcomes;
+mod refusal;
+mod roles;
+mod table;
+mod wrapper;
+
+pub(super) use guesses::Guesses;
+pub(super) use refusal::Refusal;
+pub use table::FIELDS_MAX;
+
+use super::fields::split_tuple;
+use super::in_order::{CALLS_MAX, Processes};
+use super::lexicon::{self, Meaning, Role, Usage};
+use super::map::{Map, word_of};
+use super::names::interned;
+use super::options::ReadOptions;
+use super::times;
+use crate::history::{Op, OpType, Process, Value};
+use calls::{Call, Calls};
+use clock::Clock;
+use data::{Data, Habits};
+use leftovers::Gaps;
+use refusal::Settled;
+use roles::Roles;
+use table::{Row, Table};
+
+/// Collects the records of a file.
+pub(super) struct Records {
+    table: Table,
+    /// The first record, as long as it is the only one. It may be an object around the history.
+    first: Option<(Vec<(Value, Value)>, u64)>,
+}
+
+impl Records {
+    pub fn new(map: &Map) -> Records {
+        Records {
+            table: Table::new(map),
+            first: None,
+        }
+    }
+
+    pub fn push(&mut self, members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
+        match self.first.take() {
+            None if self.table.len() == 0 => self.first = Some((members, line)),
+            first => {
+                for (members, line) in first.into_iter().chain([(members, line)]) {
+                    self.add(members, line)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
+        self.table.push(members, line);
+        let (found, advice) = match () {
+            () if self.table.len() > CALLS_MAX => (
+                format!("more than {CALLS_MAX} records"),
+                "check only part of the file",
+            ),
+            () if self.table.is_full() => (
+                format!("more than {FIELDS_MAX} different fields"),
+                "if an object is a value, name it with --map value=FIELD or --map result=FIELD",
+            ),
+            () => return Ok(()),
+        };
+        Err(Refusal {
+            line,
+            found,
+            expected: "fewer, because a file in another layout is held in memory".to_owned(),
+            advice: advice.to_owned(),
+        })
+    }
+
+    /// Interprets the records.
+    pub fn finish(
+        mut self,
+        options: ReadOptions,
+        guesses: &mut Guesses,
+    ) -> Settled<Option<Layout>> {
+        if let Some((only, line)) = self.first.take() {
+            for members in wrapper::records(only, &self.table.map, guesses)? {
+                self.add(members, line)?;
+            }
+        }
+        let table = self.table;
+        (table.len() > 0)
+            .then(|| Layout::infer(table, options, guesses))
+            .transpose()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Event {
+    Begin(u32),
+    End(u32),
+    /// A record of a process that is no client.
+    Other(u32),
+}
+
+/// A table that is understood. It yields the events of the history.
+pub(super) struct Layout {
+    table: Table,
+    roles: Roles,
+    calls: Calls,
+    habits: Vec<Habits>,
+    clock: Clock,
+    events: std::vec::IntoIter<Event>,
+    processes: Processes,
+    /// The process of each call that has begun.
+    begun: Vec<i64>,
+}
+
+impl Layout {
+    fn infer(mut table: Table, options: ReadOptions, guesses: &mut Guesses) -> Settled<Layout> {
+        let mut roles = Roles::infer(&table)?;
+        if options.skip_bad_lines {
+            guesses.skipped = damaged::drop_records(&mut table, &roles);
+        }
+        let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
+        let clock = Clock::infer(&table, &roles)?;
+        outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
+        let mut layout = Layout {
+            habits: data::habits(&table, &roles, &calls),
+            processes: Processes::above(calls.all.iter().map(|call| call.client)),
+            begun: vec![0; calls.all.len()],
+            events: Vec::new().into_iter(),
+            table,
+            roles,
+            calls,
+            clock,
+        };
+        layout.events = layout.ordered()?.into_iter();
+        let gaps = layout.gaps()?;
+        let rivals = leftovers::settle((&layout.table, &mut layout.roles), &layout.calls, &gaps)?;
+        guesses
+            .rivals
+            .extend(rivals.into_iter().chain(layout.data().rivals()));
+        layout.describe(guesses);
+        Ok(layout)
+    }
+
+    fn describe(&self, guesses: &mut Guesses) {
+        let asked = &self.table.map;
+        guesses.map.fields = self.roles.described(&self.table);
+        for said in &asked.words {
+            guesses.word(&said.field, &said.word, &said.meaning);
+        }
+        (guesses.map.void, guesses.map.by_time) = (asked.void.clone(), asked.by_time);
+        let mut units = times::UNITS.into_iter();
+        guesses.map.unit = units.find(|(_, unit)| Some(*unit) == self.clock.unit);
+        guesses.has_nanoseconds = self.clock.unit.is_some();
+        guesses.has_indices = self.roles.has(Role::Index);
+        let missing = asked
+            .fields
+            .iter()
+            .filter(|(_, field)| self.table.find(field).is_none());
+        let note =
+            |(_, field): &(Role, String)| format!("a file without `{field}`, which the map names");
+        guesses.notes.extend(missing.map(note));
+        if let Some(row) = self.calls.strays.first() {
+            let (count, line) = (self.calls.strays.len(), self.table.line(*row));
+            let note =
+                format!("a file with {count} records that are no operations, as on line {line}");
+            guesses.notes.push(note);
+        }
+    }
+
+    fn data(&self) -> Data<'_> {
+        Data {
+            table: &self.table,
+            roles: &self.roles,
+            functions: &self.calls.functions.all,
+            habits: &self.habits,
+        }
+    }
+
+    /// Events stay in the order of the file. Whole calls are ordered by time, and invocations come
+    /// first among equal times, so that a tie cannot cause a false violation.
+    fn ordered(&mut self) -> Settled<Vec<Event>> {
+        let fields = (&self.table, &self.roles);
+        let mut events: Vec<(i128, Event)> = Vec::with_capacity(2 * self.calls.all.len());
+        for (number, call) in (0..).zip(&mut self.calls.all) {
+            let (mut begin, mut end) = (call.asked.map(i128::from), call.answered.map(i128::from));
+            if let Some(row) = call.asked().filter(|_| !self.roles.are_events) {
+                let span = self.clock.span(fields, row)?;
+                let has_failed = call.outcome == Meaning::Fail;
+                (begin, end) = (Some(span.0), span.1.or(has_failed.then_some(span.0)));
+                call.outcome = if end.is_some() { call.outcome } else { Meaning::Info };
+            }
+            events.extend(begin.map(|at| (at, Event::Begin(number))));
+            events.extend(end.map(|at| (at, Event::End(number))));
+        }
+        for row in &self.calls.others {
+            let start = self.clock.exact(fields, *row, Role::Start);
+            events.push((start.unwrap_or(*row as i128), Event::Other(*row as u32)));
+        }
+        events.sort_unstable();
+        Ok(events.iter().map(|(_, event)| *event).collect())
+    }
+
+    /// Checks the data of every call, and finds what all calls lack.
+    fn gaps(&self) -> Settled<Gaps> {
+        let data = self.data();
+        let (mut bare_write, mut has_argument, mut has_result) = (None, false, false);
+        for call in &self.calls.all {
+            data.key(call)?;
+            let argument = data.argument(call)?;
+            let is_ok = call.outcome == Meaning::Ok;
+            let result = if is_ok { data.result(call, &argument)? } else { Value::Nil };
+            match self.calls.functions.all[call.f as usize].usage {
+                Usage::Writes if argument.is_nil() => {
+                    bare_write = bare_write.or(call.rows().next())
+                }
+                Usage::Writes => has_argument = true,
+                Usage::Reads => has_result |= !result.is_nil(),
+                _ => {}
+            }
+        }
+        Ok(Gaps {
+            argument: bare_write.filter(|_| !has_argument),
+            result: !has_result,
+        })
+    }
+
+    /// Stores the next event in `op`. Returns the line of its record, or `None` at the end.
+    pub fn next(&mut self, op: &mut Op, position: u64) -> Settled<Option<u64>> {
+        let Some(event) = self.events.next() else {
+            return Ok(None);
+        };
+        let row;
+        (row, *op) = match event {
+            Event::Other(row) => (row as Row, self.other(row as Row)),
+            Event::Begin(number) => self.of_call(number as usize, false)?,
+            Event::End(number) => self.of_call(number as usize, true)?,
+        };
+        let cell = |role| self.roles.cell(&self.table, row, role);
+        let is_set = |role| cell(role).and_then(lexicon::truth) == Some(true);
+        op.index = cell(Role::Index)
+            .and_then(Value::as_int)
+            .map_or(position, i64::cast_unsigned);
+        op.node = cell(Role::Node).map(|node| interned(&word_of(node)));
+        op.is_final = is_set(Role::Final);
+        if split_tuple(op, is_set(Role::Keyed)).is_err() {
+            let words = ["a value without a key", "a vector of key and value"];
+            return Err(Refusal::of(&self.table, row, words, []));
+        }
+        Ok(Some(self.table.line(row)))
+    }
+
+    fn of_call(&mut self, number: usize, is_end: bool) -> Settled<(Row, Op)> {
+        let call: Call = self.calls.all[number];
+        let row = if is_end { call.answered() } else { call.asked() }.unwrap_or_default();
+        let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
+        let argument = data.argument(&call)?;
+        let removes = ["delete", "del", "remove"].contains(&&*function.name);
+        let (kind, value) = match call.outcome {
+            _ if !is_end => (OpType::Invoke, argument),
+            Meaning::Ok => (OpType::Ok, data.result(&call, &argument)?),
+            Meaning::Absent if function.usage == Usage::Reads => (OpType::Ok, argument),
+            Meaning::Absent if removes => (OpType::Ok, Value::Bool(false)),
+            Meaning::Absent | Meaning::Fail => (OpType::Fail, argument),
+            Meaning::No | Meaning::Info | Meaning::Invoke => (OpType::Info, argument),
+        };
+        let fields = (&self.table, &self.roles);
+        let time = match self.roles.are_events {
+            true => self.clock.exact(fields, row, Role::Time),
+            false => {
+                let (start, end) = self.clock.span(fields, row)?;
+                Some(end.filter(|_| is_end).unwrap_or(start))
+            }
+        };
+        let errors = self.roles.all(Role::Error).iter();
+        let mut errors = errors.filter_map(|at| self.table.cell(row, *at));
+        let error =
+            errors.find(|error| is_end && kind != OpType::Ok && !lexicon::is_no_error(error));
+        let mut op = Op {
+            time: time.map(times::nanoseconds),
+            kind,
+            process: Process::Client(call.client),
+            f: function.name.clone(),
+            value,
+            key: data.key(&call)?,
+            error: error.cloned(),
+            ..Op::default()
+        };
+        if self.calls.may_overlap {
+            match is_end {
+                false => self.begun[number] = self.processes.begin(call.client),
+                true => self.processes.end(call.client, self.begun[number], kind),
+            }
+            op.process = Process::Client(self.begun[number]);
+        }
+        Ok((row, op))
+    }
+
+    fn other(&self, row: Row) -> Op {
+        let cell = |role| self.roles.cell(&self.table, row, role);
+        let name = |role| interned(&cell(role).map(word_of).unwrap_or_default());
+        let mut times = [Role::Time, Role::Start].into_iter();
+        let time = times.find_map(|role| self.clock.exact((&self.table, &self.roles), row, role));
+        Op {
+            time: time.map(times::nanoseconds),
+            kind: OpType::from_name(&name(Role::Type)).unwrap_or(OpType::Info),
+            process: Process::Named(name(Role::Process)),
+            f: name(Role::F),
+            value: cell(Role::Value).cloned().unwrap_or_default(),
+            ..Op::default()
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! Finds the calls in a table: each record, or each invocation with its completion.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::functions::Functions;
+use super::guesses::Guesses;
+use super::refusal::{Refusal, Settled};
+use super::roles::Roles;
+use super::table::{Row, Table};
+use crate::formats::lexicon::{self, Meaning, Role};
+use crate::formats::map::{Map, word_of};
+use crate::history::Value;
+
+/// Processes that are never clients.
+const NOT_CLIENTS: [&str; 3] = ["nemesis", "harness", "history"];
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Call {
+    pub asked: Option<u32>,
+    /// The same record as `asked`, unless the records are events.
+    pub answered: Option<u32>,
+    pub client: i64,
+    pub f: u32,
+    pub outcome: Meaning,
+}
+
+impl Call {
+    pub fn asked(&self) -> Option<Row> {
+        self.asked.map(|row| row as Row)
+    }
+
+    pub fn answered(&self) -> Option<Row> {
+        self.answered.map(|row| row as Row)
+    }
+
+    pub fn rows(&self) -> impl Iterator<Item = Row> + use<> {
+        let answered = self.answered().filter(|_| self.answered != self.asked);
+        self.asked().into_iter().chain(answered)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Calls {
+    pub all: Vec<Call>,
+    pub functions: Functions,
+    /// The records of the nemesis and of other processes that are no clients.
+    pub others: Vec<Row>,
+    /// Records without a process or a function.
+    pub strays: Vec<Row>,
+    /// Whether a client may have several calls under way.
+    pub may_overlap: bool,
+    /// The pending call of each client or ID.
+    open: FxHashMap<String, usize>,
+    names: FxHashMap<String, i64>,
+}
+
+impl Calls {
+    /// If `is_lenient`, events need no process.
+    pub fn find(
+        (table, roles): (&Table, &mut Roles),
+        is_lenient: bool,
+        guesses: &mut Guesses,
+    ) -> Settled<Calls> {
+        let types = types(table, roles, guesses)?;
+        if !has_call_ids(table, roles, &types) {
+            roles.take_away(Role::Id);
+        }
+        let roles = &*roles;
+        let by_id = roles.has(Role::Id);
+        let mut calls = Calls {
+            may_overlap: !roles.are_events || by_id && !roles.are_standard,
+            ..Calls::default()
+        };
+        let are_numbers = are_numbered(table, roles);
+        for row in 0..table.len() {
+            let name = client_name(table, roles, row);
+            if name
+                .as_deref()
+                .is_some_and(|name| NOT_CLIENTS.contains(&name))
+            {
+                calls.others.push(row);
+                continue;
+            }
+            let f = calls.functions.of((table, roles), row, guesses)?;
+            let id = roles.cell(table, row, Role::Id);
+            if name.is_none() && f.is_none() && id.is_none() {
+                calls.strays.push(row);
+                continue;
+            }
+            if name.is_none() && roles.are_events && !by_id && !is_lenient {
+                let words = [
+                    "an operation without `process`",
+                    "a field that names its client",
+                ];
+                let left = roles.left(table).into_iter();
+                let choices = left.map(|(_, column)| Map::of_field(Role::Process, &column.path));
+                return Err(Refusal::of(table, row, words, choices));
+            }
+            let client = match &name {
+                Some(name) => calls.client(name, are_numbers),
+                None if roles.are_events && !by_id => -1,
+                None => 0,
+            };
+            let link = id.map(Value::to_string).or(name).unwrap_or_default();
+            calls.add((table, row), (client, f), types.get(row).copied(), link)?;
+        }
+        guesses.notes.extend(calls.note_on_names());
+        Ok(calls)
+    }
+
+    fn client(&mut self, name: &str, are_numbers: bool) -> i64 {
+        if let Some(number) = are_numbers.then(|| number(name)).flatten() {
+            return number;
+        }
+        let next = self.names.len() as i64;
+        *self.names.entry(name.to_owned()).or_insert(next)
+    }
+
+    fn note_on_names(&self) -> Option<String> {
+        const NAMED_MAX: i64 = 8;
+        let mut names: Vec<(i64, &String)> =
+            self.names.iter().map(|(name, n)| (*n, name)).collect();
+        names.retain(|(number, _)| *number < NAMED_MAX);
+        names.sort_unstable();
+        let each = |(number, name): &(i64, &String)| format!("{number} is {name:.40?}");
+        let names: Vec<String> = names.iter().map(each).collect();
+        let note = format!("processes numbered as they appear: {}", names.join(", "));
+        (!names.is_empty()).then_some(note)
+    }
+
+    /// Adds a record. `kind` is `None` for a whole call. `link` pairs it with other events.
+    fn add(
+        &mut self,
+        (table, row): (&Table, Row),
+        (client, f): (i64, Option<u32>),
+        kind: Option<Option<Meaning>>,
+        link: String,
+    ) -> Settled<()> {
+        let refuse = |words| Err(Refusal::of(table, row, words, []));
+        let here = Some(row as u32);
+        let (asked, answered, outcome) = match kind {
+            None => (here, here, Meaning::Ok),
+            Some(None) => return refuse(["an operation without `type`", "one in every record"]),
+            Some(Some(Meaning::Invoke)) => {
+                self.open.insert(link, self.all.len());
+                (here, None, Meaning::Info)
+            }
+            Some(Some(outcome)) => {
+                let Some(call) = self.open.remove(&link).map(|at| &mut self.all[at]) else {
+                    return self.push((table, row), f, (None, here, client, outcome));
+                };
+                (call.answered, call.outcome) = (here, outcome);
+                let is_other = f.is_some_and(|f| f != call.f);
+                let words = [
+                    "the end of another function",
+                    "the one that this client invoked",
+                ];
+                return if is_other { refuse(words) } else { Ok(()) };
+            }
+        };
+        self.push((table, row), f, (asked, answered, client, outcome))
+    }
+
+    fn push(
+        &mut self,
+        (table, row): (&Table, Row),
+        f: Option<u32>,
+        (asked, answered, client, outcome): (Option<u32>, Option<u32>, i64, Meaning),
+    ) -> Settled<()> {
+        let words = ["an operation without `f`", "the name of a function"];
+        self.all.push(Call {
+            asked,
+            answered,
+            client,
+            f: f.ok_or_else(|| Refusal::of(table, row, words, []))?,
+            outcome,
+        });
+        Ok(())
+    }
+}
+
+fn number(name: &str) -> Option<i64> {
+    name.parse().ok().or_else(|| lexicon::numbered(name))
+}
+
+fn client_name(table: &Table, roles: &Roles, row: Row) -> Option<String> {
+    let parts = roles.all(Role::Process).iter();
+    let parts = parts.filter_map(|at| table.cell(row, *at));
+    let parts = parts.map(|part| word_of(part).into_owned());
+    parts.reduce(|name, part| name + "/" + &part)
+}
+
+/// Whether each client's name has a number of its own.
+fn are_numbered(table: &Table, roles: &Roles) -> bool {
+    let [column] = roles.all(Role::Process) else {
+        return false;
+    };
+    let cells = (0..table.len()).filter_map(|row| table.cell(row, *column));
+    let names: FxHashSet<&str> = cells.filter_map(Value::as_name).collect();
+    let mut numbers = FxHashSet::default();
+    let mut clients = names.iter().filter(|name| !NOT_CLIENTS.contains(name));
+    clients.all(|name| number(name).is_some_and(|number| numbers.insert(number)))
+}
+
+/// The type of each record. Empty if the records are whole calls.
+fn types(table: &Table, roles: &Roles, guesses: &mut Guesses) -> Settled<Vec<Option<Meaning>>> {
+    let Some(column) = roles.one(Role::Type) else {
+        return Ok(Vec::new());
+    };
+    let path = &table.columns[column].path;
+    let mut known: FxHashMap<String, Meaning> = FxHashMap::default();
+    let mut type_of = |row| {
+        let Some(word) = table.cell(row, column).map(word_of) else {
+            return Ok(None);
+        };
+        if let Some(meaning) = known.get(&*word) {
+            return Ok(Some(*meaning));
+        }
+        let said = table.map.meaning(path, &word);
+        let Some(meaning) = said.map_or_else(|| Meaning::of(&word), Meaning::from_name) else {
+            let found = format!("the type `{word:.60}` in `{path}`");
+            let names = ["invoke", "ok", "fail", "info", "absent"];
+            let choices = names.map(|name| Map::of_word(path, &word, name));
+            let words = [&*found, "invoke, ok, fail or info"];
+            return Err(Refusal::of(table, row, words, choices));
+        };
+        if word != meaning.name() {
+            guesses.word(path, &word, meaning.name());
+        }
+        known.insert(word.into_owned(), meaning);
+        Ok(Some(meaning))
+    };
+    (0..table.len()).map(&mut type_of).collect()
+}
+
+/// Whether each invocation has an ID of its own, and each completion that of an invocation.
+fn has_call_ids(table: &Table, roles: &Roles, types: &[Option<Meaning>]) -> bool {
+    let Some(column) = roles.one(Role::Id).filter(|_| roles.are_events) else {
+        return false;
+    };
+    let mut is_open: FxHashMap<String, bool> = FxHashMap::default();
+    let is_client =
+        |row| !NOT_CLIENTS.contains(&&*client_name(table, roles, row).unwrap_or_default());
+    types.iter().enumerate().all(|(row, kind)| {
+        let Some(id) = table.cell(row, column) else {
+            return !is_client(row) || roles.cell(table, row, Role::F).is_none();
+        };
+        let invokes = *kind == Some(Meaning::Invoke);
+        is_open.insert(id.to_string(), invokes) == (!invokes).then_some(true)
+    })
+}

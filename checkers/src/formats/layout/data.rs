@@ -1,0 +1,316 @@
+//! Finds the key, the argument and the result of each call, and refuses a call whose data fits none
+//! of them.
+
+use std::borrow::Cow;
+
+use super::calls::{Call, Calls};
+use super::functions::{Function, is_zero};
+use super::refusal::{Refusal, Settled};
+use super::roles::Roles;
+use super::table::{Col, Row, Table};
+use crate::formats::lexicon::{self, Meaning, Role, Usage};
+use crate::formats::map::{Map, Rival, word_of};
+use crate::history::Value;
+
+/// How the calls of one function use the fields.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Habits {
+    /// Whether any call has a result field, even one that is zero.
+    has_result_field: bool,
+    /// Whether any result is neither zero nor an empty string.
+    has_results: bool,
+    /// The flags that answer its calls. Other functions may leave the same flags at false.
+    flags: Vec<Col>,
+}
+
+pub(super) struct Data<'a> {
+    pub table: &'a Table,
+    pub roles: &'a Roles,
+    pub functions: &'a [Function],
+    pub habits: &'a [Habits],
+}
+
+/// The habits of each function.
+pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
+    let mut all = vec![Habits::default(); calls.functions.all.len()];
+    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
+        let (Some(row), habits) = (call.answered(), &mut all[call.f as usize]) else {
+            continue;
+        };
+        for result in roles
+            .all(Role::Result)
+            .iter()
+            .filter_map(|at| table.whole(row, *at))
+        {
+            habits.has_result_field = true;
+            habits.has_results |= !is_zero(&result);
+        }
+        for role in [Role::Found, Role::Applied] {
+            for column in roles.all(role) {
+                let truth = table.cell(row, *column).and_then(lexicon::truth);
+                let answers = match (role, calls.functions.all[call.f as usize].usage) {
+                    (Role::Found, Usage::Reads | Usage::Asks) => truth.is_some(),
+                    (Role::Applied, Usage::Swaps | Usage::Tries) => truth.is_some(),
+                    (_, Usage::Reads) | (Role::Found, Usage::Writes | Usage::Swaps) => false,
+                    _ => truth == Some(true),
+                };
+                if answers && !habits.flags.contains(column) {
+                    habits.flags.push(*column);
+                }
+            }
+        }
+    }
+    all
+}
+
+impl Data<'_> {
+    /// A number that an increment returns may repeat its amount, or be the new total.
+    pub fn rivals(&self) -> impl Iterator<Item = Rival> {
+        let functions = self.functions.iter().zip(self.habits);
+        let open = functions.filter(|(function, habits)| {
+            let adds = ["add", "inc", "incr", "increment"].contains(&&*function.name);
+            adds && habits.has_results && !self.table.map.void.iter().any(|f| *f == function.name)
+        });
+        open.map(|(Function { name, .. }, _)| Rival {
+            question: format!("whether `{name}` returns the new total"),
+            this: Map::of_void(name),
+            other: Map::of_word("f", name, "add-and-get"),
+            is_stricter: true,
+        })
+    }
+
+    fn usage(&self, call: &Call) -> Usage {
+        self.functions[call.f as usize].usage
+    }
+
+    /// The field with this role that has a value in the record. Zero yields to other values.
+    fn field(&self, row: Row, role: Role) -> Settled<Option<(Col, Cow<'_, Value>)>> {
+        let mut found: Option<(Col, Cow<Value>)> = None;
+        for column in self.roles.all(role) {
+            let Some(value) = self.table.whole(row, *column) else {
+                continue;
+            };
+            match &found {
+                Some(_) if is_zero(&value) || self.roles.are_standard => {}
+                Some((first, other)) if !is_zero(other) && *other != value => {
+                    let [first, second] = [first, column].map(|at| &self.table.columns[*at].path);
+                    let found = format!("both `{first}` and `{second}`");
+                    let expected = format!("only one {}", role.name());
+                    let roles = [
+                        Role::Ignore,
+                        Role::Key,
+                        Role::Status,
+                        Role::Result,
+                        Role::Old,
+                    ];
+                    let both = |role| [first, second].map(|path| Map::of_field(role, path));
+                    let choices = roles
+                        .into_iter()
+                        .filter(|other| *other != role)
+                        .flat_map(both);
+                    return Err(Refusal::of(self.table, row, [&found, &expected], choices));
+                }
+                _ => found = Some((*column, value)),
+            }
+        }
+        Ok(found)
+    }
+
+    fn value(&self, row: Option<Row>, role: Role) -> Settled<Option<Value>> {
+        let found = row.map(|row| self.field(row, role)).transpose()?.flatten();
+        Ok(found.map(|(_, value)| value.into_owned()))
+    }
+
+    /// Several fields, such as a table and a row, make one key. A repeated key counts once.
+    pub fn key(&self, call: &Call) -> Settled<Option<Value>> {
+        let of_row = |row| {
+            let parts = self.roles.all(Role::Key).iter();
+            let mut parts: Vec<Value> = parts
+                .filter_map(|at| Some(self.table.whole(row, *at)?.into_owned()))
+                .filter(|part| part.as_name() != Some(""))
+                .collect();
+            let is_repeated = self.roles.repeats_key;
+            parts.dedup_by(|a, b| is_repeated && a == b);
+            if parts.len() > 1 { Some(Value::List(parts)) } else { parts.pop() }
+        };
+        let mut keys = call.rows().filter_map(|row| Some((row, of_row(row)?)));
+        match (keys.next(), keys.next()) {
+            (Some((_, asked)), Some((row, key))) if key != asked && !is_zero(&key) => {
+                let found = format!("an answer for the key {key}");
+                let expected = format!("one for {asked}");
+                Err(Refusal::of(self.table, row, [&found, &expected], []))
+            }
+            (first, _) => Ok(first.map(|(_, key)| key)),
+        }
+    }
+
+    pub fn argument(&self, call: &Call) -> Settled<Value> {
+        let usage = self.usage(call);
+        if usage == Usage::Reads {
+            return self.argument_of_read(call);
+        }
+        let mut argument = Value::Nil;
+        // Some clients log what they wrote only when the call ends.
+        for row in call.rows().take(if usage == Usage::Writes { 2 } else { 1 }) {
+            if argument.is_nil() {
+                argument = self.argument_in(row, call)?;
+            }
+        }
+        Ok(argument)
+    }
+
+    fn argument_in(&self, row: Row, call: &Call) -> Settled<Value> {
+        let value = self.value(Some(row), Role::Value)?;
+        let (old, new) = (
+            self.field(row, Role::Old)?,
+            self.value(Some(row), Role::New)?,
+        );
+        let is_transfer = self.functions[call.f as usize].name == "transfer";
+        Ok(match (self.usage(call), old, new, value) {
+            (Usage::Swaps, None, None, value) => value.unwrap_or_default(),
+            (Usage::Swaps, .., Some(Value::List(pair))) if self.roles.are_standard => {
+                Value::List(pair)
+            }
+            (Usage::Swaps, old, new, value) => {
+                let old = old.map(|(_, old)| old.into_owned());
+                let new = new.filter(|new| !is_zero(new) || value.is_none()).or(value);
+                Value::List(vec![old.unwrap_or_default(), new.unwrap_or_default()])
+            }
+            (_, Some((_, from)), Some(to), Some(amount @ Value::Int(_))) if is_transfer => {
+                let parts = [("from", from.into_owned()), ("to", to), ("amount", amount)];
+                Value::Map(
+                    parts
+                        .map(|(name, part)| (Value::keyword(name), part))
+                        .into(),
+                )
+            }
+            (_, Some((column, old)), ..) if !is_zero(&old) && !self.roles.are_standard => {
+                let (path, f) = (
+                    &self.table.columns[column].path,
+                    &self.functions[call.f as usize].name,
+                );
+                let found = format!("`{path}` in a call of `{f}`");
+                let choices = [
+                    Map::of_field(Role::Ignore, path),
+                    Map::of_word("f", f, "cas"),
+                ];
+                let words = [&*found, "it only in a compare-and-set"];
+                return Err(Refusal::of(self.table, row, words, choices));
+            }
+            (_, _, new, value) => value.or(new).unwrap_or_default(),
+        })
+    }
+
+    /// A read has no argument, except for a `[key nil]` pair or the steps of a transaction.
+    fn argument_of_read(&self, call: &Call) -> Settled<Value> {
+        let is_apart = self.roles.are_events || self.habits[call.f as usize].has_result_field;
+        let row = call
+            .asked()
+            .filter(|_| is_apart || self.roles.value_is_argument());
+        let Some((row, (column, value))) = row.zip(
+            row.map(|row| self.field(row, Role::Value))
+                .transpose()?
+                .flatten(),
+        ) else {
+            return Ok(Value::Nil);
+        };
+        let is_result = self.value(call.answered(), Role::Result)?.as_ref() == Some(&*value);
+        let path = &self.table.columns[column].path;
+        match value.as_items() {
+            _ if self.roles.are_standard => Ok(value.into_owned()),
+            _ if is_zero(&value) || is_result => Ok(Value::Nil),
+            Some([]) => Ok(Value::Nil),
+            Some([_, Value::Nil] | [Value::List(_), ..]) => Ok(value.into_owned()),
+            _ if call.outcome != Meaning::Ok
+                || self.roles.has(Role::Key) && self.roles.value_is_argument() =>
+            {
+                Ok(Value::Nil)
+            }
+            items => {
+                let found = format!("a read with the argument {value} in `{path}`");
+                let mut key = Map::of_field(Role::Key, path);
+                if items.is_some() {
+                    key = Map::of_field(Role::Key, &format!("{path}.0"));
+                    key.add(&Map::of_field(Role::Value, &format!("{path}.1")));
+                }
+                let results = self.roles.all(Role::Result).iter();
+                let results = results.map(|at| &self.table.columns[*at].path);
+                let others = [Role::Status, Role::Ignore];
+                let others = results.flat_map(|path| others.map(|role| Map::of_field(role, path)));
+                let choices = [key].into_iter().chain(others);
+                Err(Refusal::of(
+                    self.table,
+                    row,
+                    [&found, "only a result"],
+                    choices,
+                ))
+            }
+        }
+    }
+
+    /// The value of a successful completion. `argument` is repeated if the call returns nothing.
+    pub fn result(&self, call: &Call, argument: &Value) -> Settled<Value> {
+        let (function, habits) = (
+            &self.functions[call.f as usize],
+            &self.habits[call.f as usize],
+        );
+        let Some(row) = call.answered() else {
+            return Ok(Value::Nil);
+        };
+        let flag = habits.flags.first().map(|column| {
+            let truth = self.table.cell(row, *column).and_then(lexicon::truth);
+            truth.unwrap_or(false)
+        });
+        let is_shared = self.roles.are_events
+            || function.usage == Usage::Reads && !self.roles.value_is_argument();
+        let mut result = self.field(row, Role::Result)?;
+        if is_shared
+            && (result.is_none() || self.roles.are_standard && function.usage == Usage::Reads)
+        {
+            result = self.field(row, Role::Value)?.or(result);
+        }
+        match (function.usage, flag, result) {
+            (Usage::Reads, Some(false), _) => Ok(Value::Nil),
+            (Usage::Reads | Usage::Other, _, result) => Ok(result
+                .map(|(_, result)| result.into_owned())
+                .unwrap_or_default()),
+            (_, Some(flag), _) => Ok(Value::Bool(flag)),
+            (_, _, Some((column, result))) if !self.is_void(call, &result, column) => {
+                let is_news = *result != *argument && !matches!(*result, Value::Bool(_));
+                let has_no_use = matches!(function.usage, Usage::Writes | Usage::Swaps);
+                if is_news && has_no_use && !self.roles.are_standard {
+                    return Err(self.unused(function, (row, column), &result));
+                }
+                Ok(result.into_owned())
+            }
+            (Usage::Asks | Usage::Tries, ..) if function.name != "txn" => Ok(Value::Nil),
+            _ => Ok(argument.clone()),
+        }
+    }
+
+    /// Whether a result says nothing beyond the outcome.
+    fn is_void(&self, call: &Call, result: &Value, column: Col) -> bool {
+        let (function, map) = (&self.functions[call.f as usize], &self.table.map);
+        let is_said = || {
+            map.meaning(&self.table.columns[column].path, &word_of(result))
+                .is_some()
+        };
+        let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
+        is_zero(result) && !self.habits[call.f as usize].has_results && has_other_answer
+            || map.void.iter().any(|f| *f == function.name)
+            || result.as_name().and_then(Meaning::of).is_some()
+            || !map.words.is_empty() && is_said()
+    }
+
+    fn unused(&self, function: &Function, (row, column): (Row, Col), result: &Value) -> Refusal {
+        let (f, path) = (&function.name, &self.table.columns[column].path);
+        let found = format!("a `{f}` that returned {result} in `{path}`");
+        let void = Map::of_void(f);
+        let words =
+            ["ok", "fail", "info"].map(|meaning| Map::of_word(path, &word_of(result), meaning));
+        let roles = [Role::Status, Role::Applied].map(|role| Map::of_field(role, path));
+        let choices = roles.into_iter().chain(words).chain([void]);
+        let expected = "no result, or a status that is known";
+        Refusal::of(self.table, row, [&found, expected], choices)
+    }
+}

@@ -1,0 +1,158 @@
+//! Accounts for the fields that have no role. Each must be known not to matter.
+
+use super::calls::{Call, Calls};
+use super::refusal::{Refusal, Settled};
+use super::roles::Roles;
+use super::table::{Col, Column, Row, Table};
+use crate::formats::lexicon::{self, Meaning, Role, Usage};
+use crate::formats::map::{Map, Rival};
+use crate::history::Value;
+
+/// What the calls lack, although their functions need it.
+#[derive(Debug, Default)]
+pub(super) struct Gaps {
+    /// A write, if no write has a value.
+    pub argument: Option<Row>,
+    /// Whether no read has a result.
+    pub result: bool,
+}
+
+/// Where a field has values, among the records of clients.
+#[derive(Debug, Clone, Default)]
+struct Spread {
+    rows: usize,
+    first: Row,
+    answers: usize,
+    answers_to_reads: usize,
+}
+
+/// Ignores the fields that cannot change a verdict, and refuses the file if there is any other.
+/// Returns the readings in which an ignored field of Jepsen's events is the key.
+pub(super) fn settle(
+    (table, roles): (&Table, &mut Roles),
+    calls: &Calls,
+    gaps: &Gaps,
+) -> Settled<Vec<Rival>> {
+    let spreads = spreads(table, calls);
+    let answered = calls
+        .all
+        .iter()
+        .filter(|call| call.answered.is_some())
+        .count();
+    let asked = calls.all.iter().filter(|call| call.asked.is_some()).count();
+    let rows = calls.all.iter().flat_map(Call::rows).count() + calls.strays.len();
+    let left = roles.left(table);
+    if let Some(row) = gaps.argument {
+        let here = left.iter().filter(|(at, _)| table.cell(row, *at).is_some());
+        let places = here.flat_map(|(at, _)| table.lineage(*at));
+        let choices = places.map(|at| Map::of_field(Role::Value, &table.columns[at].path));
+        let words = [
+            "a write without a value",
+            "a field that says what was written",
+        ];
+        return Err(Refusal::of(table, row, words, choices));
+    }
+    let mut rivals = Vec::new();
+    for (at, column) in left {
+        let spread = &spreads[at];
+        let is_everywhere = spread.rows == rows
+            || spread.rows == answered && spread.answers == answered
+            || spread.rows == asked && spread.answers == 0;
+        let could_be_result = gaps.result && spread.answers_to_reads > 0;
+        let is_harmless = spread.rows == 0
+            || column.words.len() == 1 && is_everywhere
+            || is_incidental(table, roles, at, spread);
+        if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
+            || !is_harmless && !roles.are_standard
+        {
+            return Err(refusal((table, roles), at, spread));
+        }
+        if !is_harmless && !roles.has(Role::Key) && spread.rows >= asked && is_scalar(column) {
+            rivals.push(Rival::of_key(&column.path));
+        }
+        roles.give(at, Role::Ignore);
+    }
+    Ok(rivals)
+}
+
+fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {
+    let mut spreads = vec![Spread::default(); table.columns.len()];
+    let mut count = |row: Row, is_answer: bool, answers_read: bool| {
+        for (column, _) in table.cells(row).filter(|(_, value)| !value.is_nil()) {
+            let spread = &mut spreads[column];
+            spread.first = if spread.rows == 0 { row } else { spread.first };
+            spread.rows += 1;
+            spread.answers += usize::from(is_answer);
+            spread.answers_to_reads += usize::from(is_answer && answers_read);
+        }
+    };
+    for call in &calls.all {
+        let reads = calls.functions.all[call.f as usize].usage == Usage::Reads;
+        for row in call.rows() {
+            count(
+                row,
+                call.answered() == Some(row),
+                reads && call.outcome == Meaning::Ok,
+            );
+        }
+    }
+    calls
+        .strays
+        .iter()
+        .for_each(|row| count(*row, false, false));
+    spreads
+}
+
+fn is_scalar(column: &Column) -> bool {
+    column.all(|value| value.as_name().is_some() || value.as_int().is_some())
+}
+
+/// Whether the field's name, or that of an object around it, says that it is no part of the call.
+fn is_incidental(table: &Table, roles: &Roles, at: Col, spread: &Spread) -> bool {
+    let column = &table.columns[at];
+    let is_second = |role: &Role| role.fits(&column.name) && roles.has(*role);
+    let is_time = |role: Role| role.is_time() && role.fits(&column.name) && column.holds_times();
+    let is_unique = || {
+        let ids = (0..table.len()).filter_map(|row| table.cell(row, at));
+        let ids: rustc_hash::FxHashSet<String> = ids.map(Value::to_string).collect();
+        ids.len() == spread.rows
+    };
+    // Events are in the order of the file, unless a field holds their times.
+    let could_be_time = roles.are_events && !roles.has(Role::Time) && column.holds_times();
+    if could_be_time && lexicon::is_clock(&column.name) {
+        return false;
+    }
+    table
+        .lineage(at)
+        .any(|at| lexicon::is_incidental(&table.columns[at].name))
+        || [Role::Process, Role::Node].iter().any(is_second)
+        || Role::all().any(is_time)
+        || Role::Id.fits(&column.name) && is_unique()
+        || ["message", "msg", "reason", "detail"].contains(&&*lexicon::plain(&column.name))
+            && roles.has(Role::Status)
+}
+
+fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusal {
+    let column = &table.columns[at];
+    let is_flag = column.all(|value| lexicon::truth(value).is_some());
+    let is_answer = spread.answers > 0;
+    let could_be = |role: &Role| match role {
+        Role::Key | Role::Process => !roles.has(*role),
+        Role::Id => roles.are_events && !roles.has(*role),
+        Role::Time => roles.are_events && !roles.has(*role) && column.holds_times(),
+        Role::Result | Role::Error => is_answer,
+        Role::Status => is_answer && column.has_few_words(),
+        Role::Found | Role::Applied => is_answer && is_flag,
+        Role::Value | Role::Old | Role::New => column.all(|v| !matches!(v, Value::Bool(_))),
+        role => *role == Role::Ignore,
+    };
+    let roles = Role::all().filter(could_be);
+    let choices = roles.map(|role| Map::of_field(role, &column.path));
+    let found = format!("the field `{}` could change the verdict", column.path);
+    Refusal::of(
+        table,
+        spread.first,
+        [&found, "to know what it is for"],
+        choices,
+    )
+}

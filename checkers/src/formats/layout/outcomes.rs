@@ -1,0 +1,340 @@
+//! Decides how each call ended, from its type, statuses, flags and errors.
+//!
+//! Only an explicit failure becomes `fail`. Any other sign of trouble becomes `info`, which cannot
+//! cause a false violation. A word that could also mean success is refused.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::calls::{Call, Calls};
+use super::clock::Clock;
+use super::functions::{Function, is_zero};
+use super::guesses::Guesses;
+use super::refusal::{Refusal, Settled};
+use super::roles::Roles;
+use super::table::{Col, Row, Table};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
+use crate::formats::map::{ANY, Map, Rival, word_of};
+use crate::history::Value;
+
+/// Sets the outcome of each call that has a completion.
+pub(super) fn decide(
+    (table, roles): (&Table, &mut Roles),
+    calls: &mut Calls,
+    clock: &Clock,
+    guesses: &mut Guesses,
+) -> Settled<()> {
+    find_statuses_in_results(table, roles, calls);
+    let mut clues = Clues {
+        table,
+        roles,
+        clock,
+        functions: &calls.functions.all,
+        known: FxHashMap::default(),
+        successes: FxHashSet::default(),
+        guesses,
+    };
+    for call in &calls.all {
+        clues.note_successes(call);
+    }
+    for call in &mut calls.all {
+        if let Some(row) = call.answered() {
+            call.outcome = clues.outcome(call, row)?;
+        }
+    }
+    Ok(())
+}
+
+/// A field in which a read answers "ok" holds statuses, unless a client wrote that word.
+fn find_statuses_in_results(table: &Table, roles: &mut Roles, calls: &Calls) {
+    let reads = |call: &&Call| calls.functions.all[call.f as usize].usage == Usage::Reads;
+    for column in roles.all(Role::Result).to_vec() {
+        let is_success = |word: &&Value| word.as_name().and_then(Meaning::of) == Some(Meaning::Ok);
+        let is_status = table.columns[column]
+            .words
+            .iter()
+            .filter(is_success)
+            .any(|word| {
+                let mut answers = calls.all.iter().filter(reads).filter_map(Call::answered);
+                let mut asked = calls
+                    .all
+                    .iter()
+                    .filter(|call| !reads(call))
+                    .filter_map(Call::asked);
+                answers.any(|row| table.cell(row, column) == Some(word))
+                    && asked.all(|row| roles.cell(table, row, Role::Value) != Some(word))
+            });
+        if is_status {
+            roles.give(column, Role::Status);
+        }
+    }
+}
+
+struct Clues<'a> {
+    table: &'a Table,
+    roles: &'a Roles,
+    clock: &'a Clock,
+    functions: &'a [Function],
+    /// The meaning of each of the first few values of a field.
+    known: FxHashMap<(Col, usize), Option<Meaning>>,
+    /// The fields that say, for some call of a function, that it succeeded.
+    successes: FxHashSet<(Col, u32)>,
+    guesses: &'a mut Guesses,
+}
+
+impl Clues<'_> {
+    fn note_successes(&mut self, call: &Call) {
+        for column in self.roles.all(Role::Status) {
+            let cell = call
+                .answered()
+                .and_then(|row| self.table.cell(row, *column));
+            if cell.and_then(|value| self.meaning(*column, value)) == Some(Meaning::Ok) {
+                self.successes.insert((*column, call.f));
+            }
+        }
+    }
+
+    fn said(&self, column: Col, word: &str) -> Option<Meaning> {
+        let (map, path) = (&self.table.map, &self.table.columns[column].path);
+        let any = || map.meaning(path, ANY).filter(|_| !word.is_empty());
+        Meaning::from_name(map.meaning(path, word).or_else(any)?)
+    }
+
+    /// What the map or the lexicon says about a value in a field.
+    fn meaning(&mut self, at: Col, value: &Value) -> Option<Meaning> {
+        let column = &self.table.columns[at];
+        let place = column.words.iter().position(|word| word == value);
+        if let Some(known) = place.and_then(|place| self.known.get(&(at, place))) {
+            return *known;
+        }
+        let word = word_of(value);
+        let role = self.roles.of(at);
+        let meaning = self.said(at, &word).or_else(|| match role {
+            Some(Role::Error) if lexicon::is_no_error(value) => Some(Meaning::Ok),
+            Some(Role::Status) => usual(&column.name, value),
+            Some(Role::Error) => usual("", value).filter(|usual| *usual != Meaning::Ok),
+            _ => value.as_name().and_then(Meaning::of),
+        });
+        let meaning = meaning.filter(|meaning| *meaning != Meaning::Invoke);
+        if let Some(meaning) = meaning.filter(|meaning| word != meaning.name())
+            && (role == Some(Role::Status) || meaning != Meaning::Info && !word.is_empty())
+        {
+            self.guesses.word(&column.path, &word, meaning.name());
+        }
+        self.known.extend(place.map(|place| ((at, place), meaning)));
+        meaning
+    }
+
+    fn outcome(&mut self, call: &Call, row: Row) -> Settled<Meaning> {
+        let (table, roles) = (self.table, self.roles);
+        let usage = self.functions[call.f as usize].usage;
+        let mut worst = call.outcome;
+        let mut has_error = false;
+        for column in roles.all(Role::Error) {
+            let is_ours = roles.are_standard && table.columns[*column].path == "error";
+            let Some(error) = table.cell(row, *column).filter(|_| !is_ours) else {
+                continue;
+            };
+            match self.meaning(*column, error) {
+                Some(meaning) => worst = worst.max(meaning),
+                None if plain(&word_of(error)).contains("time") => worst = worst.max(Meaning::Info),
+                None => has_error = true,
+            }
+        }
+        for column in roles.all(Role::Result) {
+            let argument = call
+                .asked()
+                .and_then(|row| roles.cell(table, row, Role::Value));
+            let word = table
+                .cell(row, *column)
+                .filter(|word| Some(*word) != argument);
+            let meaning = match word {
+                None => None,
+                Some(_) if table.map.words.is_empty() && usage == Usage::Reads => None,
+                Some(word) if usage == Usage::Reads => self.said(*column, &word_of(word)),
+                Some(word) => self.meaning(*column, word),
+            };
+            worst = worst.max(meaning.unwrap_or(Meaning::Ok));
+        }
+        let is_troubled = has_error || worst > Meaning::No;
+        for column in roles.all(Role::Status) {
+            worst = worst.max(self.status(call, (row, *column), is_troubled)?);
+        }
+        let may_decline = matches!(usage, Usage::Reads | Usage::Swaps | Usage::Tries);
+        Ok(match worst {
+            Meaning::Ok | Meaning::No if has_error => Meaning::Info,
+            Meaning::No if may_decline || self.is_said_to_be_known(row) => Meaning::Fail,
+            Meaning::No => Meaning::Info,
+            Meaning::Absent if usage == Usage::Writes => Meaning::Info,
+            other => other,
+        })
+    }
+
+    /// Whether the record has a flag such as `Unknown: false`.
+    fn is_said_to_be_known(&self, row: Row) -> bool {
+        self.roles.all(Role::Status).iter().any(|column| {
+            let flag = lexicon::flag(&self.table.columns[*column].name);
+            let truth = self.table.cell(row, *column).and_then(lexicon::truth);
+            flag == Some([Meaning::Info, Meaning::Ok]) && truth == Some(false)
+        })
+    }
+
+    /// What one status field says. `is_troubled` means that another field reports a problem.
+    fn status(
+        &mut self,
+        call: &Call,
+        (row, at): (Row, Col),
+        is_troubled: bool,
+    ) -> Settled<Meaning> {
+        let cell = self
+            .table
+            .cell(row, at)
+            .filter(|value| value.as_name() != Some(""));
+        let Some(value) = cell else {
+            return self.missing(call, (row, at), is_troubled);
+        };
+        match self.meaning(at, value) {
+            Some(Meaning::No) if !is_troubled => self.refused(call, (row, at), value),
+            Some(meaning) => Ok(meaning),
+            None => self.unlisted(call, (row, at), value, is_troubled),
+        }
+    }
+
+    /// If other calls say that they succeeded, one that says nothing has an unknown outcome.
+    fn missing(
+        &mut self,
+        call: &Call,
+        (row, at): (Row, Col),
+        is_troubled: bool,
+    ) -> Settled<Meaning> {
+        let column = &self.table.columns[at];
+        let flag = lexicon::flag(&column.name);
+        if let Some(said) = self.said(at, "") {
+            return Ok(said);
+        }
+        let tells_success = flag.is_none_or(|[yes, _]| yes == Meaning::Ok)
+            && self.successes.iter().any(|(column, _)| *column == at);
+        let has_result = self.roles.cell(self.table, row, Role::Result).is_some();
+        if is_troubled || !tells_success || self.roles.are_standard || has_result {
+            return Ok(Meaning::Ok);
+        }
+        if self.successes.contains(&(at, call.f)) {
+            return Ok(Meaning::Info);
+        }
+        let fields = (self.table, self.roles);
+        let has_end = self.roles.are_events || self.clock.span(fields, row)?.1.is_some();
+        if flag.is_some() || !has_end {
+            return Ok(Meaning::Ok);
+        }
+        let found = format!("a call without `{}`", column.path);
+        let choices = ["ok", "info", "fail"].map(|name| Map::of_word(&column.path, "", name));
+        Err(Refusal::of(
+            self.table,
+            row,
+            [&found, "its outcome"],
+            choices,
+        ))
+    }
+
+    /// `ok: false` may report a failure, a missing key or a declined swap. It may also be the
+    /// unused field of a struct.
+    fn refused(&mut self, call: &Call, (row, at): (Row, Col), value: &Value) -> Settled<Meaning> {
+        let (path, word) = (&self.table.columns[at].path, word_of(value));
+        if self.said(at, &word).is_some() {
+            return Ok(Meaning::No);
+        }
+        let usage = |f: u32| self.functions[f as usize].usage;
+        let plain_writes = |f| matches!(usage(f), Usage::Writes | Usage::Updates);
+        let mut successes = self.successes.iter();
+        let writes_succeed = successes.any(|(column, f)| *column == at && plain_writes(*f));
+        let result = self.roles.cell(self.table, row, Role::Result);
+        let is_unclear = match usage(call.f) {
+            Usage::Reads => !writes_succeed || result.is_some_and(|result| !is_zero(result)),
+            Usage::Writes | Usage::Updates => !writes_succeed,
+            _ => false,
+        };
+        if !is_unclear || &*plain(&self.table.columns[at].name) != "ok" {
+            return Ok(Meaning::No);
+        }
+        let found = format!("`{path}` is {word}");
+        let expected = "to know whether the call failed, found nothing or does not use the field";
+        let roles = [Role::Found, Role::Applied].map(|role| Map::of_field(role, path));
+        let choices = [Map::of_word(path, &word, "no")].into_iter().chain(roles);
+        Err(Refusal::of(self.table, row, [&found, expected], choices))
+    }
+
+    /// An unlisted status is an unknown outcome, if the function's word for success is another.
+    fn unlisted(
+        &mut self,
+        call: &Call,
+        (row, at): (Row, Col),
+        value: &Value,
+        is_troubled: bool,
+    ) -> Settled<Meaning> {
+        let (path, word) = (&self.table.columns[at].path, word_of(value));
+        let entry = |meaning| Map::of_word(path, &word, meaning);
+        if is_troubled || self.roles.are_standard && !lexicon::is_trouble(&word) {
+            return Ok(Meaning::Ok);
+        }
+        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        let mut data = [Role::Result, Role::Value].into_iter();
+        let has_data = data.any(|role| {
+            self.roles
+                .cell(self.table, row, role)
+                .is_some_and(|v| !is_zero(v))
+        });
+        let is_trouble = lexicon::is_trouble(&word);
+        let table = self.table;
+        let refusal = || {
+            let found = format!("the status `{word:.60}` in `{path}`");
+            let choices = ["ok", "fail", "info", "absent"].map(entry);
+            Refusal::of(table, row, [&found, "a known status"], choices)
+        };
+        if !is_trouble && (!self.successes.contains(&(at, call.f)) || reads && has_data) {
+            return Err(refusal());
+        }
+        self.guesses.word(path, &word, "info");
+        if is_trouble {
+            return Ok(Meaning::Info);
+        }
+        for other in ["fail", "absent"]
+            .map(entry)
+            .into_iter()
+            .take(1 + usize::from(reads))
+        {
+            if self.guesses.rivals.iter().any(|rival| rival.other == other) {
+                continue;
+            }
+            if self.guesses.rivals.len() >= RIVALS_MAX {
+                return Err(refusal());
+            }
+            let third = entry(if other == entry("fail") { "absent" } else { "fail" }).option();
+            let third = if reads { format!(" (it could also be {third})") } else { String::new() };
+            self.guesses.rivals.push(Rival {
+                question: format!("what the status `{word:.60}` means{third}"),
+                this: entry("info"),
+                other,
+                is_stricter: true,
+            });
+        }
+        Ok(Meaning::Info)
+    }
+}
+
+/// Each rival reading costs another check of the history.
+const RIVALS_MAX: usize = 8;
+
+/// The usual meaning of a value in the status field `name`.
+fn usual(name: &str, value: &Value) -> Option<Meaning> {
+    let truth = lexicon::truth(value);
+    match (lexicon::flag(name), value) {
+        (Some([yes, no]), _) if truth.is_some() => truth.map(|is_so| if is_so { yes } else { no }),
+        (_, Value::Int(0)) if ["code", "rc"].contains(&&*plain(name)) => Some(Meaning::Ok),
+        (_, Value::Int(code)) => Meaning::of_code(*code),
+        (_, Value::Bool(_)) => None,
+        _ => {
+            let word = word_of(value);
+            word.parse()
+                .map_or_else(|_| Meaning::of(&word), Meaning::of_code)
+        }
+    }
+}

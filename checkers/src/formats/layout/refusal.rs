@@ -1,0 +1,72 @@
+//! Says what is unclear about a file, and which `--map` settles it.
+
+use super::table::{Row, Table};
+use crate::formats::error::ReadError;
+use crate::formats::map::Map;
+
+/// A message offers at most this many options.
+const CHOICES_MAX: usize = 16;
+
+#[derive(Debug)]
+pub(in crate::formats) struct Refusal {
+    pub line: u64,
+    pub found: String,
+    pub expected: String,
+    pub advice: String,
+}
+
+pub(super) type Settled<T> = Result<T, Refusal>;
+
+impl Refusal {
+    /// Refuses the file because of a record. One of the `choices` should be right.
+    pub(super) fn of(
+        table: &Table,
+        row: Row,
+        [found, expected]: [&str; 2],
+        choices: impl IntoIterator<Item = Map>,
+    ) -> Refusal {
+        let advice = advice(choices);
+        Refusal {
+            line: table.line(row),
+            found: shortened(found),
+            expected: expected.to_owned(),
+            advice: format!(
+                "{advice}\n  in the record {}",
+                shortened(&table.record(row).to_string())
+            ),
+        }
+    }
+
+    pub fn in_file(self, file: &str) -> ReadError {
+        ReadError::Malformed {
+            file: file.to_owned(),
+            line: self.line,
+            column: 1,
+            found: self.found,
+            expected: self.expected,
+            advice: self.advice,
+        }
+    }
+}
+
+fn shortened(text: &str) -> String {
+    const CHARS_MAX: usize = 200;
+    let mut shown: String = text.chars().take(CHARS_MAX).collect();
+    if shown.len() < text.len() {
+        shown.push('…');
+    }
+    shown.replace(char::is_control, " ")
+}
+
+pub(super) fn advice(choices: impl IntoIterator<Item = Map>) -> String {
+    let choices = choices.into_iter().take(CHOICES_MAX);
+    let options: Vec<String> = choices.map(|map| map.option()).collect();
+    match options.as_slice() {
+        [] => "fix this record, or describe the file with --map".to_owned(),
+        [only] => format!("pass {only}"),
+        _ => format!(
+            "pass the one that is right:\n    {}",
+            options.join("\n    ")
+        ),
+    }
+}

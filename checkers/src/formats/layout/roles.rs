@@ -1,0 +1,377 @@
+//! Gives each field its role: as the map says, or else as its name and all its values suggest.
+
+use super::refusal::{Refusal, Settled};
+use super::table::{Col, Column, Row, Table};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
+use crate::formats::map::{Map, word_of};
+use crate::history::Value;
+
+/// Roles that only one field can have.
+const SINGLE: [Role; 11] = [
+    Role::Type,
+    Role::F,
+    Role::Start,
+    Role::End,
+    Role::Duration,
+    Role::Time,
+    Role::Id,
+    Role::Node,
+    Role::Index,
+    Role::Final,
+    Role::Keyed,
+];
+
+/// Names of fields that hold only what a client sent.
+const REQUESTS: [&str; 7] = ["input", "in", "request", "req", "arg", "args", "arguments"];
+
+/// A field with more different words is not offered as the type of events.
+const TYPES_MAX: usize = 8;
+
+/// The role of each field.
+pub(super) struct Roles {
+    of: Vec<Option<Role>>,
+    /// The fields of each role.
+    by_role: Vec<Vec<Col>>,
+    /// Whether each record is an invocation or a completion, rather than a whole call.
+    pub are_events: bool,
+    /// Whether the records have Jepsen's own fields, which outrank any others.
+    pub are_standard: bool,
+    /// Whether the value is named as part of a request.
+    value_is_asked: bool,
+    /// Whether answers repeat the key in a field of their own.
+    pub repeats_key: bool,
+}
+
+impl Roles {
+    pub fn infer(table: &Table) -> Settled<Roles> {
+        let is_there = |name| table.columns.iter().any(|column| column.path == name);
+        let mut roles = Roles {
+            of: vec![None; table.columns.len()],
+            by_role: vec![Vec::new(); Role::all().count()],
+            are_events: false,
+            value_is_asked: false,
+            repeats_key: false,
+            are_standard: ["type", "process", "f"].into_iter().all(is_there),
+        };
+        roles.follow_map(table)?;
+        roles.find_type(table);
+        roles.find_function(table);
+        roles.find_times(table);
+        roles.are_events = roles.has(Role::Type);
+        roles.are_standard &= roles.are_events;
+        roles.find_documents(table);
+        roles.find_by_name(table);
+        let is_in = |at: &Col, is_part: &dyn Fn(&str) -> bool| {
+            table
+                .lineage(*at)
+                .any(|at| is_part(&table.columns[at].name))
+        };
+        let is_request = |name: &str| REQUESTS.contains(&&*plain(name));
+        let mut values = roles.all(Role::Value).iter();
+        roles.value_is_asked = values.all(|at| is_in(at, &is_request));
+        let mut keys = roles.all(Role::Key).iter();
+        roles.repeats_key = keys.any(|at| is_in(at, &|name| Role::Result.fits(name)));
+        roles.require(table)?;
+        Ok(roles)
+    }
+
+    /// Whether the value is only ever an argument, and never a result.
+    pub fn value_is_argument(&self) -> bool {
+        self.value_is_asked && self.has(Role::Result)
+    }
+
+    pub fn of(&self, column: Col) -> Option<Role> {
+        self.of[column]
+    }
+
+    /// Leaves a role vacant.
+    pub fn take_away(&mut self, role: Role) {
+        for column in std::mem::take(&mut self.by_role[role as usize]) {
+            self.of[column] = None;
+        }
+    }
+
+    pub fn all(&self, role: Role) -> &[Col] {
+        &self.by_role[role as usize]
+    }
+
+    pub fn one(&self, role: Role) -> Option<Col> {
+        self.all(role).first().copied()
+    }
+
+    pub fn has(&self, role: Role) -> bool {
+        self.one(role).is_some()
+    }
+
+    /// The value of the first field with this role that the record has.
+    pub fn cell<'t>(&self, table: &'t Table, row: Row, role: Role) -> Option<&'t Value> {
+        self.all(role).iter().find_map(|at| table.cell(row, *at))
+    }
+
+    pub fn give(&mut self, column: Col, role: Role) {
+        if let Some(before) = self.of[column].replace(role) {
+            self.by_role[before as usize].retain(|other| *other != column);
+        }
+        self.by_role[role as usize].push(column);
+    }
+
+    /// The fields that have values but no role. The members of a value are part of that value.
+    pub fn left<'t>(&self, table: &'t Table) -> Vec<(Col, &'t Column)> {
+        let is_taken = |at: Col| match self.of[at] {
+            Some(Role::F) => false,
+            role => role.is_some(),
+        };
+        let is_left = |(at, column): &(Col, &Column)| {
+            column.filled > 0 && self.of[*at].is_none() && !table.lineage(*at).any(is_taken)
+        };
+        table.columns.iter().enumerate().filter(is_left).collect()
+    }
+
+    fn follow_map(&mut self, table: &Table) -> Settled<()> {
+        // Other fields may be missing from some of the files that share a map.
+        const NEEDED: [Role; 5] = [Role::Process, Role::Type, Role::F, Role::Key, Role::Start];
+        for (role, field) in &table.map.fields {
+            match table.find(field) {
+                Some(column) => {
+                    if SINGLE.contains(role) {
+                        self.take_away(*role);
+                    }
+                    self.give(column, *role);
+                }
+                None if NEEDED.contains(role) => {
+                    let found = format!("no field `{field}`");
+                    let expected = format!("one, because the map says {}={field}", role.name());
+                    let others = table.columns.iter().filter(|column| column.filled > 0);
+                    let choices = others.map(|column| Map::of_field(*role, &column.path));
+                    return Err(Refusal::of(table, 0, [&found, &expected], choices));
+                }
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a vacant role to the suitable field with the lowest score.
+    fn fill(&mut self, table: &Table, role: Role, score: impl Fn(&Column) -> Option<usize>) {
+        let left = self.left(table).into_iter();
+        let best = left
+            .filter_map(|(at, column)| Some((score(column)?, at)))
+            .min();
+        if let Some((_, column)) = best.filter(|_| !self.has(role)) {
+            self.give(column, role);
+        }
+    }
+
+    /// The type is the field that has a word for invocations. Failing that, a file without start
+    /// times may list only completions.
+    fn find_type(&mut self, table: &Table) {
+        let meanings = |column: &Column| -> Vec<Option<Meaning>> {
+            let meaning = |value| {
+                let word = word_of(value);
+                let said = table.map.meaning(&column.path, &word);
+                said.map_or_else(|| Meaning::of(&word), Meaning::from_name)
+            };
+            column.words.iter().map(meaning).collect()
+        };
+        let mut starts = table.columns.iter();
+        let has_start = self.has(Role::Start)
+            || starts.any(|column| Role::Start.fits(&column.name) && column.holds_times());
+        self.fill(table, Role::Type, |column| {
+            let meanings = meanings(column);
+            let rank = Role::Type.rank(&column.name);
+            let is_all_known = meanings.iter().all(Option::is_some);
+            if meanings.contains(&Some(Meaning::Invoke)) && column.has_few_words() {
+                return rank.or((is_all_known || !has_start).then_some(100));
+            }
+            (column.path == "type" && is_all_known && !has_start).then_some(200)
+        });
+    }
+
+    fn find_function(&mut self, table: &Table) {
+        self.fill(table, Role::F, |column| {
+            let is_known = |value: &Value| {
+                let word = word_of(value);
+                let said = table.map.meaning(&column.path, &word);
+                value.as_name().is_some() && Usage::of(said.unwrap_or(&word)).is_some()
+            };
+            let is_scalar = |value: &Value| {
+                value.as_name().is_some() || matches!(value, Value::Int(_) | Value::Bool(_))
+            };
+            let is_data = [Role::Key, Role::Process]
+                .iter()
+                .any(|role| role.fits(&column.name));
+            match Role::F.rank(&column.name) {
+                Some(0) => Some(0),
+                Some(rank) if column.words.iter().any(is_known) => Some(rank),
+                None if column.all(is_known) && !is_data => Some(100),
+                Some(rank) if column.all(is_scalar) => Some(200 + rank),
+                _ => None,
+            }
+        });
+    }
+
+    fn find_times(&mut self, table: &Table) {
+        let by = |role: Role| move |c: &Column| role.rank(&c.name).filter(|_| c.holds_times());
+        if self.has(Role::Type) {
+            return self.fill(table, Role::Time, by(Role::Time));
+        }
+        self.fill(table, Role::Start, by(Role::Start));
+        if !self.has(Role::Duration) {
+            self.fill(table, Role::End, by(Role::End));
+        }
+        if self.has(Role::End) {
+            self.fill(table, Role::Start, by(Role::Time));
+        }
+    }
+
+    /// If clients write objects, a result whose members are all theirs is such an object.
+    fn find_documents(&mut self, table: &Table) {
+        let written = table.columns.iter().filter(|c| Role::Value.fits(&c.name));
+        let objects = written.flat_map(|column| &column.words);
+        let members = objects.filter_map(|value| match value {
+            Value::Map(members) => Some(members.iter().filter_map(|(key, _)| key.as_name())),
+            _ => None,
+        });
+        let members: Vec<&str> = members.flatten().collect();
+        for (at, column) in table.columns.iter().enumerate() {
+            let mut parts = table.columns.iter().filter(|part| part.parent == Some(at));
+            let is_result = column.has_parts && Role::Result.fits(&column.name);
+            if is_result
+                && self.of[at].is_none()
+                && parts.all(|part| members.contains(&&*part.name))
+            {
+                self.give(at, Role::Result);
+            }
+        }
+    }
+
+    fn find_by_name(&mut self, table: &Table) {
+        for role in [Role::Node, Role::Final, Role::Keyed] {
+            self.fill(table, role, |column| role.rank(&column.name));
+        }
+        if self.are_events {
+            self.fill(table, Role::Id, |column| Role::Id.rank(&column.name));
+            let is_index = |value: &Value| value.as_int().is_some_and(|index| index >= 0);
+            let is_ours = self.are_standard;
+            self.fill(table, Role::Index, |column| {
+                (is_ours && column.path == "index" && column.all(is_index)).then_some(0)
+            });
+        }
+        // Jepsen's own fields outrank others, and a map names all fields of a process or key.
+        for role in [Role::Process, Role::Key, Role::Value] {
+            let is_ours = self.are_standard || role == Role::Process;
+            self.fill(table, role, |c| {
+                (is_ours && c.path == role.name()).then_some(0)
+            });
+        }
+        let closed = [Role::Process, Role::Key].map(|role| self.has(role).then_some(role));
+        for (at, column) in self.left(table) {
+            match self.suggested(table, at, column) {
+                Some(role) if !closed.contains(&Some(role)) => self.give(at, role),
+                _ => {}
+            }
+        }
+    }
+
+    fn suggested(&self, table: &Table, at: Col, column: &Column) -> Option<Role> {
+        let name = &column.name;
+        let mut above = table.lineage(at).skip(1);
+        let is_answer = above.any(|above| Role::Result.fits(&table.columns[above].name));
+        let is_flag = column.all(|value| lexicon::truth(value).is_some());
+        let is_status = |value: &Value| value.as_name().and_then(Meaning::of).is_some();
+        let has_success = || {
+            let mut words = column.words.iter();
+            words.any(|word| word.as_name().and_then(Meaning::of) == Some(Meaning::Ok))
+        };
+        let is_explained = table.map.words.iter().any(|word| word.field == column.path);
+        let fitting = |roles: &[Role]| roles.iter().copied().find(|role| role.fits(name));
+        match fitting(&[Role::Process, Role::Key, Role::Value, Role::Old, Role::New]) {
+            Some(Role::Value) if is_answer => return Some(Role::Result),
+            // An answer may repeat the key. Any other of these would be news.
+            Some(Role::Old | Role::New | Role::Process) if is_answer => return None,
+            Some(role) => return Some(role),
+            None => {}
+        }
+        match fitting(&[
+            Role::Result,
+            Role::Error,
+            Role::Found,
+            Role::Applied,
+            Role::Status,
+        ]) {
+            Some(Role::Found | Role::Applied) if !is_flag => None,
+            // `timeout: 500` is a duration, and `failed: 3` is a count.
+            Some(Role::Status) if lexicon::flag(name).is_some() && !is_flag => None,
+            Some(role) => Some(role),
+            None if is_explained || is_answer && Role::F.fits(name) => Some(Role::Status),
+            None if &*plain(name) == "type" && column.all(is_status) => Some(Role::Status),
+            None => (column.all(is_status) && has_success()).then_some(Role::Status),
+        }
+    }
+
+    /// Refuses a file that does not say what was called, or when.
+    fn require(&self, table: &Table) -> Settled<()> {
+        let left = self.left(table);
+        let offer = |role, fits: fn(&Column) -> bool| {
+            let fitting = left.iter().filter(move |(_, column)| fits(column));
+            fitting.map(move |(_, column)| Map::of_field(role, &column.path))
+        };
+        let is_words: fn(&Column) -> bool = |column| column.has_few_words();
+        let (words, choices): ([&str; 2], Vec<Map>) = if !self.are_events && !self.has(Role::Start)
+        {
+            let words = [
+                "an operation without `type` or a start time",
+                "a field that tells invocations from completions, or the time at which a call began",
+            ];
+            let columns = table.columns.iter().zip(&self.of);
+            let types = columns.filter(|(column, role)| {
+                matches!(role, None | Some(Role::F | Role::Status))
+                    && column.words.len() <= TYPES_MAX
+                    && column.all(|value| value.as_name().is_some())
+            });
+            let types = types.map(|(column, _)| Map::of_field(Role::Type, &column.path));
+            (
+                words,
+                types
+                    .chain(offer(Role::Start, Column::holds_times))
+                    .collect(),
+            )
+        } else if !self.are_events && !self.has(Role::End) && !self.has(Role::Duration) {
+            let words = ["a call without an end", "the time at which it returned"];
+            let lengths = left
+                .iter()
+                .filter(|(_, column)| Role::Duration.fits(&column.name));
+            let lengths = lengths.map(|(_, column)| Map::of_field(Role::Duration, &column.path));
+            (
+                words,
+                lengths
+                    .chain(offer(Role::End, Column::holds_times))
+                    .collect(),
+            )
+        } else if !self.has(Role::F) && !self.holds_steps(table) {
+            let words = [
+                "an operation without `f`",
+                "a field that names its function",
+            ];
+            (words, offer(Role::F, is_words).collect())
+        } else {
+            return Ok(());
+        };
+        Err(Refusal::of(table, 0, words, choices))
+    }
+
+    /// Whether the values are transactions, which need no function.
+    fn holds_steps(&self, table: &Table) -> bool {
+        let mut values = self.all(Role::Value).iter();
+        values.any(|at| table.columns[*at].all(crate::formats::fields::is_transaction))
+    }
+
+    /// The roles as a map.
+    pub fn described(&self, table: &Table) -> Vec<(Role, String)> {
+        let fields = |role| self.all(role).iter().map(move |at| (role, *at));
+        let fields = Role::all().flat_map(fields);
+        fields
+            .map(|(role, at)| (role, table.columns[at].path.clone()))
+            .collect()
+    }
+}

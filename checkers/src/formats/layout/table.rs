@@ -1,0 +1,289 @@
+//! Holds all records of a file, with one column per field, so that each field can be judged by all
+//! of its values. Nested objects become columns such as `Input.Key`.
+
+use std::borrow::Cow;
+
+use rustc_hash::FxHashMap;
+
+use crate::formats::lexicon::{Role, Usage, plain};
+use crate::formats::map::Map;
+use crate::formats::times::Written;
+use crate::history::Value;
+use crate::history::value::Text;
+
+/// The maximum number of different fields in a file whose layout is inferred.
+pub const FIELDS_MAX: usize = 4096;
+/// A column lists this many different values. One with more holds data rather than words.
+const WORDS_MAX: usize = 32;
+/// Integers below this bound are stored once.
+const SMALL: i64 = 1024;
+/// Objects nested more deeply are values.
+const LEVELS_MAX: usize = 4;
+
+pub(super) type Row = usize;
+pub(super) type Col = usize;
+
+#[derive(Debug)]
+pub(super) struct Column {
+    pub path: String,
+    /// The last part of the path.
+    pub name: String,
+    pub parent: Option<Col>,
+    /// Whether the field is an object in some records.
+    pub has_parts: bool,
+    /// The number of records in which the field has a value other than null.
+    pub filled: usize,
+    /// The first such record.
+    pub first: Row,
+    /// The first few different values.
+    pub words: Vec<Value>,
+    key: Value,
+    /// Whether objects in this field are values, whose members are no fields.
+    is_data: bool,
+    /// Whether the map refers to items of this field by their position.
+    has_items: bool,
+}
+
+impl Column {
+    pub fn all(&self, is_so: impl Fn(&Value) -> bool) -> bool {
+        self.filled > 0 && self.words.iter().all(is_so)
+    }
+
+    /// Whether most values are times. The others are then reported as damaged.
+    pub fn holds_times(&self) -> bool {
+        let is_time = |value: &&Value| Written::of(value).is_some() || value.as_name() == Some("");
+        2 * self.words.iter().filter(is_time).count() > self.words.len()
+    }
+
+    /// Whether `words` lists every value.
+    pub fn has_few_words(&self) -> bool {
+        self.words.len() < WORDS_MAX
+    }
+}
+
+#[derive(Debug)]
+pub(in crate::formats) struct Table {
+    pub(super) columns: Vec<Column>,
+    by_name: FxHashMap<(Option<Col>, Text), Col>,
+    /// The column and the value of each cell, row by row.
+    cells: Vec<(u32, u32)>,
+    /// The end of each row in `cells`, and its line in the file.
+    rows: Vec<(usize, u64)>,
+    /// Starts with nil and the small integers.
+    values: Vec<Value>,
+    texts: FxHashMap<Text, u32>,
+    pub(super) map: Map,
+}
+
+/// Whether a path in a map refers to the field at `path`.
+pub(super) fn is_same(asked: &str, path: &str) -> bool {
+    asked.eq_ignore_ascii_case(path)
+}
+
+impl Table {
+    pub fn new(map: &Map) -> Table {
+        let small = (0..SMALL).map(Value::Int);
+        Table {
+            columns: Vec::new(),
+            by_name: FxHashMap::default(),
+            cells: Vec::new(),
+            rows: Vec::new(),
+            values: [Value::Nil].into_iter().chain(small).collect(),
+            texts: FxHashMap::default(),
+            map: map.clone(),
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.columns.len() > FIELDS_MAX || self.values.len() > (u32::MAX / 2) as usize
+    }
+
+    pub fn push(&mut self, members: Vec<(Value, Value)>, line: u64) {
+        self.add_members(None, members, 0);
+        self.rows.push((self.cells.len(), line));
+    }
+
+    fn add_members(&mut self, parent: Option<Col>, members: Vec<(Value, Value)>, level: usize) {
+        for (key, value) in members {
+            let column = self.column(parent, key);
+            let Column {
+                is_data, has_items, ..
+            } = self.columns[column];
+            match value {
+                Value::Map(mut parts) if !is_data && level < LEVELS_MAX && are_fields(&parts) => {
+                    if let Some(function) = self.variant(column, &mut parts) {
+                        self.add_cell(column, function);
+                    }
+                    self.columns[column].has_parts = true;
+                    self.add_members(Some(column), parts, level + 1);
+                }
+                Value::List(items) if has_items => {
+                    let parts = (0..).map(Value::Int).zip(items).collect();
+                    self.add_members(Some(column), parts, level + 1);
+                }
+                value => self.add_cell(column, value),
+            }
+        }
+    }
+
+    /// Unwraps `{"Put": {…}}`, as Rust writes an enum, and returns the name of the function.
+    fn variant(&self, column: Col, parts: &mut Vec<(Value, Value)>) -> Option<Value> {
+        let [(name, _)] = parts.as_slice() else {
+            return None;
+        };
+        let is_capital = name.as_name()?.starts_with(char::is_uppercase);
+        if !is_capital || !Role::F.fits(&self.columns[column].name) {
+            return None;
+        }
+        Usage::of(name.as_name()?)?;
+        let (name, inside) = parts.pop()?;
+        *parts = match inside {
+            Value::Map(members) => members,
+            value => vec![(Value::str("value"), value)],
+        };
+        Some(name)
+    }
+
+    fn column(&mut self, parent: Option<Col>, key: Value) -> Col {
+        let name = match &key {
+            Value::Str(name) | Value::Keyword(name) | Value::Symbol(name) => name.clone(),
+            other => other.to_string().as_str().into(),
+        };
+        let next = self.columns.len();
+        let column = *self.by_name.entry((parent, name.clone())).or_insert(next);
+        if column == next {
+            let above = parent.map(|parent| format!("{}.", self.columns[parent].path));
+            let path = above.unwrap_or_default() + &name;
+            let asked = || self.map.fields.iter().map(|(_, field)| field);
+            let inside =
+                |field: &str| Some(field.strip_prefix(&path)?.strip_prefix('.')?.to_owned());
+            let parts: Vec<String> = asked().filter_map(|field| inside(field)).collect();
+            let is_data = ["value", "val", "v", "key"].contains(&&*plain(&name))
+                || [Role::Old, Role::New, Role::Error]
+                    .iter()
+                    .any(|role| role.fits(&name))
+                || asked().any(|field| is_same(field, &path));
+            self.columns.push(Column {
+                is_data: is_data && parts.is_empty(),
+                has_items: parts.iter().any(|part| part.parse::<usize>().is_ok()),
+                path,
+                name: name.to_string(),
+                parent,
+                has_parts: false,
+                filled: 0,
+                first: 0,
+                words: Vec::new(),
+                key,
+            });
+        }
+        column
+    }
+
+    fn add_cell(&mut self, at: Col, value: Value) {
+        let column = &mut self.columns[at];
+        if !is_nothing(&value) {
+            if column.filled == 0 {
+                column.first = self.rows.len();
+            }
+            column.filled += 1;
+            if column.has_few_words() && !column.words.contains(&value) {
+                column.words.push(value.clone());
+            }
+        }
+        let next = self.values.len() as u32;
+        let id = match &value {
+            Value::Nil => 0,
+            Value::Int(small @ 0..SMALL) => *small as u32 + 1,
+            Value::Str(text) if column.has_few_words() => {
+                *self.texts.entry(text.clone()).or_insert(next)
+            }
+            _ => next,
+        };
+        if id == next {
+            self.values.push(value);
+        }
+        self.cells.push((at as u32, id));
+    }
+
+    /// Makes every field of a record null.
+    pub(super) fn empty(&mut self, row: Row) {
+        let start = row.checked_sub(1).map_or(0, |before| self.rows[before].0);
+        self.cells[start..self.rows[row].0]
+            .iter_mut()
+            .for_each(|cell| cell.1 = 0);
+    }
+
+    /// The fields of a record with their values.
+    pub(super) fn cells(&self, row: Row) -> impl Iterator<Item = (Col, &Value)> {
+        let start = row.checked_sub(1).map_or(0, |before| self.rows[before].0);
+        let cells = self.cells[start..self.rows[row].0].iter();
+        cells.map(|(column, value)| (*column as Col, &self.values[*value as usize]))
+    }
+
+    /// The value of a field, unless it is missing, null or an empty object.
+    pub(super) fn cell(&self, row: Row, column: Col) -> Option<&Value> {
+        let cell = self.cells(row).find(|(at, _)| *at == column);
+        cell.map(|(_, value)| value).filter(|v| !is_nothing(v))
+    }
+
+    /// Like [`Table::cell`], but puts a nested object together again.
+    pub(super) fn whole(&self, row: Row, column: Col) -> Option<Cow<'_, Value>> {
+        if let Some(value) = self.cell(row, column) {
+            return Some(Cow::Borrowed(value));
+        }
+        let object = self.columns[column]
+            .has_parts
+            .then(|| self.object(row, Some(column)));
+        object.filter(|object| !is_nothing(object)).map(Cow::Owned)
+    }
+
+    fn object(&self, row: Row, parent: Option<Col>) -> Value {
+        let mut members: Vec<(Value, Value)> = Vec::new();
+        for (at, value) in self.cells(row) {
+            let Some(member) = self.lineage(at).find(|c| self.columns[*c].parent == parent) else {
+                continue;
+            };
+            let key = &self.columns[member].key;
+            if member == at {
+                members.push((key.clone(), value.clone()));
+            } else if members.last().is_none_or(|(last, _)| last != key) {
+                members.push((key.clone(), self.object(row, Some(member))));
+            }
+        }
+        Value::Map(members)
+    }
+
+    /// A column, and the objects around it from the inside out.
+    pub(super) fn lineage(&self, column: Col) -> impl Iterator<Item = Col> {
+        std::iter::successors(Some(column), |at| self.columns[*at].parent)
+    }
+
+    pub(super) fn find(&self, asked: &str) -> Option<Col> {
+        let paths = || self.columns.iter().map(|column| &column.path);
+        let exact = paths().position(|path| path == asked);
+        exact.or_else(|| paths().position(|path| is_same(asked, path)))
+    }
+
+    pub(super) fn line(&self, row: Row) -> u64 {
+        self.rows.get(row).map_or(1, |row| row.1)
+    }
+
+    pub(super) fn record(&self, row: Row) -> Value {
+        self.object(row, None)
+    }
+}
+
+fn is_nothing(value: &Value) -> bool {
+    matches!(value, Value::Nil) || matches!(value, Value::Map(members) if members.is_empty())
+}
+
+/// Whether an object has named members, unlike a map from accounts to balances.
+fn are_fields(members: &[(Value, Value)]) -> bool {
+    let is_name = |name: &str| !name.starts_with(|c: char| c.is_ascii_digit());
+    let mut keys = members.iter().map(|(key, _)| key.as_name());
+    !members.is_empty() && keys.all(|key| key.is_some_and(is_name))
+}

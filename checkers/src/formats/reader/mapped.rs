@@ -1,0 +1,186 @@
+//! The part of the reader that follows a [`Map`]: it hands records to the reader of layouts, gives
+//! words their meanings, and merges events by time.
+
+use std::io;
+
+use super::{FIX_ADVICE, OpReader};
+use crate::formats::by_time;
+use crate::formats::csv::Header;
+use crate::formats::error::ReadError;
+use crate::formats::in_order::CALLS_MAX;
+use crate::formats::layout::{Layout, Records, Refusal};
+use crate::formats::map::{Map, Rival};
+use crate::formats::window::Window;
+use crate::history::{Op, Value};
+
+/// Where the next event comes from.
+pub(super) enum Stage {
+    /// The grammar yields events.
+    Events,
+    /// The grammar yields records, which have yet to be collected.
+    Records,
+    /// The rows below this header have yet to be collected.
+    Table(Header),
+    /// The records are understood. `None` if there were none.
+    Layout(Option<Box<Layout>>),
+}
+
+impl OpReader {
+    /// Whether an event turned out not to be laid out as the first ones are. If so, open the file
+    /// again with [`Map::whole`].
+    pub fn needs_whole_file(&self) -> bool {
+        self.needs_whole_file
+    }
+
+    /// Whether the file numbers its events, so that their order is deliberate.
+    pub fn has_indices(&self) -> bool {
+        self.has_indices
+    }
+
+    /// The map that repeats this reading, unless the file has the standard layout. This and the
+    /// following methods are valid once an event has been read.
+    pub fn layout(&self) -> Option<&Map> {
+        matches!(self.stage, Stage::Layout(Some(_))).then_some(&self.guesses.map)
+    }
+
+    /// Whether the file's times had a known unit, and were converted to nanoseconds.
+    pub fn has_nanoseconds(&self) -> bool {
+        self.guesses.has_nanoseconds
+    }
+
+    /// The initial value that the file states beside its operations.
+    pub fn initial(&self) -> Option<&Value> {
+        self.guesses.initial.as_ref()
+    }
+
+    /// The fields of clients' events so far that were ignored, although they are unknown.
+    pub fn ignored(&self) -> Vec<&str> {
+        let unknown = self
+            .grammar
+            .extras()
+            .into_iter()
+            .flat_map(|extras| extras.unknown());
+        unknown.filter(|field| !self.map.ignores(field)).collect()
+    }
+
+    /// Other readings of the events so far that the file does not rule out.
+    pub fn rivals(&self) -> Vec<Rival> {
+        let extras = self
+            .grammar
+            .extras()
+            .into_iter()
+            .flat_map(|extras| extras.rivals());
+        let is_open = |rival: &Rival| {
+            rival
+                .this
+                .fields
+                .iter()
+                .all(|(_, field)| !self.map.ignores(field))
+        };
+        extras
+            .filter(is_open)
+            .chain(self.guesses.rivals.iter().cloned())
+            .collect()
+    }
+
+    pub(super) fn read_mapped(&mut self, op: &mut Op) -> Result<bool, ReadError> {
+        if self.map.by_time != Some(true) {
+            return self.read_unsorted(op);
+        }
+        if self.sorted.is_none() {
+            let mut events = Vec::new();
+            while self.read_unsorted(op)? {
+                if events.len() >= 2 * CALLS_MAX {
+                    let problem = format!("more than {CALLS_MAX} calls are too many to sort");
+                    return Err(self.io_error(io::Error::new(io::ErrorKind::OutOfMemory, problem)));
+                }
+                events.push((self.line(), std::mem::take(op)));
+            }
+            by_time::sort(&mut events);
+            (self.sorted, self.is_written) = (Some(events.into_iter()), false);
+        }
+        let Some(next) = self.sorted.as_mut().and_then(Iterator::next) else {
+            return Ok(false);
+        };
+        (self.held_line, *op) = next;
+        Ok(true)
+    }
+
+    fn read_unsorted(&mut self, op: &mut Op) -> Result<bool, ReadError> {
+        let is_read = match &mut self.stage {
+            Stage::Events => {
+                let is_read = self.read(op)?;
+                self.map.rename(op);
+                is_read
+            }
+            Stage::Layout(None) => false,
+            Stage::Layout(Some(layout)) => {
+                let line = layout.next(op, self.position);
+                self.held_line = line.map_err(|refusal| refusal.in_file(&self.file))?;
+                self.position += 1;
+                self.held_line.is_some()
+            }
+            Stage::Records | Stage::Table(_) => {
+                self.collect_records(op)?;
+                return self.read_unsorted(op);
+            }
+        };
+        self.map.reinterpret(op);
+        Ok(is_read)
+    }
+
+    fn collect_records(&mut self, op: &mut Op) -> Result<(), ReadError> {
+        let (mut records, file) = (Records::new(&self.map), self.file.clone());
+        let refused = |refusal: Refusal| refusal.in_file(&file);
+        if let Stage::Table(header) = std::mem::replace(&mut self.stage, Stage::Layout(None)) {
+            self.collect_rows(&header, &mut records)?;
+        }
+        while self.read(op)? {
+            if let Value::Map(members) = std::mem::take(&mut op.value) {
+                records.push(members, self.window.line()).map_err(refused)?;
+            }
+        }
+        let layout = records.finish(self.options, &mut self.guesses);
+        self.stage = Stage::Layout(layout.map_err(refused)?.map(Box::new));
+        for damaged in std::mem::take(&mut self.guesses.skipped) {
+            self.skip(refused(damaged))?;
+        }
+        self.notes.append(&mut self.guesses.notes);
+        self.has_indices = self.guesses.has_indices;
+        (self.position, self.is_written) = (0, false);
+        Ok(())
+    }
+
+    fn collect_rows(&mut self, header: &Header, records: &mut Records) -> Result<(), ReadError> {
+        let (lines, bytes) = header.above;
+        if lines > 0 {
+            let line = self.window.line() + lines;
+            self.notes
+                .push(format!("a table whose header is on line {line}"));
+        }
+        let blank_lines = self.window.line() - 1;
+        self.window.consume(bytes);
+        let window = std::mem::replace(&mut self.window, Window::new(Box::new(io::empty())));
+        let read = header.read(window.into_input(), |line, record| {
+            let line = line + blank_lines;
+            match record {
+                Ok(members) => records
+                    .push(members, line)
+                    .map_err(|no| no.in_file(&self.file)),
+                Err([found, expected]) => {
+                    let advice = FIX_ADVICE.to_owned();
+                    self.skip(
+                        Refusal {
+                            line,
+                            found,
+                            expected,
+                            advice,
+                        }
+                        .in_file(&self.file),
+                    )
+                }
+            }
+        });
+        read.map_err(|cause| self.io_error(cause))?
+    }
+}

@@ -1,0 +1,63 @@
+//! Other plausible readings of a history. If one of them gives the opposite verdict, the file does
+//! not decide, and the user must.
+
+use std::fmt;
+
+use crate::Value;
+use crate::formats::{Map, Rival};
+
+/// An option that settles a question about a history.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Choice {
+    Map(Map),
+    Independent(bool),
+    NumbersInText(bool),
+    Init(Value),
+    Model(&'static str),
+}
+
+impl fmt::Display for Choice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Choice::Map(map) => f.write_str(&map.option()),
+            Choice::Independent(is_so) => write!(f, "--independent {is_so}"),
+            Choice::NumbersInText(is_so) => write!(f, "--numbers-in-text {is_so}"),
+            Choice::Init(value) => write!(f, "--init {value}"),
+            Choice::Model(name) => write!(f, "--model {name}"),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Alternative {
+    /// The open question, to follow "the file does not say".
+    pub question: String,
+    /// The option that keeps the present reading.
+    pub this: Choice,
+    pub other: Choice,
+    /// Whether the other reading can turn `valid` into a violation, rather than the reverse.
+    pub is_stricter: bool,
+}
+
+impl Alternative {
+    /// A reading in which a violation may be none.
+    pub(super) fn milder(question: impl Into<String>, this: Choice, other: Choice) -> Alternative {
+        Alternative {
+            question: question.into(),
+            this,
+            other,
+            is_stricter: false,
+        }
+    }
+}
+
+impl From<Rival> for Alternative {
+    fn from(rival: Rival) -> Alternative {
+        Alternative {
+            question: rival.question,
+            this: Choice::Map(rival.this),
+            other: Choice::Map(rival.other),
+            is_stricter: rival.is_stricter,
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Finds answers in disguise: errors that mean "no such key", and results that mean "nothing" or
+//! "failed". Only the whole history can tell, because a client may write any word as a value.
+
+use super::alternative::{Alternative, Choice};
+use super::answers::is_absence;
+use super::claims::Judged;
+use super::models::ModelKind;
+use super::understand::Understood;
+use crate::formats::Map;
+use crate::formats::lexicon::{Meaning, Usage};
+use crate::formats::map::word_of;
+use crate::{Op, OpType, Value};
+
+/// The innermost last item: the value in `[key value]`, or the new one in `[key [old new]]`.
+fn payload(mut value: &Value) -> &Value {
+    while let Value::List(items) = value
+        && let [_, last] | [_, _, last] = items.as_slice()
+    {
+        value = last;
+    }
+    value
+}
+
+/// A value that may stand for something else.
+#[derive(Debug)]
+struct Suspect {
+    value: Value,
+    is_returned: bool,
+    is_written: bool,
+}
+
+/// What the events so far say about answers in disguise.
+#[derive(Debug, Default)]
+pub(super) struct Clues {
+    suspects: Vec<Suspect>,
+    /// The first word that a read returned, and whether any client wrote a word.
+    word_read: Option<Value>,
+    has_written_words: bool,
+    has_written_booleans: bool,
+    /// Whether a write answered false, and whether one answered true.
+    write_answers: [bool; 2],
+    absence: Option<String>,
+    has_read_zero: bool,
+    has_written_zero: bool,
+    /// Whether a read returned zero before any client had begun to write it.
+    has_early_zero: bool,
+}
+
+impl Clues {
+    /// The number of different spellings of the lexicon's words that are tracked.
+    const SUSPECTS_MAX: usize = 32;
+
+    #[inline(always)]
+    pub fn see(&mut self, op: &Op) {
+        if matches!(op.kind, OpType::Fail | OpType::Info) {
+            if self.absence.is_none() {
+                self.absence = is_absence(op).map(|word| word.into_owned());
+            }
+            return;
+        }
+        match payload(&op.value) {
+            Value::Int(0) => self.zero(op.kind == OpType::Invoke, matches!(&*op.f, "read" | "get")),
+            value @ (Value::Int(-1) | Value::Str(_) | Value::Keyword(_) | Value::Symbol(_)) => {
+                self.word(op, value);
+            }
+            Value::Bool(_) if op.kind == OpType::Invoke => self.has_written_booleans = true,
+            Value::Bool(is_so) if Usage::of(&op.f) == Some(Usage::Writes) => {
+                self.write_answers[usize::from(*is_so)] = true;
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes a zero in a call or in a step of a transaction.
+    pub fn zero(&mut self, is_asked: bool, is_read: bool) {
+        self.has_written_zero |= is_asked && !is_read;
+        if is_read && !is_asked {
+            self.has_read_zero = true;
+            self.has_early_zero |= !self.has_written_zero;
+        }
+    }
+
+    fn word(&mut self, op: &Op, value: &Value) {
+        /// The lexicon has no longer words.
+        const WORD_BYTES_MAX: usize = 24;
+        let is_asked = op.kind == OpType::Invoke;
+        if let Some(word) = value.as_name() {
+            self.has_written_words |= is_asked;
+            if word.len() > WORD_BYTES_MAX || word.bytes().any(|byte| byte.is_ascii_digit()) {
+                return;
+            }
+            if !is_asked && !self.has_written_words && Usage::of(&op.f) == Some(Usage::Reads) {
+                self.word_read.get_or_insert_with(|| value.clone());
+            }
+            if !word.is_empty() && Meaning::of(word).is_none() {
+                return;
+            }
+        }
+        let known = self
+            .suspects
+            .iter()
+            .position(|known| word_of(&known.value) == word_of(value));
+        if known.is_none() && self.suspects.len() < Clues::SUSPECTS_MAX {
+            self.suspects.push(Suspect {
+                value: value.clone(),
+                is_returned: false,
+                is_written: false,
+            });
+            return self.word(op, value);
+        }
+        if let Some(suspect) = known.map(|at| &mut self.suspects[at]) {
+            suspect.is_written |= is_asked;
+            suspect.is_returned |= !is_asked;
+        }
+    }
+
+    /// Adds the guesses that the clues support. `map` and `has_init` say what the user has settled.
+    pub fn conclude(&self, understood: &mut Understood, map: &Map, has_init: bool) {
+        let model = understood.model;
+        if model.functions.is_empty() {
+            return;
+        }
+        let is_register = model.judged == Judged::Registers || model.name == "kv";
+        if let Some(word) = self.absence.as_ref().filter(|_| is_register) {
+            understood.words.answers.absences = Some(map.clone());
+            if map.meaning("error", word).is_none() {
+                let [this, other] =
+                    ["absent", "fail"].map(|to| Map::of_word("error", word, to).option());
+                let note = format!(
+                    "an error that answers a read with nil ({this}); use {other} to ignore such reads"
+                );
+                understood.notes.push(note);
+            }
+        }
+        if !self.has_written_booleans {
+            let answers = &mut understood.words.answers;
+            [answers.has_refusals, answers.has_acknowledgments] = self.write_answers;
+            let note = "writes that are refused if they answer false; use --map 'result:false=ok' to override";
+            understood
+                .notes
+                .extend(answers.has_refusals.then(|| note.to_owned()));
+        }
+        if may_find_nothing(model) {
+            self.conclude_results(understood, map);
+        }
+        if !has_init && (is_register || model.name == "rw-register") {
+            self.conclude_zero(understood);
+        }
+    }
+
+    fn conclude_results(&self, understood: &mut Understood, map: &Map) {
+        let suspects = self
+            .suspects
+            .iter()
+            .filter(|it| it.is_returned && !it.is_written);
+        let strange = self.word_read.as_ref().filter(|_| !self.has_written_words);
+        let strange = strange.filter(|word| self.suspects.iter().all(|it| it.value != **word));
+        for value in suspects.map(|it| &it.value).chain(strange) {
+            let word = word_of(value);
+            let entry = |meaning: &str| Map::of_word("result", &word, meaning);
+            let meaning = match Meaning::of(&word) {
+                _ if map.meaning("result", &word).is_some() => continue,
+                _ if word.is_empty() && understood.model.name == "kv" => continue,
+                _ if word.is_empty() => Meaning::Absent,
+                Some(Meaning::Ok | Meaning::Invoke) => continue,
+                Some(meaning) => meaning,
+                None => {
+                    let question =
+                        format!("whether {value}, which no client wrote, means \"nothing\"");
+                    let [this, other] = ["value", "absent"].map(|to| Choice::Map(entry(to)));
+                    understood
+                        .alternatives
+                        .push(Alternative::milder(question, this, other));
+                    continue;
+                }
+            };
+            let (this, other) = (entry(meaning.name()), entry("value").option());
+            understood.notes.push(format!(
+                "{value} as a status, because no client wrote it ({}); use {other} to override",
+                this.option()
+            ));
+            understood
+                .words
+                .answers
+                .results
+                .get_or_insert_default()
+                .add(&this);
+        }
+    }
+
+    fn conclude_zero(&self, understood: &mut Understood) {
+        const ZERO: &str = "registers that start at 0, because reads return 0 and no client wrote \
+                            it; use --init nil to override";
+        let is_taken = !self.has_written_zero && understood.model.name != "kv";
+        if self.has_read_zero && is_taken {
+            understood.notes.push(ZERO.to_owned());
+        } else if self.has_early_zero {
+            let [this, other] = [Value::Nil, Value::Int(0)].map(Choice::Init);
+            let alternative = Alternative::milder("whether the initial value is 0", this, other);
+            understood.alternatives.push(alternative);
+        }
+    }
+}
+
+/// Whether the model's reads and removals answer nil when there is nothing.
+fn may_find_nothing(model: &ModelKind) -> bool {
+    let takes = |f: &&str| ["dequeue", "pop", "delete-min"].contains(f);
+    model.judged == Judged::Registers || model.name == "kv" || model.functions.iter().any(takes)
+}

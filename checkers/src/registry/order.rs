@@ -1,0 +1,70 @@
+//! Decides whether a history happened in the order of its file or in that of its times.
+//!
+//! Jepsen numbers its events, and their order outranks their times, which are taken a moment
+//! earlier. In any other file, times that go back mean that it was written out of order.
+
+use super::alternative::{Alternative, Choice};
+use crate::formats::Map;
+use crate::history::by_int::ByInt;
+use crate::{Op, OpType};
+
+/// What the events so far say about their order.
+#[derive(Debug, Default)]
+pub struct Order {
+    first: Option<i64>,
+    latest: i64,
+    last: i64,
+    next_index: u64,
+    has_restarted_indices: bool,
+    /// The furthest that a time lay behind an earlier event's.
+    lag_max: i64,
+    /// Whether time went back anywhere but at the first call of a client.
+    is_interleaved: bool,
+    is_known: ByInt<bool>,
+}
+
+impl Order {
+    #[inline(always)]
+    pub(super) fn see(&mut self, client: i64, op: &Op) {
+        let Some(time) = op.time else {
+            return;
+        };
+        self.has_restarted_indices |= op.index < self.next_index;
+        self.next_index = op.index.saturating_add(1);
+        let is_known = self.is_known.replace(client, true);
+        if self.first.is_none() {
+            (self.first, self.latest) = (Some(time), time);
+        } else if time < self.last {
+            self.lag_max = self.lag_max.max(self.latest.saturating_sub(time));
+            self.is_interleaved |= is_known || op.kind != OpType::Invoke;
+        }
+        (self.last, self.latest) = (time, self.latest.max(time));
+    }
+
+    /// Whether the events must be merged by time. `has_indices` means that the file numbers them.
+    pub fn needs_sorting(&self, has_indices: bool) -> bool {
+        self.lag_max > 0 && (!has_indices || self.has_restarted_indices)
+    }
+
+    /// The readings in the other order, if the file leaves room for it.
+    pub fn alternatives(&self, is_sorted: bool) -> Vec<Alternative> {
+        const QUESTION: &str = "whether its times or the order of its events is right";
+        let [this, other] =
+            [is_sorted, !is_sorted].map(|by_time| Choice::Map(Map::of_order(by_time)));
+        let milder = Alternative::milder(QUESTION, this, other);
+        let span = self.latest.saturating_sub(self.first.unwrap_or_default());
+        match (self.lag_max, is_sorted) {
+            (0, _) => Vec::new(),
+            // Logs that follow one another say nothing by their order.
+            (_, true) if !self.is_interleaved => Vec::new(),
+            (lag, false) if lag > span / 10 => {
+                let stricter = Alternative {
+                    is_stricter: true,
+                    ..milder.clone()
+                };
+                vec![milder, stricter]
+            }
+            _ => vec![milder],
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Watches a whole history, so that its model and reading depend on all of it.
+//!
+//! The survey keeps the first events, and after them only an event of a new shape: another
+//! function, another kind of value, a final read. Memory use therefore does not depend on the
+//! length of the history. A caller checks the history as its first events suggest, and starts again
+//! in the rare case that the rest says otherwise.
+
+use std::borrow::Cow;
+use std::hash::BuildHasher;
+
+use rustc_hash::{FxBuildHasher, FxHashSet};
+
+use super::clues::Clues;
+use super::order::Order;
+use super::understand::{Asked, Understood, understand};
+use crate::formats::Map;
+use crate::history::value::{MicroF, MicroValue};
+use crate::{Op, OpType, Process, Value};
+
+/// How many events of clients count as the first. Large transactions are slow to read, so each step
+/// of a transaction counts as one event.
+const FIRST_EVENTS: usize = 1000;
+/// The maximum number of shapes. Only a history with hundreds of functions has more.
+const SHAPES_MAX: usize = 4096;
+const RECENT: usize = 64;
+
+#[derive(Debug)]
+pub struct Survey {
+    sample: Vec<Op>,
+    /// The number of events and steps seen, up to [`FIRST_EVENTS`].
+    weight: usize,
+    shapes: FxHashSet<u64>,
+    /// Shapes that are known without a look at `shapes`.
+    recent: [u64; RECENT],
+    clues: Clues,
+    pub order: Order,
+}
+
+impl Default for Survey {
+    fn default() -> Survey {
+        Survey {
+            sample: Vec::new(),
+            weight: 0,
+            shapes: FxHashSet::default(),
+            recent: [0; RECENT],
+            clues: Clues::default(),
+            order: Order::default(),
+        }
+    }
+}
+
+/// A number below 16 for each kind of value that can affect the reading.
+#[inline]
+fn kind_of(value: &Value) -> u64 {
+    match value {
+        Value::Nil => 0,
+        Value::Int(_) => 1,
+        Value::Bool(_) => 2,
+        Value::Str(text) if text.starts_with(|c: char| c.is_ascii_digit() || c == '-') => 3,
+        Value::Str(_) => 4,
+        Value::Keyword(_) | Value::Symbol(_) => 5,
+        Value::Set(_) => 6,
+        Value::Map(_) => 7,
+        Value::List(items) => 8 + items.len().min(3) as u64,
+        _ => 12,
+    }
+}
+
+/// The kinds of a value, of its last item, and of that item's last item.
+#[inline]
+fn kinds_of(value: &Value) -> u64 {
+    let Some(last) = value.as_items().and_then(<[Value]>::last) else {
+        return kind_of(value);
+    };
+    let inner = last.as_items().and_then(<[Value]>::last);
+    kind_of(value) | kind_of(last) << 4 | inner.map_or(0, kind_of) << 8
+}
+
+impl Survey {
+    /// Whether the next event is still one of the first.
+    pub fn is_early(&self) -> bool {
+        self.weight < FIRST_EVENTS
+    }
+
+    pub fn see(&mut self, op: &Op) {
+        match op.process {
+            Process::Client(client) if !self.is_early() => {
+                self.order.see(client, op);
+                self.clues.see(op);
+                if self.is_new(op, true) {
+                    self.keep_alone(op);
+                }
+            }
+            _ => self.see_early_or_named(op),
+        }
+    }
+
+    #[cold]
+    fn see_early_or_named(&mut self, op: &Op) {
+        let client = op.process.client();
+        let is_call = client.is_some() || op.kind != OpType::Info && op.process != Process::NEMESIS;
+        if let Some(client) = client.or_else(|| is_call.then(|| hash(&op.process).cast_signed())) {
+            self.order.see(client, op);
+            self.clues.see(op);
+        }
+        let is_new = is_call && self.is_new(op, client.is_some());
+        if self.is_early() {
+            let steps = op.value.as_items().filter(|_| op.f == "txn");
+            self.weight += usize::from(is_call) * steps.map_or(1, |steps| steps.len().max(1));
+            self.sample.push(op.clone());
+        } else if is_new {
+            self.keep_alone(op);
+        }
+    }
+
+    /// Keeps a late event. It has no partner in the sample, and would distort the typical latency.
+    #[cold]
+    fn keep_alone(&mut self, op: &Op) {
+        let mut op = op.clone();
+        (op.time, op.value) = (None, op.value.unpacked());
+        if let Process::Client(client) = &mut op.process {
+            *client = i64::MIN + self.sample.len() as i64;
+        }
+        self.sample.push(op);
+    }
+
+    /// Whether the event, or a step in it, has a shape that no earlier one had.
+    #[inline(always)]
+    fn is_new(&mut self, op: &Op, is_numbered: bool) -> bool {
+        let flags = [op.is_final, op.key.is_some(), is_numbered];
+        let flags = flags
+            .into_iter()
+            .fold(op.kind as u64, |bits, flag| bits << 1 | u64::from(flag));
+        // The usual names are static, and their addresses are cheaper than their hashes.
+        let f = match &op.f {
+            Cow::Borrowed(name) => name.as_ptr().addr() as u64 ^ (name.len() as u64) << 32,
+            Cow::Owned(name) => hash(name),
+        };
+        let event = f << 24 | flags << 18;
+        let is_asked = op.kind == OpType::Invoke;
+        let mut is_new = false;
+        match &op.value {
+            Value::Packed(steps) => {
+                for step in steps.as_slice() {
+                    let kind = match step.value {
+                        MicroValue::Nil => 0,
+                        MicroValue::Int(_) => 1,
+                        MicroValue::List(..) => 2,
+                    };
+                    if step.value == MicroValue::Int(0) {
+                        self.clues.zero(is_asked, step.f == MicroF::Read);
+                    }
+                    is_new |= self.add(event | 1 << 17 | (step.f as u64) << 2 | kind);
+                }
+            }
+            Value::List(steps) if steps.first().is_some_and(|step| step_of(step).is_some()) => {
+                for (f, value) in steps.iter().filter_map(step_of) {
+                    if *value == Value::Int(0) {
+                        self.clues.zero(is_asked, f == "r");
+                    }
+                    is_new |= self.add((event | 1 << 16 | kinds_of(value)) ^ hash(f) << 32);
+                }
+            }
+            value => is_new = self.add(event | 1 << 15 | kinds_of(value)),
+        }
+        is_new
+    }
+
+    #[inline]
+    fn add(&mut self, shape: u64) -> bool {
+        let slot = (shape.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as usize % RECENT;
+        std::mem::replace(&mut self.recent[slot], shape) != shape
+            && self.shapes.len() < SHAPES_MAX
+            && self.shapes.insert(shape)
+    }
+
+    /// Infers how to interpret the events so far. `map` and `has_init` say what else the user has
+    /// settled. Fails if no model fits.
+    pub fn understand(
+        &self,
+        asked: Asked,
+        map: &Map,
+        has_init: bool,
+    ) -> Result<Understood, String> {
+        let mut understood = understand(&self.sample, asked)?;
+        self.clues.conclude(&mut understood, map, has_init);
+        Ok(understood)
+    }
+}
+
+fn hash(item: impl std::hash::Hash) -> u64 {
+    FxBuildHasher.hash_one(item)
+}
+
+/// The function and the value of a transaction's step.
+fn step_of(step: &Value) -> Option<(&str, &Value)> {
+    match step.as_items()? {
+        [f, _, value] => Some((f.as_name()?, value)),
+        _ => None,
+    }
+}

@@ -1,0 +1,341 @@
+//! Settles how to read a history, and feeds it to a checker in that reading.
+//!
+//! The first pass checks the history as its first events suggest, while a survey watches all of
+//! them. If the rest suggests another layout, order or model, the history is read again.
+
+use std::collections::HashSet;
+use std::sync::{Arc, OnceLock};
+
+use faultbench_checkers::check::{Params, Separator};
+use faultbench_checkers::consistency::Model;
+use faultbench_checkers::formats::{self, Map, OpReader};
+use faultbench_checkers::registry::{
+    self, Alternative, Asked, Choice, Judged, Survey, TimeUnit, Understood,
+};
+use faultbench_checkers::statistics::Collector;
+use faultbench_checkers::{Op, Value};
+
+use super::intake::{Intake, Watch};
+use super::source::Source;
+use super::{AnalysisError, Line, Request};
+
+/// What the user chose about a history, and what the passes so far have added.
+#[derive(Debug, Clone)]
+pub(super) struct Choices {
+    pub asked: Asked,
+    pub map: Map,
+    pub init: Option<Value>,
+}
+
+/// One way to read a history.
+#[derive(Debug)]
+pub struct Reading {
+    pub(super) choices: Choices,
+    pub understood: Understood,
+    /// The map that repeats the guesses about the file's layout, unless that is the standard one.
+    pub layout: Option<Map>,
+}
+
+/// A checker that has received a whole history.
+pub(super) struct Fed<'a> {
+    pub intake: Intake<'a>,
+    pub params: Params,
+    /// Receives the error message if the model program fails.
+    pub failure: Arc<OnceLock<String>>,
+}
+
+const SORTED: &str = "events merged by their times, which go back in the file; use --map \
+                      'order=file' to keep its order";
+
+impl Choices {
+    pub fn of(request: &Request) -> Choices {
+        Choices {
+            asked: request.asked,
+            map: request.map.clone(),
+            init: request.params.init.clone(),
+        }
+    }
+
+    pub fn with(&self, choice: &Choice) -> Choices {
+        let mut choices = self.clone();
+        match choice {
+            Choice::Map(map) => choices.map.add(map),
+            Choice::Independent(is_so) => choices.asked.independent = Some(*is_so),
+            Choice::NumbersInText(is_so) => choices.asked.numbers_in_text = Some(*is_so),
+            Choice::Init(value) => choices.init = Some(value.clone()),
+            Choice::Model(name) => choices.asked.model = registry::model_named(name),
+        }
+        choices
+    }
+
+    fn open(&self, source: &Source, request: &Request) -> Result<OpReader, AnalysisError> {
+        Ok(formats::open_mapped(
+            source.open()?,
+            source.name,
+            request.read,
+            &self.map,
+        )?)
+    }
+
+    /// Interprets the events that the survey has seen.
+    fn understand(
+        &self,
+        survey: &Survey,
+        reader: &OpReader,
+        request: &Request,
+    ) -> Result<Understood, String> {
+        let mut asked = self.asked;
+        let unit = if reader.has_nanoseconds() { Some("ns") } else { self.map.unit() };
+        asked.time_unit = unit.and_then(TimeUnit::from_name).or(asked.time_unit);
+        let stated = reader
+            .initial()
+            .filter(|_| self.init.is_none() && !request.is_init_unknown);
+        let has_init = self.init.is_some() || stated.is_some() || request.is_init_unknown;
+        let mut understood =
+            survey.understand(asked, &self.map, has_init || reader.format().sessions_only)?;
+        if let Some(init) = stated {
+            let params = Params {
+                init: Some(init.clone()),
+                ..Params::default()
+            };
+            if understood.model.uses(&params).is_ok() {
+                understood.notes.push(format!(
+                    "starting at {init}, as the file says; use --init to override"
+                ));
+                understood.init = params.init;
+            } else if init.as_items().is_none_or(|items| !items.is_empty()) && !init.is_nil() {
+                let model = understood.model.name;
+                return Err(format!(
+                    "the file says that it starts at {init}, but model {model} always starts empty; choose another with --model"
+                ));
+            }
+        }
+        Ok(understood)
+    }
+}
+
+/// Reads the whole history, and returns its reading with a checker that has received it.
+pub(super) fn settle<'a>(
+    source: &'a Source,
+    request: &Request,
+    mut choices: Choices,
+) -> Result<(Reading, Result<Fed<'a>, AnalysisError>), AnalysisError> {
+    let mut of_order: Option<Vec<Alternative>> = None;
+    loop {
+        let mut reader = choices.open(source, request)?;
+        let mut survey = Survey::default();
+        let first = first_pass(&mut reader, &mut survey, (source, request), &choices);
+        if reader.needs_whole_file() && reader.layout().is_none() && !choices.map.is_whole() {
+            choices.map.add(&Map::whole());
+            continue;
+        }
+        let first = first?;
+        let has_order = choices.map.by_time().is_some() || request.params.sessions_only;
+        if !has_order && survey.order.needs_sorting(reader.has_indices()) {
+            of_order = Some(survey.order.alternatives(true));
+            choices.map.add(&Map::of_order(true));
+            continue;
+        }
+        let understood = choices.understand(&survey, &reader, request);
+        let mut understood = understood.map_err(|problem| source.problem(problem))?;
+        understood
+            .notes
+            .splice(0..0, notes(&reader, of_order.is_some()));
+        let of_order = of_order.or_else(|| (!has_order).then(|| survey.order.alternatives(false)));
+        understood
+            .alternatives
+            .extend(of_order.into_iter().flatten());
+        understood
+            .alternatives
+            .extend(reader.rivals().into_iter().map(Alternative::from));
+        let layout = reader.layout().cloned();
+        let reading = Reading {
+            choices,
+            understood,
+            layout,
+        };
+        drop(reader);
+        let fed = match first.filter(|(early, _)| early.reads_like(&reading.understood)) {
+            Some((_, fed)) => fed,
+            None => reading.feed(source, request, None),
+        };
+        return Ok((reading, fed));
+    }
+}
+
+fn notes(reader: &OpReader, is_sorted: bool) -> Vec<String> {
+    let mut notes = reader.notes().to_vec();
+    notes.extend(is_sorted.then(|| SORTED.to_owned()));
+    if let ignored @ [_, ..] = reader.ignored().as_slice() {
+        let fields = ignored.join(", ").escape_debug().to_string();
+        notes.push(format!(
+            "events with other fields, which are ignored ({fields}); use --map to give one a role"
+        ));
+    }
+    notes
+}
+
+/// The reading that the first events suggest, if any, and the outcome of feeding the history in it.
+type FirstPass<'a> = Option<(Understood, Result<Fed<'a>, AnalysisError>)>;
+
+/// Shows the whole history to the survey. Fails only if the history cannot be read.
+fn first_pass<'a>(
+    reader: &mut OpReader,
+    survey: &mut Survey,
+    (source, request): (&'a Source, &Request),
+    choices: &Choices,
+) -> Result<FirstPass<'a>, AnalysisError> {
+    let ahead = look_ahead(reader, survey)?;
+    let early = choices.understand(survey, reader, request).ok();
+    let mut first = early.map(|early| {
+        let fed = feed(
+            (source, request),
+            (choices, &early),
+            (reader, ahead),
+            Some(survey),
+            None,
+        );
+        (early, fed)
+    });
+    if let Some((_, Err(error))) =
+        first.take_if(|(_, fed)| matches!(fed, Err(AnalysisError::Read(_))))
+    {
+        return Err(error);
+    }
+    // Later events may explain why the checker rejected one.
+    let mut op = Op::default();
+    while reader.next_into(&mut op)? {
+        survey.see(&op);
+    }
+    Ok(first)
+}
+
+/// Feeds a history that faultbench recorded. Its plan leaves nothing to guess.
+pub(super) fn as_recorded<'a>(
+    source: &'a Source,
+    request: &Request,
+) -> Result<(Reading, Result<Fed<'a>, AnalysisError>), AnalysisError> {
+    let choices = Choices::of(request);
+    let mut reader = choices.open(source, request)?;
+    let ahead = look_ahead(&mut reader, &mut Survey::default())?;
+    let asked = Asked {
+        independent: choices.asked.independent.or(Some(false)),
+        numbers_in_text: choices.asked.numbers_in_text.or(Some(false)),
+        ..choices.asked
+    };
+    let ops: Vec<Op> = ahead.iter().map(|(_, op)| op.clone()).collect();
+    let understood = registry::understand(&ops, asked);
+    let mut understood = understood.map_err(|problem| source.problem(problem))?;
+    (understood.init, understood.notes) = (None, Vec::new());
+    understood.alternatives.clear();
+    let fed = feed(
+        (source, request),
+        (&choices, &understood),
+        (&mut reader, ahead),
+        None,
+        None,
+    );
+    let layout = None;
+    Ok((
+        Reading {
+            choices,
+            understood,
+            layout,
+        },
+        fed,
+    ))
+}
+
+impl Reading {
+    /// Reads the history again, and feeds it to a new checker.
+    pub(super) fn feed<'a>(
+        &self,
+        source: &'a Source,
+        request: &Request,
+        watch: Option<Watch>,
+    ) -> Result<Fed<'a>, AnalysisError> {
+        let mut reader = self.choices.open(source, request)?;
+        let ahead = look_ahead(&mut reader, &mut Survey::default())?;
+        let reading = (&self.choices, &self.understood);
+        feed(
+            (source, request),
+            reading,
+            (&mut reader, ahead),
+            None,
+            watch,
+        )
+    }
+
+    /// The events as they were understood, but in the history's own words. They end at an error.
+    pub fn events(&self, source: &Source, request: &Request) -> impl Iterator<Item = Op> {
+        let reader = self.choices.open(source, request).into_iter().flatten();
+        let words = &self.understood.words;
+        let is_keyed = self.understood.is_keyed && !words.finds_keys();
+        let mut keys = is_keyed.then(Separator::default);
+        reader.map_while(Result::ok).map(move |mut op| {
+            words.reinterpret(&mut op);
+            let separated = keys.as_mut().and_then(|keys| keys.separated(&op).ok());
+            separated.unwrap_or(op)
+        })
+    }
+}
+
+fn feed<'a>(
+    (source, request): (&'a Source, &Request),
+    (choices, understood): (&Choices, &Understood),
+    (reader, mut ahead): (&mut OpReader, Vec<Line>),
+    survey: Option<&mut Survey>,
+    watch: Option<Watch>,
+) -> Result<Fed<'a>, AnalysisError> {
+    let model = understood.model;
+    let params = request.params_for(understood, reader.format());
+    let mut params = params.map_err(|problem| source.problem(problem))?;
+    params.init = choices.init.clone().or(params.init);
+    let checked = request.check(model, &params);
+    let (mut check, failure) = checked.map_err(|problem| source.problem(problem))?;
+    let ignores_time = params
+        .consistency
+        .iter()
+        .any(|claim| !claim.keeps_real_time() && *claim != Model::Linearizable);
+    if ignores_time && !params.sessions_only && !params.lenient && !request.is_init_unknown {
+        match model.judged {
+            Judged::Registers | Judged::RegisterTransactions => {
+                check.forbid_foresight(false, params.init.clone())
+            }
+            Judged::Sets | Judged::GrowingSets | Judged::Logs | Judged::Lists => {
+                check.forbid_foresight(true, None)
+            }
+            _ => {}
+        }
+    }
+    if understood.has_begins_alone {
+        // Some clients log a second invocation in place of the completion. Drop the duplicate.
+        let mut seen = HashSet::new();
+        ahead.retain(|(_, op)| op.process.client().is_none_or(|client| seen.insert(client)));
+    }
+    let statistics = if request.staleness { Collector::with_staleness() } else { Collector::new() };
+    let statistics = statistics.observing(model.functions);
+    let mut intake = Intake::new(check, understood.words.clone(), statistics);
+    intake.forgiving = request.read.skip_bad_lines;
+    intake.source = source.name;
+    let is_first_keyed = request.is_init_unknown.then_some(understood.is_keyed);
+    intake.take_all((reader, ahead), is_first_keyed, survey, watch)?;
+    Ok(Fed {
+        intake,
+        params,
+        failure,
+    })
+}
+
+/// Reads the first events.
+fn look_ahead(reader: &mut OpReader, survey: &mut Survey) -> Result<Vec<Line>, AnalysisError> {
+    let mut ahead = Vec::new();
+    while survey.is_early() {
+        let Some(op) = reader.next().transpose()? else {
+            break;
+        };
+        survey.see(&op);
+        ahead.push((reader.line(), op));
+    }
+    Ok(ahead)
+}

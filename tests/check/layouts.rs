@@ -1,0 +1,149 @@
+//! Histories in randomly drawn layouts get the right verdict, or are refused with advice that leads
+//! to it. `FAULTBENCH_LAYOUTS` sets the number of files, and `PROPTEST_RNG_SEED` their seed.
+
+mod history;
+mod layout;
+
+use std::io::Cursor;
+
+use faultbench::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
+use faultbench_checkers::check::Params;
+use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::formats::ReadOptions;
+use faultbench_checkers::registry::{Asked, model_named};
+use rand::SeedableRng;
+
+use history::Random;
+use layout::Layout;
+
+/// A file has fewer fields and words than this.
+const ROUNDS_MAX: usize = 30;
+
+fn analysed(text: &str, model: Option<&str>, map: &str) -> Result<Analysis, String> {
+    let request = Request {
+        asked: Asked {
+            model: model.and_then(model_named),
+            ..Asked::default()
+        },
+        map: map.parse()?,
+        is_recorded: model.is_some(),
+        model_program: None,
+        params: Params::default(),
+        is_init_unknown: false,
+        read: ReadOptions::default(),
+        staleness: false,
+        is_drawn: false,
+        on_violation: Box::new(|| {}),
+        threads_max: 1,
+        budget: Limits {
+            examples: Examples::Unseen,
+            ..Limits::default()
+        },
+    };
+    let input = Box::new(Cursor::new(text.as_bytes().to_vec()));
+    let analysis = analyse(input, "drawn", &request).map_err(|error| error.to_string())?;
+    match &analysis.report.unknown {
+        Some(reason) if analysis.report.validity == Validity::Unknown => Err(reason.clone()),
+        _ => Ok(analysis),
+    }
+}
+
+/// The entries that a user who knows the file takes from a refusal.
+fn advised(refusal: &str, truth: &[String], taken: &[String]) -> Vec<String> {
+    let is_new = |entry: &&String| !taken.contains(entry);
+    if refusal.contains("--map 'f:OLD=NEW'") || refusal.contains("=NAME'") {
+        let names = truth.iter().filter(|entry| entry.starts_with("f:"));
+        return names.filter(is_new).cloned().collect();
+    }
+    let offered = refusal
+        .split("--map '")
+        .skip(1)
+        .filter_map(|rest| rest.split('\'').next());
+    let mut offered = offered.map(str::to_owned);
+    let right = offered.find(|entry| truth.contains(entry) && is_new(&entry));
+    right.into_iter().collect()
+}
+
+/// Returns the right verdict, and whether the file was refused at first.
+fn try_one(seed: u64) -> Result<(Validity, bool), String> {
+    let mut random = Random::seed_from_u64(seed);
+    let mut layout = Layout::draw(&mut random);
+    let history = history::draw(&mut random, layout.outcomes());
+    let records = layout.records(&history, &mut random);
+    let (text, truth) = (
+        layout::written(&records, &mut random),
+        layout.entries(&records),
+    );
+    let right = analysed(&history.standard(), Some(history.model), "")?
+        .report
+        .validity;
+    let failure = |what: &str, map: &str| {
+        format!(
+            "seed {seed}, {right:?}: {what}\nwith --map '{map}'\ntruth {}\n{text:.3000}",
+            truth.join(",")
+        )
+    };
+    let confirm = |map: &str| match analysed(&text, None, map) {
+        Ok(analysis) if analysis.report.validity == right => Ok(()),
+        Ok(_) => Err(failure("a wrong verdict with a whole map", map)),
+        Err(refusal) => Err(failure(&refusal, map)),
+    };
+    confirm(&truth.join(","))?;
+    let mut taken: Vec<String> = Vec::new();
+    while taken.len() < ROUNDS_MAX {
+        let map = taken.join(",");
+        match analysed(&text, None, &map) {
+            Ok(analysis) if analysis.report.validity == right => {
+                let printed = analysis.reading.layout.map(|map| map.to_string());
+                printed.map_or(Ok(()), |printed| confirm(&printed))?;
+                return Ok((right, !taken.is_empty()));
+            }
+            Ok(analysis) => {
+                let printed = analysis.reading.layout.unwrap_or_default();
+                return Err(failure(
+                    &format!("a wrong verdict, read as {printed}"),
+                    &map,
+                ));
+            }
+            Err(refusal) => match advised(&refusal, &truth, &taken) {
+                entries if entries.is_empty() => return Err(failure(&refusal, &map)),
+                entries => taken.extend(entries),
+            },
+        }
+    }
+    Err(failure("the advice does not end", &taken.join(",")))
+}
+
+#[test]
+fn no_layout_gets_a_wrong_verdict() {
+    let number = |name| {
+        std::env::var(name)
+            .ok()
+            .and_then(|text| text.parse::<u64>().ok())
+    };
+    let count = number("FAULTBENCH_LAYOUTS").unwrap_or(200);
+    let first = number("PROPTEST_RNG_SEED").unwrap_or(0).wrapping_mul(count);
+    let results: Vec<_> = (0..count).map(|n| try_one(first.wrapping_add(n))).collect();
+    let failures: Vec<&str> = results
+        .iter()
+        .filter_map(|result| result.as_ref().err())
+        .map(String::as_str)
+        .collect();
+    let shown = failures[..failures.len().min(12)].join("\n\n");
+    assert!(
+        failures.is_empty(),
+        "{} of {count} failed:\n{shown}",
+        failures.len()
+    );
+    let counted = |is_so: fn(&(Validity, bool)) -> bool| {
+        results.iter().flatten().filter(|it| is_so(it)).count() as u64
+    };
+    let (invalid, refused) = (counted(|it| it.0 == Validity::Invalid), counted(|it| it.1));
+    println!("{count} files: {invalid} invalid, {refused} refused at first");
+    for share in [invalid, refused] {
+        assert!(
+            (count / 5..count * 4 / 5).contains(&share),
+            "{invalid} invalid, {refused} refused"
+        );
+    }
+}
