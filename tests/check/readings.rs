@@ -181,6 +181,26 @@ fn weak_models_forbid_foresight_and_skip_no_session() {
 }
 
 #[test]
+fn a_write_may_name_its_value_only_when_it_ends() {
+    let history = |written| events(&[(0, "write", "null", written), (1, "read", "null", "2")]);
+    expect(&[], &history("2"), 0, "valid");
+    expect(&[], &history("null"), 254, "a write without a value");
+}
+
+#[test]
+fn an_add_that_says_twice_that_its_element_is_new_is_wrong() {
+    let history = |second| {
+        events(&[
+            (0, "add", "1", "true"),
+            (1, "add", second, "true"),
+            (0, "read", "null", &format!("[{second}]")),
+        ])
+    };
+    expect(&[], &history("1"), 1, "a linearizable set");
+    expect(&[], &history("2"), 1, "Lost write");
+}
+
+#[test]
 fn an_increment_may_return_its_amount_or_the_total() {
     let table = "op,value,output,start,end\nadd,1,1,1,4\nadd,1,1,2,3\n";
     expect(&[], table, 2, "a violation with --map 'f:add=add-and-get'");

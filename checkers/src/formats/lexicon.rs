@@ -113,7 +113,7 @@ const ROLES: [(Role, &str, &str); 22] = [
     (
         Role::Old,
         "old",
-        "old oldvalue oldval expected expectedvalue expect from",
+        "old oldvalue oldval expected expectedvalue expect prev from",
     ),
     (Role::New, "new", "new newvalue newval to"),
     (
@@ -287,10 +287,17 @@ impl Meaning {
                  enoent errnotfound 404 404notfound nil null none empty",
             ),
         ];
-        const ABSENT: [&str; 3] = ["keynotfound", "keydoesnotexist", "nosuchkey"];
+        const ABSENT: [&str; 2] = ["notfound", "doesnotexist"];
         static KNOWN: LazyLock<FxHashMap<&str, Meaning>> = LazyLock::new(|| indexed(&WORDS));
-        let word = plain(word);
-        let is_absent = || ABSENT.iter().any(|part| word.contains(part));
+        let (text, word) = (word, plain(word));
+        let is_absent = || {
+            let names_key = || words(text).iter().any(|part| part == "key");
+            word.contains("nosuchkey")
+                || ABSENT.iter().any(|part| {
+                    word.split_once(part)
+                        .is_some_and(|(before, _)| before.ends_with("key") || names_key())
+                })
+        };
         let known = KNOWN.get(&*word).copied();
         known.or_else(|| is_absent().then_some(Meaning::Absent))
     }
@@ -484,6 +491,9 @@ mod tests {
             assert!(!is_incidental(name), "{name}");
         }
         assert_eq!(Meaning::of("leader not found"), None);
-        assert_eq!(Meaning::of("rpc: key not found"), Some(Meaning::Absent));
+        assert_eq!(Meaning::of("keyspace a not found"), None);
+        for error in ["rpc: key not found", "key x does not exist"] {
+            assert_eq!(Meaning::of(error), Some(Meaning::Absent), "{error}");
+        }
     }
 }

@@ -37,6 +37,9 @@ pub(super) struct Clues {
     word_read: Option<Value>,
     has_written_words: bool,
     has_written_booleans: bool,
+    /// Whether a write was invoked without a value, and whether any call was invoked with one.
+    has_bare_write: bool,
+    has_argument: bool,
     /// Whether a write answered false, and whether one answered true.
     write_answers: [bool; 2],
     absence: Option<String>,
@@ -58,6 +61,10 @@ impl Clues {
             }
             return;
         }
+        if op.kind == OpType::Invoke && !self.has_argument {
+            self.has_argument = !op.value.is_nil();
+            self.has_bare_write |= Usage::of(&op.f) == Some(Usage::Writes);
+        }
         match payload(&op.value) {
             Value::Int(0) => self.zero(op.kind == OpType::Invoke, matches!(&*op.f, "read" | "get")),
             value @ (Value::Int(-1) | Value::Str(_) | Value::Keyword(_) | Value::Symbol(_)) => {
@@ -69,6 +76,10 @@ impl Clues {
             }
             _ => {}
         }
+    }
+
+    pub fn lack_arguments(&self) -> bool {
+        self.has_bare_write && !self.has_argument
     }
 
     /// Notes a zero in a call or in a step of a transaction.

@@ -285,11 +285,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
         () if seen.fits("etcd") => Detected::of("etcd"),
         () if seen.functions == ["insert"] => Detected::of("g2"),
         () if seen.functions == ["get"] => Detected::of("kv"),
-        () if seen.fits("linearizable-set")
-            && seen
-                .returned("add")
-                .any(|added| *added == Value::Bool(false)) =>
-        {
+        () if seen.fits("linearizable-set") && !read().any(is_int) && adds_answer(seen) => {
             Detected::of("linearizable-set")
         }
         () if seen.fits("set") => match read().any(is_int) || adds_repeat(seen) {
@@ -331,6 +327,20 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
 /// Whether some value is added twice and no read returned a result. Such a history must come from a
 /// counter test, because tests of sets never add a value twice.
 fn adds_repeat(seen: &Sample<'_>) -> bool {
+    has_equal_adds(seen) && seen.returned("read").next().is_none()
+}
+
+/// Whether what an `add` answers matters: it says that the element was there, or that a repeated
+/// element was not.
+fn adds_answer(seen: &Sample<'_>) -> bool {
+    let answers = |is_new| {
+        seen.returned("add")
+            .any(|added| *added == Value::Bool(is_new))
+    };
+    answers(false) || answers(true) && has_equal_adds(seen)
+}
+
+fn has_equal_adds(seen: &Sample<'_>) -> bool {
     let invoked = seen.ops.iter().filter(|op| op.kind == OpType::Invoke);
     let mut adds: Vec<&Value> = invoked
         .filter(|op| op.f == "add")
@@ -339,7 +349,7 @@ fn adds_repeat(seen: &Sample<'_>) -> bool {
     let count = adds.len();
     adds.sort_by_cached_key(|added| added.identity());
     adds.dedup();
-    adds.len() < count && seen.returned("read").next().is_none()
+    adds.len() < count
 }
 
 /// Picks the lock model based on the results of `acquire`.

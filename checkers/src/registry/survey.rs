@@ -174,6 +174,11 @@ impl Survey {
             && self.shapes.insert(shape)
     }
 
+    /// Whether there are writes, but no invocation has a value. The values must then be elsewhere.
+    pub fn lacks_arguments(&self) -> bool {
+        self.clues.lack_arguments()
+    }
+
     /// Infers how to interpret the events so far. `map` and `has_init` say what else the user has
     /// settled. Fails if no model fits.
     pub fn understand(

@@ -188,7 +188,10 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
             ),
         ],
     ),
-    ("mutex", &[("acquire", &["lock"]), ("release", &["unlock"])]),
+    (
+        "mutex",
+        &[("acquire", &["lock", "trylock"]), ("release", &["unlock"])],
+    ),
     (
         "kv",
         &[

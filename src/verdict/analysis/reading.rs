@@ -125,7 +125,14 @@ pub(super) fn settle<'a>(
         let mut reader = choices.open(source, request)?;
         let mut survey = Survey::default();
         let first = first_pass(&mut reader, &mut survey, (source, request), &choices);
-        if reader.needs_whole_file() && reader.layout().is_none() && !choices.map.is_whole() {
+        let lacks_values = survey.lacks_arguments()
+            && reader.has_named_fields()
+            && choices
+                .asked
+                .model
+                .is_none_or(|model| !model.functions.is_empty());
+        let is_foreign = reader.needs_whole_file() || lacks_values;
+        if is_foreign && reader.layout().is_none() && !choices.map.is_whole() {
             choices.map.add(&Map::whole());
             continue;
         }

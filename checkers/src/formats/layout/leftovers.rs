@@ -60,7 +60,7 @@ pub(super) fn settle(
             || spread.rows == asked && spread.answers == 0;
         let could_be_result = gaps.result && spread.answers_to_reads > 0;
         let is_harmless = spread.rows == 0
-            || column.words.len() == 1 && is_everywhere
+            || column.words.len() == 1 && is_everywhere && (!could_be_result || roles.are_standard)
             || is_incidental(table, roles, at, spread);
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
             || !is_harmless && !roles.are_standard
@@ -148,6 +148,9 @@ fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusa
     };
     let roles = Role::all().filter(could_be);
     let choices = roles.map(|role| Map::of_field(role, &column.path));
+    let around = column.parent.filter(|_| is_answer);
+    let around = around.map(|around| Map::of_field(Role::Result, &table.columns[around].path));
+    let choices = choices.chain(around);
     let found = format!("the field `{}` could change the verdict", column.path);
     Refusal::of(
         table,

@@ -69,18 +69,19 @@ fn find_arrays<'v>(
 ) {
     for (name, value) in members {
         let path = format!("{above}{}", name.as_name().unwrap_or_default());
+        let holds_objects = matches!(value, Value::List(items) if are_objects(items));
         match value {
             Value::Map(inside) if levels > 0 => {
                 find_arrays(inside, &(path + "."), levels - 1, found)
             }
-            Value::List(items) => {
-                if !items.is_empty() && items.iter().all(|item| matches!(item, Value::Map(_))) {
-                    found.push((path, items));
-                }
-            }
+            Value::List(items) if holds_objects => found.push((path, items)),
             _ => {}
         }
     }
+}
+
+fn are_objects(items: &[Value]) -> bool {
+    !items.is_empty() && items.iter().all(|item| matches!(item, Value::Map(_)))
 }
 
 fn has_function(record: &Value) -> bool {

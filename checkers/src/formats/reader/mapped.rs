@@ -32,6 +32,11 @@ impl OpReader {
         self.needs_whole_file
     }
 
+    /// Whether a map can name the fields of this format.
+    pub fn has_named_fields(&self) -> bool {
+        self.grammar.extras().is_some()
+    }
+
     /// Whether the file numbers its events, so that their order is deliberate.
     pub fn has_indices(&self) -> bool {
         self.has_indices
