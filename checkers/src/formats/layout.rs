@@ -17,6 +17,7 @@ mod outcomes;
 mod refusal;
 mod roles;
 mod table;
+mod versions;
 mod wrapper;
 
 pub(super) use guesses::Guesses;
@@ -133,6 +134,7 @@ impl Layout {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
+        versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
         let mut layout = Layout {
@@ -294,7 +296,7 @@ impl Layout {
             kind,
             process: Process::Client(call.client),
             f: function.name.clone(),
-            value,
+            value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
             error: error.cloned(),
             ..Op::default()

@@ -61,6 +61,7 @@ pub(super) enum Role {
     Old,
     New,
     Result,
+    Version,
     /// Whether a read found anything.
     Found,
     /// Whether a conditional update changed anything.
@@ -80,7 +81,7 @@ pub(super) enum Role {
 }
 
 /// Each role, its name in a map, and the usual names of its field, most telling first.
-const ROLES: [(Role, &str, &str); 22] = [
+const ROLES: [(Role, &str, &str); 23] = [
     (
         Role::Process,
         "process",
@@ -122,6 +123,7 @@ const ROLES: [(Role, &str, &str); 22] = [
         "result output out response resp reply res ret return returned returnvalue retval \
          resultvalue outputvalue readvalue getvalue observed",
     ),
+    (Role::Version, "version", "version modrevision seqno"),
     (Role::Found, "found", "found exists present isfound"),
     (
         Role::Applied,

@@ -125,6 +125,48 @@ mod tests {
     }
 
     #[test]
+    fn the_calls_of_the_mit_labs_are_read_with_their_versions() {
+        use crate::check::report::Validity::{Invalid, Valid};
+        use crate::check::{Params, budget::Budget};
+        let verdict = |calls: &[(u8, &str, i64, &str, i64, &str)]| {
+            let line = |(at, (op, value, version, found, at_version, err)): (
+                usize,
+                &(_, _, _, _, _, _),
+            )| {
+                format!(
+                    "{{\"ClientId\":{at},\"Call\":{at}1,\"Return\":{at}2,\
+                     \"Input\":{{\"Op\":{op},\"Key\":\"k\",\"Value\":\"{value}\",\"Version\":{version}}},\
+                     \"Output\":{{\"Value\":\"{found}\",\"Version\":{at_version},\"Err\":\"{err}\"}}}}\n"
+                )
+            };
+            let text: String = (1..).zip(calls).map(line).collect();
+            let input = Box::new(std::io::Cursor::new(text));
+            let reader = formats::open(input, "calls.jsonl", ReadOptions::default()).unwrap();
+            let ops: Vec<_> = reader.map(Result::unwrap).collect();
+            let understood = understand(&ops, Asked::default()).unwrap();
+            let mut check = understood.model.checker(&Params::default());
+            for op in &ops {
+                check.push(&understood.words.said(op)).unwrap();
+            }
+            (
+                understood.model.name,
+                check.finish(&Budget::unlimited()).validity,
+            )
+        };
+        for (declined, validity) in [(0, Valid), (1, Invalid)] {
+            let calls = [
+                (0, "", 0, "", 0, "ErrNoKey"),
+                (1, "a", 0, "", 0, "OK"),
+                (1, "b", declined, "", 0, "ErrVersion"),
+                (0, "", 0, "a", 1, "OK"),
+                (1, "c", 1, "", 0, "ErrMaybe"),
+                (0, "", 0, "c", 2, "OK"),
+            ];
+            assert_eq!(verdict(&calls), ("counting-register", validity));
+        }
+    }
+
+    #[test]
     fn pairs_that_are_read_as_written_are_values_or_keys() {
         let values = [("write", "[1 3]", "[1 3]"), ("read", "nil", "[1 3]")];
         assert_eq!(chosen(&values), ("cas-register", false));

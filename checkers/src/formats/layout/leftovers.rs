@@ -143,6 +143,10 @@ fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusa
         Role::Result | Role::Error => is_answer,
         Role::Status => is_answer && column.has_few_words(),
         Role::Found | Role::Applied => is_answer && is_flag,
+        Role::Version => {
+            let name = lexicon::plain(&column.name);
+            is_answer && (["rev", "revision"].contains(&&*name) || role.fits(&name))
+        }
         Role::Value | Role::Old | Role::New => column.all(|v| !matches!(v, Value::Bool(_))),
         role => *role == Role::Ignore,
     };

@@ -22,7 +22,8 @@ const SINGLE: [Role; 11] = [
 ];
 
 /// Names of fields that hold only what a client sent.
-const REQUESTS: [&str; 7] = ["input", "in", "request", "req", "arg", "args", "arguments"];
+pub(super) const REQUESTS: [&str; 7] =
+    ["input", "in", "request", "req", "arg", "args", "arguments"];
 
 /// A field with more different words is not offered as the type of events.
 const TYPES_MAX: usize = 8;
