@@ -164,7 +164,7 @@ fn steps_that_are_not_understood_are_refused() {
         ),
         (
             "[:scan [0 5] nil]",
-            "[:scan [0 6] {}]",
+            "[:scan [0 5] {}] [:w 1 1]",
             "the steps of its invocation",
         ),
         (
