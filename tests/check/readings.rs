@@ -201,6 +201,13 @@ fn an_add_that_says_twice_that_its_element_is_new_is_wrong() {
 }
 
 #[test]
+fn two_rows_are_no_version_with_its_value() {
+    let writes = [(0, "write", "1", "1"), (0, "write", "2", "2")];
+    let history = events(&[writes[0], writes[1], (0, "read", "null", "[1,2]")]);
+    expect(&[], &history, 0, "grow-only set");
+}
+
+#[test]
 fn an_increment_may_return_its_amount_or_the_total() {
     let table = "op,value,output,start,end\nadd,1,1,1,4\nadd,1,1,2,3\n";
     expect(&[], table, 2, "a violation with --map 'f:add=add-and-get'");

@@ -64,6 +64,12 @@ fn reads_reveal(written: &[&Value], read: &[(&Value, &Value)]) -> bool {
         let (version, bare) = version_and_value(value).unwrap_or((None, value));
         known.entry(bare.identity()).or_default().push(version);
     }
+    // Two different values that were each written once are two rows of a set.
+    let is_row = |item: &Value| known.get(&item.identity()).is_some_and(|it| it.len() == 1);
+    let are_rows = |whole: &Value| matches!(whole.as_items(), Some([a, b]) if a != b && is_row(a) && is_row(b));
+    if read.iter().all(|(whole, _)| are_rows(whole)) {
+        return false;
+    }
     let mut is_any = false;
     for (whole, bare) in read {
         let version = version_and_value(whole).and_then(|(version, _)| version);
