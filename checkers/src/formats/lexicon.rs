@@ -1,8 +1,7 @@
 //! What the names and words in other tools' histories usually mean.
 //!
-//! The lists need not be complete. Whatever they lack is left over, and a file with leftovers is
-//! refused: see [`layout`](super::layout). Comparison ignores case and word separators, so
-//! `ClientId`, `client_id` and `clientId` are equal.
+//! The lists need not be complete: a file with leftovers is [refused](super::layout). Comparison
+//! ignores case and word separators, so `ClientId`, `client_id` and `clientId` are equal.
 
 use std::sync::LazyLock;
 
