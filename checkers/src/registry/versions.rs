@@ -66,7 +66,10 @@ fn reads_reveal(written: &[&Value], read: &[(&Value, &Value)]) -> bool {
     }
     // Two different values that were each written once are two rows of a set.
     let is_row = |item: &Value| known.get(&item.identity()).is_some_and(|it| it.len() == 1);
-    let are_rows = |whole: &Value| matches!(whole.as_items(), Some([a, b]) if a != b && is_row(a) && is_row(b));
+    let are_rows = |whole: &Value| match whole.as_items() {
+        Some([a, b]) => a != b && is_row(a) && is_row(b),
+        _ => false,
+    };
     if read.iter().all(|(whole, _)| are_rows(whole)) {
         return false;
     }
