@@ -35,6 +35,7 @@ const DISTANCE_NS_MAX: i64 = 1 << 56;
 
 /// Offsets in the `ucontext_t` a signal handler gets.
 const UC_MCONTEXT: usize = std::mem::offset_of!(libc::ucontext_t, uc_mcontext);
+const UC_STACK: usize = std::mem::offset_of!(libc::ucontext_t, uc_stack);
 
 const fn register(index: i32) -> usize {
     UC_MCONTEXT + index as usize * size_of::<libc::greg_t>()
@@ -53,6 +54,8 @@ global_asm!(
     DEADLINE_S_MIN = const DEADLINE_S_MIN,
     DEADLINE_S_MAX = const DEADLINE_S_MAX,
     DISTANCE_NS_MAX = const DISTANCE_NS_MAX,
+    UC_STACK_START = const UC_STACK + std::mem::offset_of!(libc::stack_t, ss_sp),
+    UC_STACK_SIZE = const UC_STACK + std::mem::offset_of!(libc::stack_t, ss_size),
     UC_RDI = const register(libc::REG_RDI),
     UC_RSI = const register(libc::REG_RSI),
     UC_RDX = const register(libc::REG_RDX),

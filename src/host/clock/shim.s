@@ -249,11 +249,21 @@ faultbench_clock_time:
     mov     rsi, [rbp + {UC_RSI}]
     ret
 
-# Makes the program continue at .Lresume. Reserves stack space at r13, below the 128-byte red zone:
-# 32 bytes for a rewritten argument, then the registers that .Lresume restores.
+# Makes the program continue at .Lresume. Reserves space on its stack at r13: 32 bytes for a
+# rewritten argument, then the registers that .Lresume restores.
+#
+# The space lies below the 128-byte red zone. If the handler runs on the program's own stack, it
+# also lies below the signal frame, which holds the vector registers and the protection keys.
 .Lredirect:
-    mov     r13, [rbp + {UC_RSP}]
-    mov     [r13 - 128 - 8], r13
+    mov     r13, rsp
+    mov     rax, [rbp + {UC_RSP}]
+    mov     rcx, [rbp + {UC_STACK_SIZE}]
+    jrcxz   2f                          # there is no signal stack
+    mov     rdx, rax
+    sub     rdx, [rbp + {UC_STACK_START}]
+    cmp     rdx, rcx
+    cmovae  r13, rax                    # the program was not on the signal stack
+2:  mov     [r13 - 128 - 8], rax
     sub     r13, 128 + 96
     mov     rax, [rbp + {UC_RDI}]
     mov     [r13 + 32], rax
