@@ -56,8 +56,9 @@ pub struct Breaker {
 #[derive(Default)]
 struct Node {
     seen: Option<KnownState>,
-    /// Maps each pending write to the moment when the node first answered a later query.
-    waiting: BTreeMap<usize, Option<Moment>>,
+    /// Maps each pending write to its start, and to the moment when the node first answered a later
+    /// query.
+    waiting: BTreeMap<usize, (Moment, Option<Moment>)>,
     /// For each anomaly, the first write that contradicts the state in `seen`.
     suspects: BTreeMap<&'static str, Suspect>,
     /// The start times of illegal transitions that were already reported.
@@ -92,7 +93,7 @@ impl Breaker {
     fn answered(&mut self, id: usize, number: usize, begin: Moment, end: Moment, answer: &Answer) {
         let (node, name) = (&mut self.nodes[id], self.names.name(id as u32));
         self.answers += 1;
-        for passed_over in node.waiting.range_mut(..number).map(|(_, passed)| passed) {
+        for (_, (_, passed_over)) in node.waiting.range_mut(..number) {
             passed_over.get_or_insert(end);
         }
         for pair in answer.stages.windows(2) {
@@ -105,6 +106,13 @@ impl Breaker {
         let present = answer.present;
         match node.seen {
             Some(seen) if seen.stage == present => {
+                if let Some(write) = node.held_up(seen, begin)
+                    && !node.suspects.get(HELD_UP).is_some_and(|it| it.is_reported)
+                {
+                    node.suspects.insert(HELD_UP, write);
+                    let finding = || write_finding(HELD_UP, name, seen, write, end);
+                    self.found.add(HELD_UP, finding);
+                }
                 for (&anomaly, suspect) in &mut node.suspects {
                     if suspect.end.index < begin.index && !suspect.is_reported {
                         suspect.is_reported = true;
@@ -128,18 +136,34 @@ impl Breaker {
     }
 }
 
+/// Whether more than `than` nanoseconds lie between two moments.
+fn longer(from: Moment, to: Moment, than: i64) -> bool {
+    let times = from.time.zip(to.time);
+    times.is_some_and(|(from, to)| to.saturating_sub(from) > than)
+}
+
 impl Node {
+    /// A write that began while the breaker was open, and is still pending although it is overdue.
+    /// It is judged now, because it may outlast the open state or never end.
+    fn held_up(&self, seen: KnownState, now: Moment) -> Option<Suspect> {
+        let is_overdue = |(begin, passed): &&(Moment, Option<Moment>)| {
+            seen.at.index < begin.index && passed.is_some_and(|at| longer(at, now, AT_ONCE_NS))
+        };
+        let (begin, _) = *self.waiting.values().find(is_overdue)?;
+        (seen.stage.state == State::Open).then_some(Suspect {
+            begin,
+            end: begin,
+            is_reported: true,
+        })
+    }
+
     fn written(&mut self, number: usize, kind: OpType, begin: Moment, end: Moment) {
-        let passed_over = self.waiting.remove(&number).flatten();
+        let passed_over = self.waiting.remove(&number).and_then(|(_, passed)| passed);
         let met = self.seen.filter(|seen| seen.at.index < begin.index);
         let Some(seen) = met.filter(|seen| seen.stage.state != State::Closed) else {
             return;
         };
         let is_open = seen.stage.state == State::Open;
-        let longer = |from: Moment, to: Moment, than: i64| {
-            let times = from.time.zip(to.time);
-            times.is_some_and(|(from, to)| to.saturating_sub(from) > than)
-        };
         let has_rested = longer(seen.at, begin, seen.rest_ns.saturating_add(MARGIN_NS));
         let is_held_up = passed_over.is_some_and(|passed| longer(passed, end, AT_ONCE_NS));
         let odd = [
@@ -226,7 +250,7 @@ impl Checker for Breaker {
         if op.kind == OpType::Invoke {
             self.begun.insert(call.number, at);
             if is_write {
-                self.nodes[id].waiting.insert(call.number, None);
+                self.nodes[id].waiting.insert(call.number, (at, None));
             }
             return Ok(());
         }

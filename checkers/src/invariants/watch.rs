@@ -34,6 +34,8 @@ pub struct Watch {
     streams: BTreeMap<(ValueId, i64), Vec<Event>>,
     /// The attempted writes, indexed by key and value.
     attempts: Attempts<(ValueId, ValueId)>,
+    /// How many writes of each key and value were attempted.
+    times_written: BTreeMap<(ValueId, ValueId), u64>,
     writes: u64,
 }
 
@@ -60,6 +62,7 @@ impl Watch {
         let reported = (key, self.values.intern(&op.value));
         if op.kind == OpType::Invoke {
             self.attempts.begin(call, op, reported);
+            *self.times_written.entry(reported).or_default() += 1;
             return;
         }
         let asked = self.attempts.asked(call);
@@ -137,8 +140,15 @@ impl Watch {
                 None,
             );
         }
+        let mut first_events: BTreeMap<ValueId, Event> = BTreeMap::new();
         for event in stream {
             meter.step(0)?;
+            let first = *first_events.entry(event.value).or_insert(*event);
+            let is_unique = self.times_written.get(&(key, event.value)) == Some(&1);
+            if is_unique && first.revision != event.revision {
+                let what = "though that value was written once and it had already seen";
+                add("duplicate-event", &[first, *event], what, None);
+            }
             let known = *self.known.get(&(key, event.revision)).unwrap_or(event);
             if known.value != event.value {
                 let what = "but another operation reported";

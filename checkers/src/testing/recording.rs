@@ -80,6 +80,16 @@ impl Recording {
         self.ok(process, f, value);
     }
 
+    pub fn phase(&mut self, name: &str) {
+        let value = Value::Map(vec![(Value::keyword("phase"), Value::str(name))]);
+        self.event(
+            Process::Named("harness".into()),
+            OpType::Info,
+            "phase",
+            value,
+        );
+    }
+
     /// Calls `show` with every event and its pairing.
     pub fn paired(&self, mut show: impl FnMut(&Op, Paired)) {
         let mut pairing = Pairing::default();

@@ -210,6 +210,16 @@ fn by_definition(recording: &Recording) -> Vec<&'static str> {
         if present(first) != present(last) || state == State::Closed {
             continue;
         }
+        // A write that is overdue by the last answer counts, whenever it ends.
+        let hangs = writes.iter().any(|write| {
+            first.end.index < write.begin.index
+                && last.end.index < write.end.index
+                && answers.iter().any(|other| {
+                    other.begin.index > write.begin.index
+                        && ms(other.end, last.begin) > AT_ONCE_NS / MS
+                })
+        });
+        found.extend((state == State::Open && hangs).then_some(HELD_UP));
         let between = writes.iter().filter(|write| {
             first.end.index < write.begin.index && write.end.index < last.begin.index
         });
@@ -304,4 +314,19 @@ fn a_malformed_answer_is_rejected() {
     recording.call(0, "breaker", Value::Int(1));
     let refused = recording.try_check("breaker", &crate::check::Params::default());
     assert!(refused.unwrap_err().to_string().contains("half-open"));
+}
+
+#[test]
+fn a_hung_write_is_judged_while_it_is_pending() {
+    let open = serde_json::json!({"rest_ms": REST_MS, "states": [["open", 1]]});
+    let open = crate::history::json::value(&open).unwrap();
+    let mut recording = Recording::default();
+    for (ms, then_write) in [(10, true), (30, false), (900, false)] {
+        recording.invoke(0, "breaker", Value::Nil).time = Some(ms * MS);
+        recording.ok(0, "breaker", open.clone()).time = Some(ms * MS);
+        if then_write {
+            recording.invoke(1, "write", 1).time = Some(ms * MS);
+        }
+    }
+    assert_eq!(anomalies(&recording.check("breaker")), [HELD_UP]);
 }

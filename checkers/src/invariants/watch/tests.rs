@@ -60,7 +60,7 @@ fn each_promise_is_checked() {
         ["out-of-order"]
     );
     // The last write appears only in the other stream.
-    let lost = watched(&[(1, &[(30, 3), (40, 4), (50, 4)]), (2, &[(30, 3), (50, 4)])]);
+    let lost = watched(&[(1, &[(20, 2), (25, 4), (30, 3)]), (2, &[(20, 2), (30, 3)])]);
     assert_eq!(anomalies(&lost), ["lost-event"]);
     assert_eq!(
         anomalies(&watched(&[(1, &[(10, 2)])])),
@@ -114,4 +114,10 @@ fn a_value_may_be_written_again() {
     let seen = Value::List(vec![Value::List(vec![Value::Int(8), pair(7, 8)])]);
     pairs.ok(1, "watch", seen);
     assert_eq!(pairs.check("watch").validity, Validity::Valid);
+}
+
+#[test]
+fn one_write_has_one_event() {
+    let twice = watched(&[(1, &[(10, 1), (11, 1), (20, 2)])]);
+    assert_eq!(anomalies(&twice), ["duplicate-event"]);
 }
