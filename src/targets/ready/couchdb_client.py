@@ -3,7 +3,7 @@
 import sys
 
 from json_http import JsonHttp
-from skeleton.faultbench_client import Declined, no_effect, serve
+from skeleton.faultbench_client import Declined, StoreError, no_effect, serve
 
 
 class Couch(JsonHttp):
@@ -15,6 +15,9 @@ class Couch(JsonHttp):
     def get(self, key):
         with no_effect():
             document = self.request("GET", f"/bench/{key}?r={self.copies}", expect=(200, 404))
+            # A node that does not know the database answers 404 too.
+            if "error" in document and document.get("reason") not in ("missing", "deleted"):
+                raise StoreError(document.get("reason"))
         return {} if "error" in document else document
 
     def put(self, key, document):

@@ -3,7 +3,6 @@
 import sys
 from contextlib import contextmanager
 
-from bson import Timestamp
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError, ServerSelectionTimeoutError
 from pymongo.monitoring import CommandListener
@@ -125,9 +124,9 @@ class Watch(Mongo):
     def watch(self, key):
         documents = self.documents.with_options(read_concern=ReadConcern("majority"))
         token, events = self.tokens.get(key), []
-        start = {"resume_after": token} if token else {"start_at_operation_time": Timestamp(1, 0)}
         pipeline = [{"$match": {"fullDocument.key": key}}]
-        with documents.watch(pipeline, max_await_time_ms=1, **start) as stream:
+        # A new watch starts now. The oplog of a resynced member has no earlier changes.
+        with documents.watch(pipeline, max_await_time_ms=1, resume_after=token) as stream:
             while change := stream.try_next():
                 events.append([revision(change["clusterTime"]), change["fullDocument"]["value"]])
             self.tokens[key] = stream.resume_token

@@ -4,6 +4,7 @@ import os
 import sys
 
 import pika
+from pika.adapters.utils.connection_workflow import AMQPConnectorException
 from pika.exceptions import AMQPError
 
 from skeleton.faultbench_client import StoreError, serve
@@ -44,4 +45,4 @@ class Stream:
         raise StoreError("the server cancelled the consumer")
 
 
-serve(lambda: Stream(*sys.argv[1:]), errors=[AMQPError])
+serve(lambda: Stream(*sys.argv[1:]), errors=[AMQPError, AMQPConnectorException])
