@@ -40,7 +40,7 @@ runs:
     - name: Restore an earlier build
       id: cache
       if: steps.download.outputs.build-key != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: ${{ runner.temp }}/faultbench/bin
         key: ${{ steps.download.outputs.build-key }}
@@ -57,7 +57,7 @@ runs:
     # Saved before the gate runs, because a failed job does not save its caches.
     - name: Cache the build
       if: steps.build.outcome == 'success'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v5
       with:
         path: ${{ runner.temp }}/faultbench/bin
         key: ${{ steps.download.outputs.build-key }}
@@ -72,7 +72,7 @@ runs:
 
     - name: Download the shards
       if: inputs.merge == 'true'
-      uses: actions/download-artifact@v4
+      uses: actions/download-artifact@v7
       with:
         pattern: ${{ inputs.name }}-shard-*
         path: ${{ runner.temp }}/${{ inputs.name }}-shards
@@ -92,7 +92,7 @@ runs:
 
     - name: Upload the shard or the unexpected results
       if: always() && steps.gate.outputs.artifact != ''
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v6
       with:
         name: ${{ steps.gate.outputs.artifact }}
         path: ${{ runner.temp }}/${{ steps.gate.outputs.artifact }}.tar.gz

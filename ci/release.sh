@@ -31,6 +31,8 @@ target/maturin/bin/maturin build "${profile[@]}" --locked --out dist --auditwhee
 # A static binary needs no libc, so the wheel also suits musl systems such as Alpine.
 target/maturin/bin/wheel tags --remove --platform-tag "+musllinux_1_1_$(uname -m)" dist/*.whl
 python3 -m zipfile --extract dist/*.whl "$stage/wheel"
+# A wheel's licence field describes all that it contains; see ci/copyright.
+licence='(MIT OR Apache-2.0) AND LGPL-2.1-or-later'
 
 if [ "${KERNEL:-yes}" = yes ] && [ "$(uname -m)" = x86_64 ]; then
     FAULTBENCH_KERNEL=target/faultbench-kernel kernel/build.sh --download
@@ -39,10 +41,13 @@ if [ "${KERNEL:-yes}" = yes ] && [ "$(uname -m)" = x86_64 ]; then
     mkdir -p "$stage/deb/usr/share/doc/faultbench/kernel"
     cp kernel/* target/faultbench-kernel.inputs "$stage/deb/usr/share/doc/faultbench/kernel"
     cp -r "$stage/deb/usr/share/doc/faultbench/kernel" "$stage"/wheel/*.dist-info/licenses/
-    chmod +x "$stage"/wheel/*.data/scripts/*
-    rm dist/*.whl
-    target/maturin/bin/wheel pack --dest-dir dist "$stage/wheel"
+    licence+=' AND GPL-2.0-only'
 fi
+sed -i "s/^License-Expression: .*/License-Expression: $licence/" "$stage"/wheel/*.dist-info/METADATA
+grep -qF "License-Expression: $licence" "$stage"/wheel/*.dist-info/METADATA
+chmod +x "$stage"/wheel/*.data/scripts/*
+rm dist/*.whl
+target/maturin/bin/wheel pack --dest-dir dist "$stage/wheel"
 
 # Archives record the date of the commit instead of the time of the build. Setting this before the
 # build would make Cargo recompile the allocator and everything that depends on it.
